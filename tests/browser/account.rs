@@ -8,7 +8,7 @@ use crate::KEYRAFT;
 use crate::page::{accessible, eventually, fits};
 
 #[tokio::test]
-async fn a_person_signs_out_of_all_other_devices() -> Result<()> {
+async fn account_page_signs_out_all_other_devices() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's account console is a separate application

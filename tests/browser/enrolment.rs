@@ -6,7 +6,7 @@ use keyraft_harness::{App, Browser, Keyraft, Mailbox, Realm, Window, code_now};
 use serde_json::json;
 
 use crate::KEYRAFT;
-use crate::every_page::judge;
+use crate::every_page::check_page;
 use crate::sign_in::ALERT;
 
 /// A phone of 2010, and a page at 400 % on a laptop.
@@ -15,12 +15,12 @@ const SMALL: (u32, u32) = (320, 640);
 const ENTER: &str = "\u{e007}";
 
 #[tokio::test]
-async fn enrolment_is_good_at_320_pixels() -> Result<()> {
+async fn enrolment_is_accessible_at_320_pixels() -> Result<()> {
     enrolment(Window { size: SMALL, ..Window::default() }).await
 }
 
 #[tokio::test]
-async fn enrolment_is_good_in_the_dark() -> Result<()> {
+async fn enrolment_is_accessible_in_dark_mode() -> Result<()> {
     enrolment(Window { dark: true, ..Window::default() }).await
 }
 
@@ -45,7 +45,7 @@ async fn enrolment(window: Window) -> Result<()> {
     let mut met = Vec::new();
     while met.len() < wanted.len() {
         browser.find("#kc-accept, #totp, #kc-verify-email-form").await?;
-        judge(&keyraft, &browser).await?;
+        check_page(&keyraft, &browser).await?;
         if browser.has("#kc-accept").await? {
             met.push("terms");
             type_at(&browser, "#kc-accept", ENTER).await?;
@@ -76,7 +76,7 @@ async fn register(keyraft: &Keyraft, browser: &Browser, shop: &App) -> Result<()
     browser.go(&shop.sign_in()).await?;
     type_at(browser, "a[href*=registration]", ENTER).await?;
     browser.find("#kc-register-form").await?;
-    judge(keyraft, browser).await?;
+    check_page(keyraft, browser).await?;
     let of_erin = [
         ("username", "alice"),
         ("email", "erin@example.com"),
@@ -89,7 +89,7 @@ async fn register(keyraft: &Keyraft, browser: &Browser, shop: &App) -> Result<()
     }
     type_at(browser, "#lastName", ENTER).await?;
     browser.find("#username[aria-invalid=true]").await?; // the username is taken
-    judge(keyraft, browser).await?;
+    check_page(keyraft, browser).await?;
     browser.fill("#username", "erin").await?;
     browser.fill("#password", "erin collects stamps").await?;
     type_at(browser, "#password", ENTER).await?;
@@ -100,7 +100,7 @@ async fn set_up(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
     browser.fill("#totp", "000000").await?;
     type_at(browser, "#totp", ENTER).await?;
     browser.find(ALERT).await?;
-    judge(keyraft, browser).await?;
+    check_page(keyraft, browser).await?;
     let secret = browser.text("#kc-totp-secret-key").await?.replace(' ', "");
     browser.fill("#totp", &code_now(&secret)).await?;
     type_at(browser, "#totp", ENTER).await

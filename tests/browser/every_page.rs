@@ -12,17 +12,17 @@ use crate::sign_in::ALERT;
 const SMALL: (u32, u32) = (320, 640);
 
 #[tokio::test]
-async fn every_page_is_good_at_320_pixels() -> Result<()> {
+async fn login_pages_are_accessible_at_320_pixels() -> Result<()> {
     every_page(Window { size: SMALL, ..Window::default() }).await
 }
 
 #[tokio::test]
-async fn every_page_is_good_in_the_dark() -> Result<()> {
+async fn login_pages_are_accessible_in_dark_mode() -> Result<()> {
     every_page(Window { dark: true, ..Window::default() }).await
 }
 
 #[tokio::test]
-async fn pages_from_right_to_left_are_good() -> Result<()> {
+async fn right_to_left_pages_are_accessible() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("arabic", realm_settings()).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
@@ -34,11 +34,11 @@ async fn pages_from_right_to_left_are_good() -> Result<()> {
 
     assert_eq!(browser.run("return document.documentElement.dir").await?, "rtl");
     assert_eq!(browser.run("return document.documentElement.lang").await?, "ar");
-    judge(&keyraft, &browser).await
+    check_page(&keyraft, &browser).await
 }
 
 #[tokio::test]
-async fn a_login_in_two_steps_and_a_page_that_is_out_of_date_are_good() -> Result<()> {
+async fn two_step_login_and_expired_page_are_accessible() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's appearance is not tested
@@ -55,17 +55,17 @@ async fn a_login_in_two_steps_and_a_page_that_is_out_of_date_are_good() -> Resul
     };
 
     browser.go(&shop.sign_in()).await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     browser.fill("#username", &alice.name).await?;
     browser.press("#kc-login").await?;
     browser.fill("#password", &alice.password).await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     let of_another_step =
         "document.forms[0].action = document.forms[0].action.replace('execution=', 'execution=0')";
     browser.run(of_another_step).await?;
     browser.press("#kc-login").await?;
     browser.find("#loginContinueLink").await?;
-    judge(&keyraft, &browser).await
+    check_page(&keyraft, &browser).await
 }
 
 fn realm_settings() -> Value {
@@ -82,37 +82,37 @@ async fn every_page(window: Window) -> Result<()> {
     let Some(browser) = Browser::open(window).await? else { return Ok(()) };
     let more = json!({ "requiredActions": ["UPDATE_PASSWORD", "UPDATE_PROFILE"] });
     let bob = realm.person_with("bob", more).await?;
-    let alice = realm.person_with_codes("alice").await?;
+    let alice = realm.person_with_otp("alice").await?;
 
     browser.go(&shop.sign_in()).await?;
-    judge(&keyraft, &browser).await?;
-    wears(&keyraft, &browser, window.dark).await?;
+    check_page(&keyraft, &browser).await?;
+    check_colour_scheme(&keyraft, &browser, window.dark).await?;
     browser.fill("#username", "alice").await?;
     browser.fill("#password", "wrong").await?;
     browser.press("#kc-login").await?;
     browser.find(ALERT).await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
 
     browser.fill("#password", &alice.password).await?;
     browser.press("#kc-login").await?;
     browser.find("#otp").await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     browser.fill("#otp", "000000").await?;
     browser.press("#kc-login").await?;
     browser.find(ALERT).await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     browser.fill("#otp", &code_now(&alice.otp_secret)).await?;
     browser.press("#kc-login").await?;
     browser.find("#kc-cancel").await?;
-    judge(&keyraft, &browser).await?; // consent
+    check_page(&keyraft, &browser).await?; // consent
     browser.press("#kc-login").await?;
     browser.arrive(&shop.url).await?;
 
     browser.go(&realm.endpoint("logout")).await?;
     browser.find("#kc-logout").await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     browser.press("#kc-logout").await?;
-    judge(&keyraft, &browser).await?; // signed out
+    check_page(&keyraft, &browser).await?; // signed out
 
     browser.go(&shop.sign_in()).await?;
     browser.sign_in(&bob).await?;
@@ -123,7 +123,7 @@ async fn every_page(window: Window) -> Result<()> {
 /// Two required actions, in the realm's order.
 async fn actions(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
     browser.find("#password-new, #email").await?;
-    judge(keyraft, browser).await?;
+    check_page(keyraft, browser).await?;
     if browser.has("#password-new").await? {
         browser.fill("#password-new", "bob likes short walks").await?;
         if browser.has("#password-confirm").await? {
@@ -131,7 +131,7 @@ async fn actions(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
         }
         browser.press("#kc-passwd-update-form [type=submit], #kc-submit").await?;
         browser.find("#email").await?;
-        judge(keyraft, browser).await?;
+        check_page(keyraft, browser).await?;
     }
     Ok(())
 }
@@ -144,12 +144,12 @@ async fn elsewhere(keyraft: &Keyraft, realm: &Realm<'_>, browser: &Browser) -> R
     );
     for page in [wrong, format!("{}/device", realm.issuer())] {
         browser.go(&page).await?;
-        judge(keyraft, browser).await?;
+        check_page(keyraft, browser).await?;
     }
     Ok(())
 }
 
-pub(crate) async fn judge(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
+pub(crate) async fn check_page(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's appearance is not tested
     }
@@ -158,7 +158,7 @@ pub(crate) async fn judge(keyraft: &Keyraft, browser: &Browser) -> Result<()> {
 }
 
 /// Checks that the page follows the preferred colour scheme.
-async fn wears(keyraft: &Keyraft, browser: &Browser, dark: bool) -> Result<()> {
+async fn check_colour_scheme(keyraft: &Keyraft, browser: &Browser, dark: bool) -> Result<()> {
     if !keyraft.is_own() {
         return Ok(());
     }

@@ -5,14 +5,14 @@ use keyraft_harness::{App, Browser, Keyraft, Window, code_now};
 use serde_json::json;
 
 use crate::KEYRAFT;
-use crate::page::get_on;
+use crate::page::continue_to;
 use crate::sign_in::ALERT;
 
 #[tokio::test]
 async fn everything_works_without_script() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("noscript", json!({})).await?;
-    let alice = realm.person_with_codes("alice").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let bob = realm.person_with("bob", json!({ "requiredActions": ["UPDATE_PASSWORD"] })).await?;
     let shop = App::start(&realm, "shop", json!({ "consentRequired": true })).await?;
     let Some(browser) = Browser::open(Window { script: false, ..Window::default() }).await? else {
@@ -60,16 +60,16 @@ async fn two_tabs_may_sign_in_one_after_the_other() -> Result<()> {
         browser.sign_in(&alice).await?;
     }
 
-    get_on(&browser, &shop.url).await?;
+    continue_to(&browser, &shop.url).await?;
     assert_eq!(browser.text("#person").await?, "alice");
     Ok(())
 }
 
 #[tokio::test]
-async fn back_to_the_form_and_forward_again() -> Result<()> {
+async fn login_survives_back_and_forward_navigation() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("back", json!({})).await?;
-    let alice = realm.person_with_codes("alice").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
@@ -95,7 +95,7 @@ async fn back_to_the_form_and_forward_again() -> Result<()> {
 
     // From the application back into the login that is over.
     browser.driver().back().await?;
-    get_on(&browser, &shop.url).await?;
+    continue_to(&browser, &shop.url).await?;
     assert_eq!(browser.text("#person").await?, "alice");
     Ok(())
 }
@@ -154,7 +154,7 @@ async fn a_page_may_be_loaded_again() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_form_of_another_browser_starts_the_same_request_again() -> Result<()> {
+async fn form_from_another_browser_restarts_the_request() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak shows an error page without a link to continue

@@ -32,7 +32,7 @@ pub(crate) async fn fits(browser: &Browser) -> Result<()> {
 }
 
 /// Follows the page's continue links until the browser is at `url`.
-pub(crate) async fn get_on(browser: &Browser, url: &str) -> Result<()> {
+pub(crate) async fn continue_to(browser: &Browser, url: &str) -> Result<()> {
     for _ in 0..3 {
         if let Ok(()) = soon(async || Ok(browser.url().await?.starts_with(url)), Duration::from_secs(2)).await
         {

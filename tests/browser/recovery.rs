@@ -5,19 +5,19 @@ use keyraft_harness::{App, Browser, Keyraft, Mailbox, Window};
 use serde_json::json;
 
 use crate::KEYRAFT;
-use crate::every_page::judge;
+use crate::every_page::check_page;
 use crate::page::eventually;
 
 /// A phone of 2010, and a page at 400 % on a laptop.
 const SMALL: (u32, u32) = (320, 640);
 
 #[tokio::test]
-async fn who_forgot_a_password_finds_good_pages_at_320_pixels() -> Result<()> {
+async fn password_reset_is_accessible_at_320_pixels() -> Result<()> {
     forgotten(Window { size: SMALL, ..Window::default() }).await
 }
 
 #[tokio::test]
-async fn who_forgot_a_password_finds_good_pages_in_the_dark() -> Result<()> {
+async fn password_reset_is_accessible_in_dark_mode() -> Result<()> {
     forgotten(Window { dark: true, ..Window::default() }).await
 }
 
@@ -34,11 +34,11 @@ async fn forgotten(window: Window) -> Result<()> {
     browser.go(&shop.sign_in()).await?;
     browser.press("a[href*=reset-credentials]").await?;
     browser.find("#kc-reset-password-form").await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     browser.fill("#username", "alice").await?;
     browser.press("#kc-form-buttons").await?;
     browser.find("#password").await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     assert_eq!(mailbox.get(0).await?.to, ["alice@example.com"]);
     Ok(())
 }
@@ -70,7 +70,7 @@ async fn recovery_works_without_script() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_link_of_an_administrator_leads_through_what_he_asks_for() -> Result<()> {
+async fn execute_actions_link_leads_through_the_requested_actions() -> Result<()> {
     let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
     let realm = keyraft.realm("asked", json!({ "smtpServer": mailbox.settings() })).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
@@ -83,12 +83,12 @@ async fn a_link_of_an_administrator_leads_through_what_he_asks_for() -> Result<(
 
     browser.go(&mailbox.get(0).await?.link()?).await?;
     browser.find("#kc-proceed").await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
     browser.press("#kc-proceed").await?;
     browser.fill("#password-new", "carol likes the sea").await?;
     browser.press("#kc-submit").await?;
     browser.find("#kc-info-message").await?;
-    judge(&keyraft, &browser).await?;
+    check_page(&keyraft, &browser).await?;
 
     eventually("the page offers a way on", async || browser.has("main a.primary").await).await?;
     browser.go(&shop.sign_in()).await?;

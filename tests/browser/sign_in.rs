@@ -10,7 +10,7 @@ use crate::KEYRAFT;
 pub(crate) const ALERT: &str = "[role=alert], [id^=input-error], .pf-m-danger";
 
 #[tokio::test]
-async fn a_person_signs_in_to_a_site_of_another_origin() -> Result<()> {
+async fn sign_in_works_across_origins() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("signin", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
@@ -26,7 +26,7 @@ async fn a_person_signs_in_to_a_site_of_another_origin() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_wrong_password_keeps_the_name_and_says_the_same_as_a_wrong_name() -> Result<()> {
+async fn wrong_password_keeps_the_username_and_looks_like_an_unknown_user() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
@@ -54,11 +54,10 @@ async fn a_wrong_password_keeps_the_name_and_says_the_same_as_a_wrong_name() -> 
 }
 
 #[tokio::test]
-async fn a_one_time_code_is_asked_for_and_a_wrong_one_refused() -> Result<()> {
+async fn otp_is_required_and_a_wrong_one_is_rejected() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("code", json!({})).await?;
-    let (alice, shop) =
-        (realm.person_with_codes("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let (alice, shop) = (realm.person_with_otp("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;

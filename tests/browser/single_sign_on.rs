@@ -9,7 +9,7 @@ use crate::KEYRAFT;
 use crate::page::eventually;
 
 #[tokio::test]
-async fn a_second_application_asks_nothing() -> Result<()> {
+async fn single_sign_on_shows_no_login_page_for_a_second_application() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("sso", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -38,7 +38,7 @@ async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
     let alice = realm.person("alice").await?;
     let (shop, bank) =
         (App::start(&realm, "shop", json!({})).await?, App::start(&realm, "bank", json!({})).await?);
-    bank.wants_to_be_told(&realm).await?;
+    bank.enable_back_channel_logout(&realm).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
     browser.sign_in(&alice).await?;
@@ -59,7 +59,7 @@ async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
 }
 
 #[tokio::test]
-async fn signing_out_without_a_hint_asks_first() -> Result<()> {
+async fn logout_without_id_token_hint_needs_confirmation() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("asks", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
@@ -81,7 +81,7 @@ async fn signing_out_without_a_hint_asks_first() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_administrator_signs_somebody_out_everywhere() -> Result<()> {
+async fn admin_logout_ends_all_sessions_of_a_user() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("everywhere", json!({})).await?;
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);

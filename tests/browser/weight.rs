@@ -7,12 +7,12 @@ use serde_json::json;
 use crate::KEYRAFT;
 
 /// The maximum size in bytes, including all resources.
-const MOST: u64 = 20 * 1024;
+const MAX_BYTES: u64 = 20 * 1024;
 /// The maximum number of requests.
-const MOST_REQUESTS: usize = 4;
+const MAX_REQUESTS: usize = 4;
 
 #[tokio::test]
-async fn the_first_page_is_light_and_asks_nobody_else() -> Result<()> {
+async fn login_page_is_small_and_loads_no_third_party_resources() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's page is fifty times as large
@@ -38,9 +38,9 @@ async fn the_first_page_is_light_and_asks_nobody_else() -> Result<()> {
     }
 
     let total: u64 = fetched.iter().map(|(_, bytes)| bytes).sum();
-    assert!(total <= MOST, "{total} bytes: {fetched:#?}");
+    assert!(total <= MAX_BYTES, "{total} bytes: {fetched:#?}");
     assert!(fetched.iter().all(|(_, bytes)| *bytes > 0), "not measured: {fetched:#?}");
-    assert!(fetched.len() <= MOST_REQUESTS, "{fetched:#?}");
+    assert!(fetched.len() <= MAX_REQUESTS, "{fetched:#?}");
     assert!(fetched.iter().all(|(url, _)| url.starts_with(keyraft.url())), "{fetched:#?}");
     Ok(())
 }

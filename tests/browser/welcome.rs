@@ -42,7 +42,7 @@ async fn newcomer() -> Result<(Child, String, Person)> {
 }
 
 #[tokio::test]
-async fn the_first_page_leads_through_a_sign_in_to_the_account_and_out_again() -> Result<()> {
+async fn welcome_page_leads_to_sign_in_account_and_sign_out() -> Result<()> {
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     let (_server, place, administrator) = newcomer().await?;
 

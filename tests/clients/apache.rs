@@ -15,7 +15,7 @@ use crate::{KEYRAFT, SECRET};
 const MODULES: &str = "/usr/lib/apache2/modules";
 
 #[tokio::test]
-async fn apache_lets_in_whom_the_server_knows() -> Result<()> {
+async fn apache_admits_authenticated_users() -> Result<()> {
     let module = Path::new(MODULES).join("mod_auth_openidc.so");
     let Some(apache) = find_program("apache2").filter(|_| module.exists()) else {
         skip("apache2 and libapache2-mod-auth-openidc are not installed");
@@ -32,7 +32,7 @@ async fn apache_lets_in_whom_the_server_knows() -> Result<()> {
     });
     realm.client("apache", client).await?;
     let folder = Child::folder("apache")?;
-    furnish(&folder, port, &realm)?;
+    write_site(&folder, port, &realm)?;
     let mut command = Command::new(apache);
     command.args(["-D", "FOREGROUND", "-f"]).arg(folder.join("apache.conf"));
     let mut server = Child::start("apache", folder, &mut command)?;
@@ -42,7 +42,7 @@ async fn apache_lets_in_whom_the_server_knows() -> Result<()> {
         .await?;
 
     // Apache's own cookies and the server's are both on localhost, in one browser.
-    let mut browser = Agent::new(&keyraft).at_home_on(&keyraft, &site);
+    let mut browser = Agent::new(&keyraft).following_to(&keyraft, &site);
     let secret = format!("{site}/private/page.txt");
     let page = browser.sign_in_to(&secret, &alice).await.with_context(|| server.log())?;
     assert_eq!((page.url.as_str(), page.status), (secret.as_str(), 200), "{}", server.log());
@@ -57,7 +57,7 @@ async fn apache_lets_in_whom_the_server_knows() -> Result<()> {
 }
 
 /// Writes a site with one page for all and one for `alice`.
-fn furnish(folder: &Path, port: u16, realm: &Realm<'_>) -> Result<()> {
+fn write_site(folder: &Path, port: u16, realm: &Realm<'_>) -> Result<()> {
     let root = folder.join("site");
     std::fs::create_dir_all(root.join("private"))?;
     std::fs::write(root.join("public.txt"), "for all\n")?;

@@ -10,7 +10,7 @@ use crate::script::Script;
 use crate::{CALLBACK, KEYRAFT, SECRET, shop};
 
 #[tokio::test]
-async fn authlib_goes_all_the_way() -> Result<()> {
+async fn authlib_completes_the_session_lifecycle() -> Result<()> {
     if find_program("python3").is_none() {
         skip("python3 is not installed");
         return Ok(());

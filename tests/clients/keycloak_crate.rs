@@ -19,13 +19,13 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::KEYRAFT;
-use crate::witness::Witness;
+use crate::recorder::Recorder;
 
 /// Reads that fail, by the crate's method names: not implemented (501) or not found.
 const REFUSED: &str = include_str!("keycloak_crate/refused.txt");
 
 /// The identifiers of the entities that `populate` creates.
-struct Made {
+struct Entities {
     realm: String,
     client: String,
     scope: String,
@@ -45,14 +45,14 @@ struct Made {
 
 /// The results of the reads.
 #[derive(Default)]
-struct Found {
+struct ReadResults {
     read: usize,
     refused: BTreeMap<&'static str, u16>,
     /// Answers that do not fit the crate's types.
-    strange: Vec<String>,
+    mismatched: Vec<String>,
 }
 
-impl Found {
+impl ReadResults {
     fn note<T>(&mut self, name: &'static str, answer: Result<T, KeycloakError>) {
         match answer {
             Ok(_) => self.read += 1,
@@ -61,7 +61,7 @@ impl Found {
             }
             Err(KeycloakError::ReqwestFailure(error)) => {
                 let cause = std::error::Error::source(&error).map(ToString::to_string);
-                self.strange.push(format!("{name}: {error} {}", cause.unwrap_or_default()));
+                self.mismatched.push(format!("{name}: {error} {}", cause.unwrap_or_default()));
             }
         }
     }
@@ -85,7 +85,7 @@ fn id(answer: &DefaultResponse) -> Result<String> {
 }
 
 /// Creates a realm with a client, roles, a group, a user, a mapper, and one of every other readable entity.
-async fn story(admin: &KeycloakAdmin, realm: &str) -> Result<Made> {
+async fn populate(admin: &KeycloakAdmin, realm: &str) -> Result<Entities> {
     admin
         .post(body(json!({
             "realm": realm, "enabled": true, "sslRequired": "none", "organizationsEnabled": true,
@@ -167,7 +167,7 @@ async fn story(admin: &KeycloakAdmin, realm: &str) -> Result<Made> {
     });
     let component = id(&admin.realm_components_post(realm, body(key)?).await?)?;
     let realm = realm.to_owned();
-    Ok(Made {
+    Ok(Entities {
         realm,
         client,
         scope,
@@ -226,12 +226,12 @@ async fn sign_in(realm: &Realm<'_>, password: &str) -> Result<Value> {
 async fn the_keycloak_crate_manages_the_server() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let mailbox = Arc::new(Mailbox::start().await?);
-    let witness = Witness::of(&keyraft, Some(&mailbox)).await?;
+    let recorder = Recorder::of(&keyraft, Some(&mailbox)).await?;
     let realm = keyraft.realm_to_be("typed");
     let http = keyraft.http().clone();
-    let token = KeycloakAdminToken::acquire(witness.url(), "admin", "admin", &http).await?;
-    let admin = KeycloakAdmin::new(witness.url(), token, http);
-    let made = story(&admin, realm.name()).await?;
+    let token = KeycloakAdminToken::acquire(recorder.url(), "admin", "admin", &http).await?;
+    let admin = KeycloakAdmin::new(recorder.url(), token, http);
+    let made = populate(&admin, realm.name()).await?;
 
     let claims = sign_in(&realm, "alice likes long walks").await?;
     assert_eq!((&claims["preferred_username"], &claims["sub"]), (&json!("alice"), &json!(made.user)));
@@ -239,7 +239,7 @@ async fn the_keycloak_crate_manages_the_server() -> Result<()> {
     assert_eq!(claims["resource_access"]["shop"]["roles"], json!(["refund"]));
     assert!(claims["realm_access"]["roles"].as_array().is_some_and(|roles| roles.contains(&json!("buyer"))));
 
-    let mut found = Found::default();
+    let mut found = ReadResults::default();
     realm::all(&admin, &made, &mut found).await;
     clients::all(&admin, &made, &mut found).await;
     later::all(&admin, &made, &mut found).await;
@@ -247,14 +247,14 @@ async fn the_keycloak_crate_manages_the_server() -> Result<()> {
 
     // The crate takes XML and YAML for JSON there, where a server has them.
     let others = ["generate_example_saml_response", "realm_workflows"];
-    found.strange.retain(|name| !others.iter().any(|other| name.contains(other)));
-    assert_eq!(found.strange, Vec::<String>::new());
+    found.mismatched.retain(|name| !others.iter().any(|other| name.contains(other)));
+    assert_eq!(found.mismatched, Vec::<String>::new());
     if keyraft.is_own() {
         let refused: Vec<String> =
             found.refused.iter().map(|(name, status)| format!("{name} {status}")).collect();
         let expected: Vec<&str> = REFUSED.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(refused, expected);
-        witness.check("keycloak_crate/shown.txt").await?;
+        recorder.check("keycloak_crate/shown.txt").await?;
     }
     assert!(found.read > 100, "{}", found.read);
     Ok(())

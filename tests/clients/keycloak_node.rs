@@ -8,8 +8,8 @@ use keyraft_harness::{Keyraft, Mailbox, find_program, folder, node_modules, skip
 use serde_json::{Map, Value, json};
 
 use crate::KEYRAFT;
+use crate::recorder::Recorder;
 use crate::script::{Script, managed};
-use crate::witness::Witness;
 
 /// Methods that this release answers with 501, one name per line.
 const UNBUILT: &str = include_str!("node/unbuilt.txt");
@@ -32,7 +32,7 @@ fn expected() -> Map<String, Value> {
 
 // The mailbox is served while the program is waited for.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_admin_client_of_keycloak_manages_the_server() -> Result<()> {
+async fn keycloak_admin_client_for_node_manages_the_server() -> Result<()> {
     let Some(node) = find_program("node").filter(|_| find_program("npm").is_some()) else {
         skip("node and npm are not installed");
         return Ok(());
@@ -44,13 +44,13 @@ async fn the_admin_client_of_keycloak_manages_the_server() -> Result<()> {
     }
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let mailbox = Arc::new(Mailbox::start().await?);
-    let witness = Witness::of(&keyraft, Some(&mailbox)).await?;
+    let recorder = Recorder::of(&keyraft, Some(&mailbox)).await?;
     let realm = keyraft.realm_to_be("console");
 
     let program = packages.join("keycloak_admin.js");
     let mut script = Script::start(Command::new(node).arg(program).current_dir(packages))?;
     script.say(&json!({
-        "url": witness.url(), "realm": realm.name(), "smtp": mailbox.settings(),
+        "url": recorder.url(), "realm": realm.name(), "smtp": mailbox.settings(),
         "certificate": rcgen::generate_simple_self_signed(["shop".to_owned()])?.cert.pem(),
     }))?;
 
@@ -59,7 +59,7 @@ async fn the_admin_client_of_keycloak_manages_the_server() -> Result<()> {
     assert_eq!(found["uncalled"], json!([]));
     if keyraft.is_own() {
         assert_eq!(found["refused"], Value::Object(expected()));
-        witness.check("node/shown.txt").await?;
+        recorder.check("node/shown.txt").await?;
     }
     Ok(())
 }

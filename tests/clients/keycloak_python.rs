@@ -8,8 +8,8 @@ use keyraft_harness::{Keyraft, Mailbox, find_program, folder, python_with, skip}
 use serde_json::{Value, json};
 
 use crate::KEYRAFT;
+use crate::recorder::Recorder;
 use crate::script::{Script, managed};
-use crate::witness::Witness;
 
 /// Methods that this release answers with 501, one name per line.
 const UNBUILT: &str = include_str!("python/unbuilt.txt");
@@ -31,12 +31,12 @@ async fn python_keycloak_manages_the_server() -> Result<()> {
     let python = python_with("clients", &source.join("requirements.txt"))?;
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let mailbox = Arc::new(Mailbox::start().await?);
-    let witness = Witness::of(&keyraft, Some(&mailbox)).await?;
+    let recorder = Recorder::of(&keyraft, Some(&mailbox)).await?;
     let realm = keyraft.realm_to_be("python");
 
     let mut script = Script::start(Command::new(python).arg(source.join("keycloak_admin.py")))?;
     script.say(
-        &json!({ "url": format!("{}/", witness.url()), "realm": realm.name(), "smtp": mailbox.settings() }),
+        &json!({ "url": format!("{}/", recorder.url()), "realm": realm.name(), "smtp": mailbox.settings() }),
     )?;
 
     assert_eq!(script.hear()?, managed());
@@ -46,7 +46,7 @@ async fn python_keycloak_manages_the_server() -> Result<()> {
         let unbuilt: Vec<&str> = UNBUILT.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(found["unbuilt"], json!(unbuilt));
         assert_eq!(found["refused"], refused());
-        witness.check("python/shown.txt").await?;
+        recorder.check("python/shown.txt").await?;
     }
     assert_eq!(mailbox.all().len(), 2);
     Ok(())

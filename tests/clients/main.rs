@@ -18,10 +18,10 @@ mod keycloak_python;
 mod oauth2_proxy;
 mod openid_client;
 mod openidconnect;
+mod recorder;
 mod schemathesis;
 mod script;
 mod terraform;
-mod witness;
 
 use anyhow::Result;
 use keyraft_harness::Realm;

@@ -25,11 +25,11 @@ async fn oauth2_proxy_shows_a_page_only_to_users_with_the_role() -> Result<()> {
     let (proxy, site) = start(Command::new(program), &realm).await?;
     let page = format!("{site}/page.txt");
 
-    let mut browser = Agent::new(&keyraft).at_home_on(&keyraft, &site);
+    let mut browser = Agent::new(&keyraft).following_to(&keyraft, &site);
     let shown = browser.sign_in_to(&page, &alice).await.with_context(|| proxy.log())?;
     assert_eq!((shown.url.as_str(), shown.body.as_str()), (page.as_str(), "for readers"), "{}", proxy.log());
 
-    let mut other = Agent::new(&keyraft).at_home_on(&keyraft, &site);
+    let mut other = Agent::new(&keyraft).following_to(&keyraft, &site);
     let mut form = other.open(&page).await?.form()?;
     form.fill("username", &bob.name);
     form.fill("password", &bob.password);

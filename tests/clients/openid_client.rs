@@ -24,7 +24,7 @@ fn program(name: &str) -> Result<Option<Script>> {
 }
 
 #[tokio::test]
-async fn openid_client_goes_all_the_way() -> Result<()> {
+async fn openid_client_completes_the_session_lifecycle() -> Result<()> {
     let Some(mut application) = program("openid_client.js")? else { return Ok(()) };
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("node", json!({})).await?;
@@ -59,7 +59,7 @@ async fn openid_client_goes_all_the_way() -> Result<()> {
 }
 
 #[tokio::test]
-async fn openid_client_signs_its_requests_and_checks_what_comes_back() -> Result<()> {
+async fn openid_client_signs_requests_and_verifies_responses() -> Result<()> {
     let Some(mut application) = program("openid_client_signed.js")? else { return Ok(()) };
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("signed", json!({})).await?;

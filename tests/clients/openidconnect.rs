@@ -1,7 +1,7 @@
 //! The `openidconnect` crate.
 
 use anyhow::{Context as _, Result};
-use keyraft_harness::{Agent, Begun, Keyraft, Person, Realm, Rp, Tokens, skip};
+use keyraft_harness::{Agent, Keyraft, PendingLogin, Person, Realm, Rp, Tokens, skip};
 use openidconnect::core::{CoreDeviceAuthorizationResponse, CoreUserInfoClaims};
 use openidconnect::{
     AccessToken, DeviceAuthorizationUrl, IntrospectionUrl, OAuth2TokenResponse as _, ResourceOwnerPassword,
@@ -17,13 +17,13 @@ async fn library(realm: &Realm<'_>) -> Result<Rp> {
 }
 
 async fn signed_in(rp: &Rp, agent: &mut Agent, person: &Person) -> Result<Tokens> {
-    let (url, begun): (_, Begun) = rp.begin();
+    let (url, begun): (_, PendingLogin) = rp.begin();
     let callback = agent.sign_in(url.as_str(), person).await?;
     rp.finish(&callback, begun).await
 }
 
 #[tokio::test]
-async fn a_code_becomes_tokens_that_the_crate_accepts() -> Result<()> {
+async fn openidconnect_crate_redeems_a_code() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("crate", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -42,7 +42,7 @@ async fn a_code_becomes_tokens_that_the_crate_accepts() -> Result<()> {
 }
 
 #[tokio::test]
-async fn tokens_are_refreshed_looked_at_and_given_back() -> Result<()> {
+async fn openidconnect_crate_refreshes_introspects_and_revokes() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("tokens", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -73,7 +73,7 @@ async fn tokens_are_refreshed_looked_at_and_given_back() -> Result<()> {
 }
 
 #[tokio::test]
-async fn signing_out_ends_the_session_and_comes_back() -> Result<()> {
+async fn rp_initiated_logout_ends_the_session_and_redirects() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("out", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -96,7 +96,7 @@ async fn signing_out_ends_the_session_and_comes_back() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_service_and_a_script_get_tokens_without_a_browser() -> Result<()> {
+async fn client_credentials_and_password_grants_need_no_browser() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("direct", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -120,7 +120,7 @@ async fn a_service_and_a_script_get_tokens_without_a_browser() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_device_gets_in_by_a_code_typed_elsewhere() -> Result<()> {
+async fn openidconnect_crate_completes_the_device_grant() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("device", json!({})).await?;
     let alice = realm.person("alice").await?;

@@ -21,7 +21,7 @@ const EXCEPT: &str =
     "^/admin/realms(/\\{realm\\})?$|Email|-email$|testSMTPConnection|client-description-converter";
 
 #[tokio::test]
-async fn no_request_that_the_description_allows_makes_the_server_fail() -> Result<()> {
+async fn generated_admin_requests_cause_no_server_error() -> Result<()> {
     if find_program("python3").is_none() {
         skip("python3 is not installed");
         return Ok(());

@@ -17,7 +17,7 @@ use crate::KEYRAFT;
 const EXAMPLES: &str = include_str!("terraform/examples.txt");
 
 #[tokio::test]
-async fn what_the_documentation_of_the_terraform_provider_shows_works() -> Result<()> {
+async fn terraform_provider_examples_apply_without_drift() -> Result<()> {
     let Some(provider) = std::env::var_os("KEYRAFT_TERRAFORM_PROVIDER").map(PathBuf::from) else {
         skip("KEYRAFT_TERRAFORM_PROVIDER names no checkout of the provider");
         return Ok(());

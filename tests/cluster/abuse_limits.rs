@@ -5,7 +5,7 @@ use futures::future::try_join_all;
 use keyraft_harness::{Nodes, Person};
 use serde_json::json;
 
-use super::{at_last, shop::Shop};
+use super::{retry, shop::Shop};
 
 const LIMIT: usize = 5;
 
@@ -21,7 +21,7 @@ pub(crate) async fn failed_logins_are_counted_across_nodes(nodes: &Nodes) -> Res
     let shop = Shop::open(nodes, &realm, "shop", json!({})).await?;
     let alice = realm.person("alice").await?;
     let status = async |place: usize, person: &Person| {
-        at_last(async || {
+        retry(async || {
             let reply = shop.sign_in(place, person, "openid").await?;
             ensure!(reply.status != 503, "{reply:?}");
             Ok(reply.status)

@@ -3,15 +3,15 @@
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use keyraft_harness::{App, Browser, Front, Nodes, Setup, Window};
+use keyraft_harness::{App, Browser, LoadBalancer, Nodes, Setup, Window};
 use serde_json::json;
 
 use super::{ran, skipped};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_browser_goes_on_at_another_node_when_its_own_is_killed() -> Result<()> {
+async fn browser_login_continues_on_another_node_after_a_crash() -> Result<()> {
     let began = Instant::now();
-    let front = Front::start().await?;
+    let front = LoadBalancer::start().await?;
     let setup = Setup::three().with("KC_HOSTNAME", &front.url());
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
         skipped();

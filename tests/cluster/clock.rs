@@ -7,7 +7,7 @@ use keyraft_harness::{Nodes, Setup};
 use serde_json::{Value, json};
 
 use super::shop::{Reply, Shop, now_ms};
-use super::{is_whole, ran, skipped};
+use super::{is_healthy, ran, skipped};
 
 /// An hour, in milliseconds.
 const HOUR: i64 = 3_600_000;
@@ -22,7 +22,7 @@ fn is_noticed(status: &Value, name: &str) -> bool {
 }
 
 /// Checks that all sessions work on every node. A node may answer 503, but never reject one.
-async fn all_go_on(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> Result<()> {
+async fn check_sessions_refresh(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> Result<()> {
     let began = Instant::now();
     for place in 0..nodes.count() {
         for token in kept {
@@ -30,7 +30,7 @@ async fn all_go_on(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> R
                 let reply = shop.refresh(place, token).await;
                 match reply.as_ref().map(|reply| reply.status) {
                     Ok(200) => {
-                        is_of_now(&reply?).with_context(|| format!("{what}, node {place}"))?;
+                        check_issued_now(&reply?).with_context(|| format!("{what}, node {place}"))?;
                         break;
                     }
                     Ok(503) | Err(_) if began.elapsed() < Duration::from_mins(1) => {
@@ -45,7 +45,7 @@ async fn all_go_on(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> R
 }
 
 /// Checks that a token's `iat` is the true time, regardless of the issuing node's clock.
-fn is_of_now(reply: &Reply) -> Result<()> {
+fn check_issued_now(reply: &Reply) -> Result<()> {
     let issued = reply.claims()?["iat"].as_i64().context("a token says when it was issued")?;
     let off = (issued * 1_000 - now_ms()?).abs();
     ensure!(off < NEAR, "issued {off} ms from now");
@@ -53,7 +53,7 @@ fn is_of_now(reply: &Reply) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clock_that_is_an_hour_off_ends_nothing_early_and_leads_no_more() -> Result<()> {
+async fn clock_skew_expires_nothing_early_and_moves_leadership() -> Result<()> {
     let began = Instant::now();
     let setup = Setup { clocks: true, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
@@ -68,7 +68,7 @@ async fn a_clock_that_is_an_hour_off_ends_nothing_early_and_leads_no_more() -> R
     let mut kept = Vec::new();
     for place in 0..3 {
         let reply = shop.sign_in(place, &alice, "openid").await?;
-        is_of_now(&reply)?;
+        check_issued_now(&reply)?;
         kept.push(reply.text("refresh_token")?.to_owned());
     }
 
@@ -79,20 +79,21 @@ async fn a_clock_that_is_an_hour_off_ends_nothing_early_and_leads_no_more() -> R
         nodes.until(other, "the clock is noticed", |status| is_noticed(status, &name)).await?;
         nodes.until(other, "another leads", |status| status["leader"] != name.as_str()).await?;
         ensure!(nodes.log(place).contains("clock is off"), "no alarm:\n{}", nodes.log(place));
-        all_go_on(&shop, &nodes, &kept, &format!("a clock that is {off} ms off")).await?;
+        check_sessions_refresh(&shop, &nodes, &kept, &format!("a clock that is {off} ms off")).await?;
 
         // After a restart it has had no leader contact, and has only its wall clock.
         nodes.kill(place)?;
         nodes.start_again(place)?;
         nodes.until(other, "it is back, and noticed", |status| is_noticed(status, &name)).await?;
-        all_go_on(&shop, &nodes, &kept, &format!("started with a clock that is {off} ms off")).await?;
+        check_sessions_refresh(&shop, &nodes, &kept, &format!("started with a clock that is {off} ms off"))
+            .await?;
 
         nodes.step_clock(place, 0)?;
         nodes.ready(place).await?;
         let reply = shop.sign_in(place, &alice, "openid").await?;
         ensure!(reply.status == 200, "after the step is undone logins work at once: {reply:?}");
-        is_of_now(&reply)?;
-        nodes.until(other, "all are well", is_whole).await?;
+        check_issued_now(&reply)?;
+        nodes.until(other, "all are well", is_healthy).await?;
     }
     ran("a clock an hour off, on the leader and on a follower, stepping", began);
 
@@ -107,7 +108,7 @@ async fn a_clock_that_is_an_hour_off_ends_nothing_early_and_leads_no_more() -> R
     for place in [0, 2] {
         nodes.ready(place).await?;
     }
-    all_go_on(&shop, &nodes, &kept, "all started, one with a clock an hour off").await?;
+    check_sessions_refresh(&shop, &nodes, &kept, "all started, one with a clock an hour off").await?;
     ran("a full stop, and one clock an hour off at the start", began);
     Ok(())
 }

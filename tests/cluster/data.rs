@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::future::join_all;
 use http::Method;
-use keyraft_harness::{Agent, Keyraft, Nodes, Person, Realm, Weather};
+use keyraft_harness::{Agent, Condition, Keyraft, Nodes, Person, Realm};
 use serde_json::{Value, json};
 
 use super::shop::{Reply, Shop, now_ms, sid};
@@ -43,7 +43,7 @@ async fn change(server: &Keyraft, realm: &Realm<'_>, path: &str, body: Value) ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_an_administrator_changes_at_one_node_holds_at_all_when_he_is_answered() -> Result<()> {
+async fn admin_write_is_visible_on_all_nodes_once_acknowledged() -> Result<()> {
     let began = Instant::now();
     let Some(nodes) = three().await? else { return Ok(()) };
     let server = nodes.server(0)?;
@@ -146,7 +146,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
 
 /// Checks a node during a database outage: sessions work as before, cached users can sign in, and uncached users get
 /// 503 rather than a rejection.
-async fn while_away(
+async fn check_during_outage(
     shop: &Shop,
     place: usize,
     (known, unknown): (&Person, &Person),
@@ -166,7 +166,7 @@ async fn while_away(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_is_away_keeps_nobody_out_who_is_known_and_gets_everything_later() -> Result<()> {
+async fn database_outage_serves_cached_users_and_persists_afterwards() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = Nodes::start_behind_proxy(env!("CARGO_BIN_EXE_keyraft"), 3).await? else {
         skipped();
@@ -183,11 +183,11 @@ async fn a_database_that_is_away_keeps_nobody_out_who_is_known_and_gets_everythi
 
     let away = Instant::now();
     let (mut late, mut slowest) = (Vec::new(), Duration::ZERO);
-    for weather in [Weather::Silent, Weather::Broken] {
-        nodes.weather(weather);
+    for weather in [Condition::Silent, Condition::Broken] {
+        nodes.set_database_condition(weather);
         let until = away.elapsed() + Duration::from_millis(7_500);
         for _ in 0..2 {
-            let asked = (0..3).map(|place| while_away(&shop, place, (&alice, &bob), &early[place]));
+            let asked = (0..3).map(|place| check_during_outage(&shop, place, (&alice, &bob), &early[place]));
             for answered in join_all(asked).await {
                 let (known, took) = answered.with_context(|| format!("{weather:?}"))?;
                 late.push(known);
@@ -198,7 +198,7 @@ async fn a_database_that_is_away_keeps_nobody_out_who_is_known_and_gets_everythi
     }
     let form = [("refresh_token", early[0].text("refresh_token")?)];
     ensure!(shop.post(1, "logout", &form).await?.status == 204, "an end waits for no database");
-    nodes.weather(Weather::Clear);
+    nodes.set_database_condition(Condition::Clear);
 
     let back = Instant::now();
     for place in 0..3 {
@@ -224,7 +224,7 @@ async fn a_database_that_is_away_keeps_nobody_out_who_is_known_and_gets_everythi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_disks_lost_and_the_database_kept_keeps_everybody_signed_in() -> Result<()> {
+async fn sessions_survive_the_loss_of_all_disks_through_the_database() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let server = nodes.server(0)?;

@@ -4,16 +4,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use http::Method;
-use keyraft_harness::{Nodes, Person, Weather, skip};
+use keyraft_harness::{Condition, Nodes, Person, skip};
 use serde_json::json;
 
 use super::data::{followed, row};
 use super::shop::{Reply, Shop, sid};
-use super::{at_last, ran, skipped};
+use super::{ran, retry, skipped};
 
 /// Signs in at a node, retrying on 503.
 async fn signed_in(shop: &Shop, place: usize, person: &Person) -> Result<Reply> {
-    at_last(async || {
+    retry(async || {
         let reply = shop.sign_in(place, person, "openid").await?;
         ensure!(reply.status == 200, "node {place}: {reply:?}");
         Ok(reply)
@@ -22,9 +22,9 @@ async fn signed_in(shop: &Shop, place: usize, person: &Person) -> Result<Reply> 
 }
 
 /// Checks that refreshing the session gives this status on every node.
-async fn is_heard(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
+async fn expect_everywhere(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
     for place in 0..3 {
-        let reply = at_last(async || {
+        let reply = retry(async || {
             let reply = shop.refresh(place, tokens.text("refresh_token")?).await?;
             ensure!(reply.status != 503, "node {place}: {reply:?}");
             Ok(reply)
@@ -36,15 +36,15 @@ async fn is_heard(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
 }
 
 /// Only the leader loses the database: another node writes the rows, and logins work everywhere.
-async fn away_for_one(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
+async fn unreachable_for_leader(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
     let began = Instant::now();
     let leader = nodes.leader().await?;
-    nodes.weather_at(leader, Weather::Broken);
+    nodes.set_database_condition_at(leader, Condition::Broken);
     for place in 0..3 {
         let tokens = signed_in(shop, place, alice).await?;
         followed(nodes, &sid(&tokens)?, false, false).await?;
     }
-    nodes.weather_at(leader, Weather::Clear);
+    nodes.set_database_condition_at(leader, Condition::Clear);
     ran("the database away for the leader alone", began);
     Ok(())
 }
@@ -63,14 +63,14 @@ async fn read_only(nodes: &Nodes, shop: &Shop, alice: &Person, path: &str) -> Re
     let mut kept = Vec::new();
     for place in 0..3 {
         kept.push(signed_in(shop, place, alice).await?);
-        is_heard(shop, &kept[place], 200).await?;
+        expect_everywhere(shop, &kept[place], 200).await?;
     }
     ensure!(change().await? == 503, "what cannot be written now is 503");
     nodes.database().refuse_writes(false)?;
     for tokens in &kept {
         followed(nodes, &sid(tokens)?, false, false).await?;
     }
-    at_last(async || {
+    retry(async || {
         let status = change().await?;
         ensure!(status == 201, "{status}");
         Ok(())
@@ -87,28 +87,28 @@ async fn put_back(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
     for tokens in [&ended, &kept] {
         followed(nodes, &sid(tokens)?, false, false).await?;
     }
-    nodes.weather(Weather::Broken);
+    nodes.set_database_condition(Condition::Broken);
     nodes.database().back_up()?;
-    nodes.weather(Weather::Clear);
+    nodes.set_database_condition(Condition::Clear);
     let out = shop.post(2, "logout", &[("refresh_token", ended.text("refresh_token")?)]).await?;
     ensure!(out.status == 204, "{out:?}");
     let late = signed_in(shop, 2, alice).await?;
     followed(nodes, &sid(&ended)?, false, true).await?;
     followed(nodes, &sid(&late)?, false, false).await?;
 
-    nodes.weather(Weather::Broken);
+    nodes.set_database_condition(Condition::Broken);
     nodes.database().put_back()?;
     let is_older = row(nodes, &sid(&ended)?, false)?.is_some_and(|(has_ended, _)| !has_ended)
         && row(nodes, &sid(&late)?, false)?.is_none();
     ensure!(is_older, "the backup is of before");
-    nodes.weather(Weather::Clear);
+    nodes.set_database_condition(Condition::Clear);
 
     let (ended_sid, late_sid) = (sid(&ended)?, sid(&late)?);
-    at_last(async || followed(nodes, &ended_sid, false, true).await).await?;
-    at_last(async || followed(nodes, &late_sid, false, false).await).await?;
-    is_heard(shop, &ended, 400).await?;
-    is_heard(shop, &kept, 200).await?;
-    is_heard(shop, &late, 200).await?;
+    retry(async || followed(nodes, &ended_sid, false, true).await).await?;
+    retry(async || followed(nodes, &late_sid, false, false).await).await?;
+    expect_everywhere(shop, &ended, 400).await?;
+    expect_everywhere(shop, &kept, 200).await?;
+    expect_everywhere(shop, &late, 200).await?;
     let has_alarm = (0..3).any(|place| nodes.log(place).contains("older than what was written to it"));
     ensure!(has_alarm, "nobody says that the database is an older one");
     ran("an older backup of the database put back under nodes that run", began);
@@ -116,7 +116,7 @@ async fn put_back(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_fails_one_node_takes_no_writes_or_is_an_older_one_signs_nobody_out() -> Result<()> {
+async fn sessions_survive_an_unreachable_read_only_or_restored_database() -> Result<()> {
     let Some(nodes) = Nodes::start_behind_proxy(env!("CARGO_BIN_EXE_keyraft"), 3).await? else {
         skipped();
         return Ok(());
@@ -127,7 +127,7 @@ async fn a_database_that_fails_one_node_takes_no_writes_or_is_an_older_one_signs
     for place in 0..3 {
         signed_in(&shop, place, &alice).await?;
     }
-    away_for_one(&nodes, &shop, &alice).await?;
+    unreachable_for_leader(&nodes, &shop, &alice).await?;
     if nodes.database().is_cockroach() {
         skip("a read-only or restored database is set up with commands of PostgreSQL");
         return Ok(());

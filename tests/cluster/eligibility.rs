@@ -2,16 +2,16 @@
 
 use anyhow::{Result, ensure};
 use http::Method;
-use keyraft_harness::{Nodes, Weather};
+use keyraft_harness::{Condition, Nodes};
 use serde_json::json;
 
 use super::shop::{Reply, Shop};
-use super::{at_last, skipped};
+use super::{retry, skipped};
 
 /// Checks the first definite answer of each node to a refresh.
 async fn expect_everywhere(shop: &Shop, tokens: &Reply, status: u16) -> Result<()> {
     for node in [1, 2, 0] {
-        let reply = at_last(async || {
+        let reply = retry(async || {
             let reply = shop.refresh(node, tokens.text("refresh_token")?).await?;
             ensure!(reply.status != 503, "node {node}: {reply:?}");
             Ok(reply)
@@ -52,8 +52,8 @@ async fn eligibility_holds_on_every_node_and_without_the_database() -> Result<()
     let disabled = json!({ "name": "acme", "enabled": false });
     server.admin(Method::PUT, &realm.path("/organizations/acme"), Some(disabled)).await?;
 
-    for weather in [Weather::Clear, Weather::Broken] {
-        nodes.weather(weather);
+    for weather in [Condition::Clear, Condition::Broken] {
+        nodes.set_database_condition(weather);
         expect_everywhere(&shop, &managed, 400).await?;
         expect_everywhere(&shop, &unmanaged, 200).await?;
     }

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::{join_all, try_join_all};
-use keyraft_harness::{Agent, Did, Nodes, Person, Realm, Seen, Setup, violation};
+use keyraft_harness::{Agent, Nodes, Observation, Op, Person, Realm, Setup, violation};
 use serde_json::json;
 
 use super::shop::{Reply, Shop};
@@ -59,15 +59,15 @@ const FAULTS: [Fault; 8] = [
 ];
 
 /// The recorded history of operations.
-struct Notebook {
+struct History {
     began: Instant,
-    seen: Mutex<Vec<Seen>>,
+    seen: Mutex<Vec<Observation>>,
     over: AtomicBool,
     answered: AtomicU64,
     refused: AtomicU64,
 }
 
-impl Notebook {
+impl History {
     fn new() -> Arc<Self> {
         let (seen, over) = (Mutex::default(), AtomicBool::new(false));
         Arc::new(Self {
@@ -87,24 +87,24 @@ impl Notebook {
         self.over.load(Ordering::Relaxed)
     }
 
-    fn note(&self, (key, place): (&str, usize), did: Did, from: u64, is_answered: bool) {
+    fn note(&self, (key, place): (&str, usize), did: Op, from: u64, is_answered: bool) {
         let until = is_answered.then(|| self.now());
         let counter = if is_answered { &self.answered } else { &self.refused };
         counter.fetch_add(1, Ordering::Relaxed);
-        let seen = Seen { key: key.to_owned(), place, did, from, until };
+        let seen = Observation { key: key.to_owned(), place, did, from, until };
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).push(seen);
     }
 
     /// Removes and returns all recorded operations.
-    fn take(&self) -> Vec<Seen> {
+    fn take(&self) -> Vec<Observation> {
         std::mem::take(&mut *self.seen.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
 /// A seeded random number generator.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from((self.0 >> 33) % (bound as u64)).unwrap_or(0)
@@ -112,7 +112,7 @@ impl Dice {
 }
 
 /// Returns a definite reply, or `None` for a connection error or 503.
-fn heard(reply: Result<Reply>) -> Result<Option<Reply>> {
+fn definite(reply: Result<Reply>) -> Result<Option<Reply>> {
     match reply {
         Ok(reply) if reply.status == 503 => Ok(None),
         Ok(reply) if reply.status == 500 => bail!("a node is at its wits' end: {reply:?}"),
@@ -122,37 +122,37 @@ fn heard(reply: Result<Reply>) -> Result<Option<Reply>> {
 }
 
 /// Reads whether a session is active by refreshing it.
-async fn read(shop: &Shop, notebook: &Notebook, (key, place): (&str, usize), token: &str) -> Result<()> {
-    let from = notebook.now();
-    let Some(reply) = heard(shop.refresh(place, token).await)? else { return Ok(()) };
+async fn read(shop: &Shop, history_log: &History, (key, place): (&str, usize), token: &str) -> Result<()> {
+    let from = history_log.now();
+    let Some(reply) = definite(shop.refresh(place, token).await)? else { return Ok(()) };
     let did = match reply.status {
-        200 => Did::Read(0),
-        400 => Did::Read(1),
+        200 => Op::Read(0),
+        400 => Op::Read(1),
         _ => bail!("a refresh at node {place}: {reply:?}"),
     };
-    notebook.note((key, place), did, from, true);
+    history_log.note((key, place), did, from, true);
     Ok(())
 }
 
 /// Signs in, uses the session at all nodes, signs out at one, and tries the session everywhere again.
-async fn visit(shop: &Shop, notebook: &Notebook, alice: &Person, number: u64) -> Result<()> {
-    let mut dice = Dice(number);
-    let Some(reply) = heard(shop.sign_in(dice.below(3), alice, "openid").await)? else { return Ok(()) };
+async fn visit(shop: &Shop, history_log: &History, alice: &Person, number: u64) -> Result<()> {
+    let mut rng = Rng(number);
+    let Some(reply) = definite(shop.sign_in(rng.below(3), alice, "openid").await)? else { return Ok(()) };
     ensure!(reply.status == 200, "signing in: {reply:?}");
     let (token, key) = (reply.text("refresh_token")?.to_owned(), format!("session-{number}"));
-    let at = |place| read(shop, notebook, (&key, place), &token);
-    for _ in 0..2 + dice.below(3) {
-        at(dice.below(3)).await?;
+    let at = |place| read(shop, history_log, (&key, place), &token);
+    for _ in 0..2 + rng.below(3) {
+        at(rng.below(3)).await?;
     }
-    let place = dice.below(3);
+    let place = rng.below(3);
     let out = async {
-        let from = notebook.now();
-        let reply = heard(shop.post(place, "logout", &[("refresh_token", &token)]).await)?;
+        let from = history_log.now();
+        let reply = definite(shop.post(place, "logout", &[("refresh_token", &token)]).await)?;
         ensure!(
             reply.as_ref().is_none_or(|reply| reply.status == 204),
             "signing out at node {place}: {reply:?}"
         );
-        notebook.note((&key, place), Did::Write(1), from, reply.is_some());
+        history_log.note((&key, place), Op::Write(1), from, reply.is_some());
         Ok::<_, anyhow::Error>(())
     };
     // While it ends, others use it.
@@ -166,17 +166,17 @@ async fn visit(shop: &Shop, notebook: &Notebook, alice: &Person, number: u64) ->
 }
 
 /// A code is redeemed at all nodes at once.
-async fn redeem(shop: &Shop, notebook: &Notebook, code: &str, number: u64) -> Result<()> {
+async fn redeem(shop: &Shop, history_log: &History, code: &str, number: u64) -> Result<()> {
     let key = format!("code-{number}");
     let at = async |place: usize| {
-        let from = notebook.now();
-        let reply = heard(shop.redeem(place, code).await)?;
+        let from = history_log.now();
+        let reply = definite(shop.redeem(place, code).await)?;
         let did = match reply.as_ref().map(|reply| reply.status) {
-            None | Some(200) => Did::Took,
-            Some(400) => Did::Refused,
+            None | Some(200) => Op::Took,
+            Some(400) => Op::Refused,
             _ => bail!("redeeming at node {place}: {reply:?}"),
         };
-        notebook.note((&key, place), did, from, reply.is_some());
+        history_log.note((&key, place), did, from, reply.is_some());
         Ok(())
     };
     try_join_all((0..3).map(at)).await?;
@@ -188,10 +188,10 @@ async fn redeem(shop: &Shop, notebook: &Notebook, code: &str, number: u64) -> Re
 }
 
 /// Runs user sessions until the round ends.
-async fn crowd(shop: &Shop, notebook: &Notebook, alice: &Person, first: u64) -> Result<()> {
+async fn crowd(shop: &Shop, history_log: &History, alice: &Person, first: u64) -> Result<()> {
     let mut number = first;
-    while !notebook.is_over() {
-        visit(shop, notebook, alice, number).await?;
+    while !history_log.is_over() {
+        visit(shop, history_log, alice, number).await?;
         number += 1;
         // Avoids a busy loop while nodes are unreachable.
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -227,7 +227,7 @@ async fn disturb(nodes: &mut Nodes, fault: Fault, place: usize) -> Result<()> {
 }
 
 /// Retries a step between two faults, because a busy machine may answer 503.
-async fn at_last<T>(mut what: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+async fn retry<T>(mut what: impl AsyncFnMut() -> Result<T>) -> Result<T> {
     let began = Instant::now();
     loop {
         match what().await {
@@ -240,11 +240,11 @@ async fn at_last<T>(mut what: impl AsyncFnMut() -> Result<T>) -> Result<T> {
 }
 
 /// Checks that every node serves an acknowledged admin write.
-async fn is_told(shop: &Shop, nodes: &Nodes, realm: &Realm<'_>, round: u64) -> Result<()> {
+async fn check_admin_write(shop: &Shop, nodes: &Nodes, realm: &Realm<'_>, round: u64) -> Result<()> {
     let name = format!("round-{round}");
-    at_last(async || shop.claim(realm, &name).await).await?;
+    retry(async || shop.claim(realm, &name).await).await?;
     for place in 0..nodes.count() {
-        let reply = at_last(async || {
+        let reply = retry(async || {
             let reply = shop.token(place, &[("grant_type", "client_credentials")]).await?;
             ensure!(reply.status == 200, "{reply:?}");
             Ok(reply)
@@ -260,32 +260,32 @@ async fn round(
     nodes: &mut Nodes,
     (shop, realm): (&Arc<Shop>, &Realm<'_>),
     alice: &Person,
-    (number, dice): (u64, &mut Dice),
+    (number, rng): (u64, &mut Rng),
 ) -> Result<(u64, u64)> {
-    let (fault, place) = (FAULTS[dice.below(FAULTS.len())], dice.below(3));
+    let (fault, place) = (FAULTS[rng.below(FAULTS.len())], rng.below(3));
     let began = Instant::now();
-    is_told(shop, nodes, realm, number).await?;
+    check_admin_write(shop, nodes, realm, number).await?;
     let mut codes = Vec::new();
     for _ in 0..4 {
         // Each code has its own session: reusing a code ends the client session and its other codes.
-        let home = dice.below(3);
+        let home = rng.below(3);
         let server = nodes.server(home)?;
-        codes.push(at_last(async || shop.code(home, &mut Agent::new(&server), alice).await).await?);
+        codes.push(retry(async || shop.code(home, &mut Agent::new(&server), alice).await).await?);
     }
-    let notebook = Notebook::new();
+    let history_log = History::new();
     let crowds: Vec<_> = (0..4)
         .map(|first| {
-            let (shop, notebook, alice) = (Arc::clone(shop), Arc::clone(&notebook), alice.clone());
+            let (shop, history_log, alice) = (Arc::clone(shop), Arc::clone(&history_log), alice.clone());
             let first = number * 1_000_000 + first * 10_000;
-            tokio::spawn(async move { crowd(&shop, &notebook, &alice, first).await })
+            tokio::spawn(async move { crowd(&shop, &history_log, &alice, first).await })
         })
         .collect();
     let redeeming = {
-        let (shop, notebook) = (Arc::clone(shop), Arc::clone(&notebook));
+        let (shop, history_log) = (Arc::clone(shop), Arc::clone(&history_log));
         tokio::spawn(async move {
             for (place, code) in (0..).zip(codes) {
                 tokio::time::sleep(Duration::from_millis(900)).await;
-                redeem(&shop, &notebook, &code, number * 1_000 + place).await?;
+                redeem(&shop, &history_log, &code, number * 1_000 + place).await?;
             }
             Ok::<_, anyhow::Error>(())
         })
@@ -296,14 +296,14 @@ async fn round(
         nodes.ready(place).await?;
     }
     ensure!(undone.elapsed() < WELL, "{fault:?} at {place}: well only after {:?}", undone.elapsed());
-    nodes.until((place + 1) % 3, "all are healthy", super::is_whole).await?;
+    nodes.until((place + 1) % 3, "all are healthy", super::is_healthy).await?;
     tokio::time::sleep(ROUND.saturating_sub(began.elapsed())).await;
-    notebook.over.store(true, Ordering::Relaxed);
+    history_log.over.store(true, Ordering::Relaxed);
     for done in crowds.into_iter().chain([redeeming]) {
         done.await?.with_context(|| format!("round {number}: {fault:?} at node {place}"))?;
     }
-    judge(&notebook.take(), number, fault)?;
-    let counts = (notebook.answered.load(Ordering::Relaxed), notebook.refused.load(Ordering::Relaxed));
+    check_history(&history_log.take(), number, fault)?;
+    let counts = (history_log.answered.load(Ordering::Relaxed), history_log.refused.load(Ordering::Relaxed));
     say(&format!(
         "round {number}: {fault:?} at node {place}: {} answered, {} not, {} s",
         counts.0,
@@ -314,7 +314,7 @@ async fn round(
 }
 
 /// Checks that the history is linearizable, and saves it if not.
-fn judge(history: &[Seen], round: u64, fault: Fault) -> Result<()> {
+fn check_history(history: &[Observation], round: u64, fault: Fault) -> Result<()> {
     let Some((key, seen)) = violation(history) else { return Ok(()) };
     let folder = std::env::var_os("KEYRAFT_HISTORY").map_or_else(std::env::temp_dir, PathBuf::from);
     std::fs::create_dir_all(&folder)?;
@@ -340,7 +340,7 @@ fn say(line: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn faults_never_show_anybody_what_cannot_have_happened() -> Result<()> {
+async fn history_is_linearizable_under_random_faults() -> Result<()> {
     let began = Instant::now();
     let setup = Setup { edges: true, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
@@ -354,10 +354,10 @@ async fn faults_never_show_anybody_what_cannot_have_happened() -> Result<()> {
     let realm = server.realm("soak", long).await?;
     let alice = realm.person("alice").await?;
     let shop = Arc::new(Shop::open(&nodes, &realm, "shop", json!({})).await?);
-    let mut dice = Dice(seed);
+    let mut rng = Rng(seed);
     let (mut rounds, mut answered, mut refused) = (0, 0, 0);
     while until.map_or(rounds < ROUNDS, |until| Instant::now() < until) {
-        let counts = round(&mut nodes, (&shop, &realm), &alice, (rounds, &mut dice)).await?;
+        let counts = round(&mut nodes, (&shop, &realm), &alice, (rounds, &mut rng)).await?;
         (answered, refused, rounds) = (answered + counts.0, refused + counts.1, rounds + 1);
     }
     ensure!(answered > 50 * rounds, "only {answered} answers in {rounds} rounds");

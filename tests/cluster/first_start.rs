@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use keyraft_harness::{Nodes, Setup, skip};
 
-use super::{all_stay_signed_in, is_whole, sign_in_everywhere, skipped};
+use super::{all_stay_signed_in, is_healthy, sign_in_everywhere, skipped};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_healthy_first_start_logs_no_warning() -> Result<()> {
@@ -12,7 +12,7 @@ async fn a_healthy_first_start_logs_no_warning() -> Result<()> {
         skipped();
         return Ok(());
     };
-    nodes.until(0, "all are healthy", is_whole).await?;
+    nodes.until(0, "all are healthy", is_healthy).await?;
     sign_in_everywhere(&nodes).await?;
     // With five replicas, two nodes join the three founders at once.
     (3..5).try_for_each(|place| nodes.start_again(place))?;
@@ -38,7 +38,7 @@ async fn nodes_form_a_cluster_over_ipv6_with_the_default_listener() -> Result<()
         return Ok(());
     };
 
-    let status = nodes.until(0, "all are healthy", is_whole).await?;
+    let status = nodes.until(0, "all are healthy", is_healthy).await?;
 
     ensure!(status.to_string().contains("[::1]:"), "{status:#}");
     all_stay_signed_in(&nodes, 0, &sign_in_everywhere(&nodes).await?).await

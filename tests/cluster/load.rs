@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use keyraft_harness::{Nodes, Person, Visitor};
+use keyraft_harness::{ClusterClient, Nodes, Person};
 use serde_json::json;
 use tokio::task::JoinHandle;
 
@@ -23,13 +23,13 @@ const TRIES: usize = 5;
 
 /// The load, while it goes on.
 struct Load {
-    way: Arc<Way>,
+    way: Arc<Balancer>,
     people: Vec<JoinHandle<Tally>>,
     looking: JoinHandle<()>,
 }
 
 /// The simulated load balancer.
-struct Way {
+struct Balancer {
     ready: Vec<AtomicBool>,
     is_over: AtomicBool,
 }
@@ -47,7 +47,7 @@ impl Load {
     async fn start(nodes: &Nodes, shop: &Arc<Shop>, alice: &Person) -> Self {
         let visitor = nodes.client();
         let ready = (0..visitor.count()).map(|_| AtomicBool::new(false)).collect();
-        let way = Arc::new(Way { ready, is_over: AtomicBool::new(false) });
+        let way = Arc::new(Balancer { ready, is_over: AtomicBool::new(false) });
         way.look(&visitor).await;
         let looking = tokio::spawn({
             let way = Arc::clone(&way);
@@ -82,8 +82,8 @@ impl Load {
     }
 }
 
-impl Way {
-    async fn look(&self, visitor: &Visitor) {
+impl Balancer {
+    async fn look(&self, visitor: &ClusterClient) {
         for (place, ready) in self.ready.iter().enumerate() {
             ready.store(visitor.is_ready(place).await, Ordering::Relaxed);
         }
@@ -148,7 +148,7 @@ async fn unnoticed(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_that_end_fail_no_request_but_those_inside_one_that_was_killed() -> Result<()> {
+async fn node_shutdown_fails_only_requests_in_flight_on_a_killed_node() -> Result<()> {
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let server = nodes.server(0)?;
     let realm = server.realm("busy", json!({})).await?;

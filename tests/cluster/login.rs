@@ -8,7 +8,7 @@ mod stage;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Agent, Answer, Front, Nodes, Setup, Silence};
+use keyraft_harness::{Agent, Answer, LoadBalancer, Nodes, Setup, Silence};
 use serde_json::json;
 
 use self::stage::{Cut, Fate, Stage, code, opened};
@@ -126,9 +126,9 @@ async fn at_the_refresh(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_goes_on_at_another_node_whichever_step_the_leader_was_killed_at() -> Result<()> {
+async fn login_survives_a_leader_crash_at_every_step() -> Result<()> {
     let began = Instant::now();
-    let front = Front::start().await?;
+    let front = LoadBalancer::start().await?;
     let setup = Setup { silence: Silence::Usual, ..Setup::three() }.with("KC_HOSTNAME", &front.url());
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
         skipped();

@@ -9,10 +9,8 @@
 )]
 
 mod abuse_limits;
-mod away;
 mod browser;
 mod clock;
-mod crush;
 mod data;
 mod database;
 mod eligibility;
@@ -25,10 +23,12 @@ mod login;
 mod members;
 mod names;
 mod operators;
+mod outage;
+mod overload;
+mod partitions;
 mod races;
 mod shop;
 mod versions;
-mod wires;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -78,7 +78,7 @@ async fn sign_in_everywhere(nodes: &Nodes) -> Result<Vec<String>> {
 }
 
 /// Retries an operation until it succeeds or times out.
-async fn at_last<T>(ask: impl AsyncFn() -> Result<T>) -> Result<T> {
+async fn retry<T>(ask: impl AsyncFn() -> Result<T>) -> Result<T> {
     let began = Instant::now();
     loop {
         match ask().await {
@@ -118,7 +118,7 @@ async fn all_stay_signed_in(nodes: &Nodes, place: usize, tokens: &[String]) -> R
     Ok(())
 }
 
-fn is_whole(status: &serde_json::Value) -> bool {
+fn is_healthy(status: &serde_json::Value) -> bool {
     status["canLose"] == 1 && status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3)
 }
 
@@ -129,7 +129,7 @@ async fn three_processes_form_one_cluster_and_each_serves() -> Result<()> {
 
     let mut leaders = BTreeSet::new();
     for place in 0..3 {
-        let status = nodes.until(place, "all are healthy", is_whole).await?;
+        let status = nodes.until(place, "all are healthy", is_healthy).await?;
         ensure!(status["summary"] == "3 of 3 nodes healthy. You can lose 1.", "{status:#}");
         leaders.insert(status["leader"].to_string());
     }
@@ -145,7 +145,7 @@ async fn three_processes_form_one_cluster_and_each_serves() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_leader_takes_no_session_with_it_and_comes_back() -> Result<()> {
+async fn leader_crash_loses_no_session_and_the_node_rejoins() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
@@ -159,13 +159,13 @@ async fn a_killed_leader_takes_no_session_with_it_and_comes_back() -> Result<()>
     nodes.start_again(leader)?;
     nodes.ready(leader).await?;
     all_stay_signed_in(&nodes, leader, &tokens).await?;
-    nodes.until(other, "it is back", is_whole).await?;
+    nodes.until(other, "it is back", is_healthy).await?;
     ran("kill -9 the leader", began);
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_of_three_killed_is_503_and_mends_itself() -> Result<()> {
+async fn quorum_loss_returns_503_and_recovers_automatically() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
@@ -191,7 +191,7 @@ async fn two_of_three_killed_is_503_and_mends_itself() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_killed_and_started_in_any_order_keep_their_sessions() -> Result<()> {
+async fn sessions_survive_a_full_crash_and_any_start_order() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
@@ -214,7 +214,7 @@ async fn all_killed_and_started_in_any_order_keep_their_sessions() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wiped_disk_comes_back_as_a_new_one() -> Result<()> {
+async fn node_with_a_wiped_disk_rejoins_as_a_new_member() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
@@ -232,7 +232,7 @@ async fn a_wiped_disk_comes_back_as_a_new_one() -> Result<()> {
     nodes.start_again(wiped)?;
     nodes.ready(wiped).await?;
 
-    let status = nodes.until(leader, "the new disk votes", is_whole).await?;
+    let status = nodes.until(leader, "the new disk votes", is_healthy).await?;
     ensure!(id(&status) > before, "{status:#}");
     all_stay_signed_in(&nodes, wiped, &tokens).await?;
     ran("one disk wiped", began);

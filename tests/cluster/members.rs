@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Child, Nodes, Setup};
 use serde_json::Value;
 
-use super::{all_stay_signed_in, is_whole, ran, sign_in_everywhere, signed_in, skipped, three};
+use super::{all_stay_signed_in, is_healthy, ran, sign_in_everywhere, signed_in, skipped, three};
 
 /// The time limit for a member's new address to be known.
 const FOLLOWED: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ fn member<'a>(status: &'a Value, name: &str) -> Option<&'a Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_was_rolled_back_is_fenced_and_joins_anew() -> Result<()> {
+async fn rolled_back_disk_is_fenced_and_rejoins() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let leader = nodes.leader().await?;
@@ -46,7 +46,7 @@ async fn a_disk_that_was_rolled_back_is_fenced_and_joins_anew() -> Result<()> {
     nodes.start_again(place)?;
     nodes.ready(place).await?;
     let tokens = sign_in_everywhere(&nodes).await?;
-    let before = nodes.until(leader, "all are well", is_whole).await?;
+    let before = nodes.until(leader, "all are well", is_healthy).await?;
 
     nodes.kill(place)?;
     nodes.wipe(place)?;
@@ -59,7 +59,7 @@ async fn a_disk_that_was_rolled_back_is_fenced_and_joins_anew() -> Result<()> {
     nodes.command(place, &["join"])?;
     nodes.start_again(place)?;
     nodes.ready(place).await?;
-    let after = nodes.until(leader, "the disk is a new one", is_whole).await?;
+    let after = nodes.until(leader, "the disk is a new one", is_healthy).await?;
     let id = |status: &Value| member(status, &name).and_then(|node| node["id"].as_u64());
     ensure!(id(&after) > id(&before), "an id is used again: {after:#}");
     all_stay_signed_in(&nodes, place, &tokens).await?;
@@ -68,7 +68,7 @@ async fn a_disk_that_was_rolled_back_is_fenced_and_joins_anew() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_followed_to_another_address() -> Result<()> {
+async fn member_address_change_is_picked_up() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
@@ -81,7 +81,7 @@ async fn a_node_is_followed_to_another_address() -> Result<()> {
     nodes.alive(place).await?;
     let alive = Instant::now();
     let is_there = |status: &Value| {
-        is_whole(status) && member(status, &name).is_some_and(|node| node["address"] == address.as_str())
+        is_healthy(status) && member(status, &name).is_some_and(|node| node["address"] == address.as_str())
     };
     nodes.until(leader, "the new address is known", is_there).await?;
     let followed = alive.elapsed();
@@ -102,7 +102,7 @@ fn memory(process: u32) -> Result<u64> {
 }
 
 /// Sends bytes to a node's cluster port and waits until it hangs up; how long that took.
-fn shout(port: u16, bytes: &[u8]) -> Result<Duration> {
+fn send_until_closed(port: u16, bytes: &[u8]) -> Result<Duration> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     let began = Instant::now();
     stream.set_read_timeout(Some(Duration::from_secs(30)))?;
@@ -121,7 +121,7 @@ fn shout(port: u16, bytes: &[u8]) -> Result<Duration> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_are_refused_and_take_no_memory() -> Result<()> {
+async fn unauthorized_peers_are_rejected_with_bounded_memory() -> Result<()> {
     let began = Instant::now();
     let setup = Setup { spare: 1, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
@@ -129,7 +129,7 @@ async fn strangers_are_refused_and_take_no_memory() -> Result<()> {
         return Ok(());
     };
     let tokens = sign_in_everywhere(&nodes).await?;
-    nodes.until(0, "all are well", is_whole).await?;
+    nodes.until(0, "all are well", is_healthy).await?;
 
     // One whose certificates come from another master key, and one of another cluster.
     for (setting, value) in [
@@ -145,7 +145,7 @@ async fn strangers_are_refused_and_take_no_memory() -> Result<()> {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
         nodes.kill_if_running(3)?;
-        let status = nodes.until(0, "nobody was let in", is_whole).await?;
+        let status = nodes.until(0, "nobody was let in", is_healthy).await?;
         ensure!(status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3), "{status:#}");
         match own {
             Some(own) => nodes.set(3, setting, &own),
@@ -167,7 +167,7 @@ async fn strangers_are_refused_and_take_no_memory() -> Result<()> {
         let shouting: Vec<_> = (0..12)
             .map(|_| {
                 let bytes = bytes.clone();
-                tokio::task::spawn_blocking(move || shout(port, &bytes))
+                tokio::task::spawn_blocking(move || send_until_closed(port, &bytes))
             })
             .collect();
         for shouted in shouting {
@@ -178,13 +178,13 @@ async fn strangers_are_refused_and_take_no_memory() -> Result<()> {
     let after = memory(process)?;
     ensure!(after < before + (32 << 10), "from {before} to {after} KiB");
     all_stay_signed_in(&nodes, 0, &tokens).await?;
-    nodes.until(1, "nobody noticed", is_whole).await?;
+    nodes.until(1, "nobody noticed", is_healthy).await?;
     ran("rogue clients: noise, broken TLS, oversized frames", began);
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_become_five_and_three_again_and_no_login_fails() -> Result<()> {
+async fn scaling_to_five_nodes_and_back_fails_no_login() -> Result<()> {
     let began = Instant::now();
     let folder = Child::folder("replicas")?;
     let replicas = folder.join("replicas");
@@ -243,7 +243,7 @@ async fn three_become_five_and_three_again_and_no_login_fails() -> Result<()> {
     for place in [4, 3] {
         nodes.terminate(place).await?;
     }
-    nodes.until(0, "three are left", is_whole).await?;
+    nodes.until(0, "three are left", is_healthy).await?;
     stop.store(true, Ordering::Relaxed);
 
     let (served, again, failed) = load.await?;
@@ -254,14 +254,14 @@ async fn three_become_five_and_three_again_and_no_login_fails() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_processes_started_at_once_are_one_cluster_each_time() -> Result<()> {
+async fn concurrent_first_start_always_forms_one_cluster() -> Result<()> {
     let times = if std::env::var_os("KEYRAFT_LONG").is_some() { 100 } else { 5 };
     for _ in 0..times {
         let began = Instant::now();
         let Some(nodes) = three().await? else { return Ok(()) };
-        let first = nodes.until(0, "all are well", is_whole).await?;
+        let first = nodes.until(0, "all are well", is_healthy).await?;
         for place in 1..3 {
-            let other = nodes.until(place, "all are well", is_whole).await?;
+            let other = nodes.until(place, "all are well", is_healthy).await?;
             ensure!(
                 other["leader"] == first["leader"] && other["epoch"] == first["epoch"],
                 "{first:#} {other:#}"

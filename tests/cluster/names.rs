@@ -3,15 +3,15 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use keyraft_harness::{Mood, Nodes, Setup, free_port};
+use keyraft_harness::{DnsMode, Nodes, Setup, free_port};
 
-use super::{all_stay_signed_in, is_whole, ran, sign_in_everywhere, skipped, until_logged};
+use super::{all_stay_signed_in, is_healthy, ran, sign_in_everywhere, skipped, until_logged};
 
 /// The time limit for a new node to find its peers once DNS names one.
 const FOUND: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_dns_says_nobody_is_forgotten_and_who_is_new_finds_the_others() -> Result<()> {
+async fn dns_discovery_tolerates_bad_answers() -> Result<()> {
     let began = Instant::now();
     let setup = Setup { dns: true, spare: 1, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
@@ -22,19 +22,19 @@ async fn whatever_dns_says_nobody_is_forgotten_and_who_is_new_finds_the_others()
     let all: Vec<u16> = (0..3).map(|place| nodes.cluster_port(place)).collect();
 
     let moods = [
-        ("partial", Mood::Says(all[..1].to_vec())),
-        ("stale", Mood::Says(vec![free_port()?, free_port()?])),
-        ("empty", Mood::Says(Vec::new())),
-        ("slow", Mood::Slow(all.clone(), Duration::from_secs(3))),
-        ("failing", Mood::Fails),
+        ("partial", DnsMode::Answers(all[..1].to_vec())),
+        ("stale", DnsMode::Answers(vec![free_port()?, free_port()?])),
+        ("empty", DnsMode::Answers(Vec::new())),
+        ("slow", DnsMode::Slow(all.clone(), Duration::from_secs(3))),
+        ("failing", DnsMode::Fails),
     ];
     for (number, (what, mood)) in moods.into_iter().enumerate() {
-        nodes.dns().turn(mood);
+        nodes.dns().set_mode(mood);
         let (place, other) = (number % 3, (number + 1) % 3);
         nodes.kill(place)?;
         nodes.start_again(place)?;
         nodes.ready(place).await?;
-        let status = nodes.until(other, &format!("all are well while DNS is {what}"), is_whole).await?;
+        let status = nodes.until(other, &format!("all are well while DNS is {what}"), is_healthy).await?;
         ensure!(status["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3), "{what}: {status:#}");
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
@@ -43,7 +43,7 @@ async fn whatever_dns_says_nobody_is_forgotten_and_who_is_new_finds_the_others()
     nodes.start_again(3)?;
     until_logged(&nodes, 3, "DNS lookup ").await?;
     ensure!(!nodes.is_ready(3).await, "it knows nobody");
-    nodes.dns().turn(Mood::Says(all[1..2].to_vec()));
+    nodes.dns().set_mode(DnsMode::Answers(all[1..2].to_vec()));
     let named = Instant::now();
     until_logged(&nodes, 3, "this node was assigned a member id").await?;
     let found = named.elapsed();

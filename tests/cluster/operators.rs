@@ -11,7 +11,7 @@ use keyraft_harness::{Agent, Nodes, Setup};
 use serde_json::{Value, json};
 
 use super::shop::{SECRET, Shop};
-use super::{all_stay_signed_in, at_last, is_whole, ran, sign_in_everywhere, skipped};
+use super::{all_stay_signed_in, is_healthy, ran, retry, sign_in_everywhere, skipped};
 
 /// The first node, and the one that comes later.
 const FIRST: usize = 0;
@@ -35,12 +35,12 @@ fn are_well(status: &Value, count: usize) -> bool {
 }
 
 /// Checks that each node's status document matches the command's output and requires an administrator.
-async fn looks(nodes: &Nodes) -> Result<()> {
+async fn check_status(nodes: &Nodes) -> Result<()> {
     let mut leaders = BTreeSet::new();
     for place in 0..nodes.count() {
         let server = nodes.server(place)?;
-        let document = at_last(async || server.read("/admin/cluster").await).await?;
-        ensure!(is_whole(&document), "node {place}: {document:#}");
+        let document = retry(async || server.read("/admin/cluster").await).await?;
+        ensure!(is_healthy(&document), "node {place}: {document:#}");
         ensure!(document["summary"] == "3 of 3 nodes healthy. You can lose 1.", "{document:#}");
         leaders.insert(document["leader"].to_string());
         let stranger = server.http().get(format!("{}/admin/cluster", server.url())).send().await?;
@@ -87,9 +87,9 @@ async fn keeps_no_secret(nodes: &Nodes) -> Result<()> {
         json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0, "bruteForceProtected": true });
     let realm = server.realm("secrets", settings).await?;
     let shop = Shop::open(nodes, &realm, "shop", json!({})).await?;
-    let (alice, bob) = (realm.person_with_codes("alice").await?, realm.person("bob").await?);
+    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
     let mut browser = Agent::new(&server);
-    let code = at_last(async || shop.code(FIRST, &mut Agent::new(&server), &alice).await).await?;
+    let code = retry(async || shop.code(FIRST, &mut Agent::new(&server), &alice).await).await?;
     let redeemed = shop.redeem(1, &code).await?;
     ensure!(redeemed.status == 200, "{redeemed:?}");
     let used = shop.code(FIRST, &mut browser, &bob).await?;
@@ -145,7 +145,7 @@ async fn takes_in_and_out(nodes: &mut Nodes) -> Result<[usize; 3]> {
     nodes.until(leader, "a fourth is here", |status| are_well(status, 4)).await?;
 
     nodes.command(leaving, &["leave"])?;
-    let is_left = |status: &Value| is_whole(status) && !has(status, &leaving_name);
+    let is_left = |status: &Value| is_healthy(status) && !has(status, &leaving_name);
     nodes.until(leader, "the fourth votes in its place", is_left).await?;
     nodes.terminate(leaving).await?;
     nodes.command(leaving, &["join"])?;
@@ -157,7 +157,7 @@ async fn takes_in_and_out(nodes: &mut Nodes) -> Result<[usize; 3]> {
     ensure!(why.contains("answers"), "{why}");
     nodes.kill(dead)?;
     nodes.until_said(leader, &["remove", &dead_name]).await?;
-    let is_gone = |status: &Value| is_whole(status) && !has(status, &dead_name);
+    let is_gone = |status: &Value| is_healthy(status) && !has(status, &dead_name);
     nodes.until(leader, "three are left", is_gone).await?;
     Ok([leader, SPARE, leaving])
 }
@@ -191,21 +191,21 @@ async fn begins_anew(nodes: &mut Nodes, [survivor, second, third]: [usize; 3]) -
     for place in [second, third] {
         nodes.ready(place).await?;
     }
-    let status = nodes.until(second, "all are of the new epoch", is_whole).await?;
+    let status = nodes.until(second, "all are of the new epoch", is_healthy).await?;
     ensure!(status["epoch"] == 2, "{status:#}");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_command_of_an_operator_does_what_it_says() -> Result<()> {
+async fn cluster_commands_work_on_running_nodes() -> Result<()> {
     let began = Instant::now();
     let setup = Setup { spare: 1, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
         skipped();
         return Ok(());
     };
-    nodes.until(FIRST, "all are well", is_whole).await?;
-    looks(&nodes).await?;
+    nodes.until(FIRST, "all are well", is_healthy).await?;
+    check_status(&nodes).await?;
     hands_over(&nodes).await?;
     ran("operators: status, document, transfer", began);
 

@@ -11,20 +11,20 @@ use keyraft_harness::{Agent, Nodes, Person, Realm};
 use serde_json::json;
 
 use super::shop::{Reply, Shop};
-use super::{abuse_limits, at_last, ran, three};
+use super::{abuse_limits, ran, retry, three};
 
 /// The number of concurrent requests.
 const CROWD: usize = 64;
 
 /// The outcomes of concurrent requests.
-struct Told {
+struct Outcomes {
     good: Vec<Reply>,
     /// Requests without a definite answer: the node died or answered 503.
     unsure: usize,
 }
 
 /// Sends concurrent requests to all nodes, and kills `killed` meanwhile.
-async fn crowd<F>(nodes: &mut Nodes, killed: Option<usize>, ask: impl Fn(usize) -> F) -> Result<Told>
+async fn crowd<F>(nodes: &mut Nodes, killed: Option<usize>, ask: impl Fn(usize) -> F) -> Result<Outcomes>
 where
     F: Future<Output = Result<Reply>> + Send + 'static,
 {
@@ -33,26 +33,34 @@ where
         tokio::time::sleep(Duration::from_millis(20)).await;
         nodes.kill(killed)?;
     }
-    let mut told = Told { good: Vec::new(), unsure: 0 };
+    let mut outcomes = Outcomes { good: Vec::new(), unsure: 0 };
     for reply in join_all(asked).await {
         match reply? {
-            Ok(reply) if reply.status == 200 => told.good.push(reply),
-            Ok(reply) if reply.status == 503 => told.unsure += 1,
+            Ok(reply) if reply.status == 200 => outcomes.good.push(reply),
+            Ok(reply) if reply.status == 503 => outcomes.unsure += 1,
             Ok(reply) => ensure!(reply.status == 400, "{reply:?}"),
             Err(error) if killed.is_none() => return Err(error),
-            Err(_) => told.unsure += 1,
+            Err(_) => outcomes.unsure += 1,
         }
     }
-    Ok(told)
+    Ok(outcomes)
 }
 
 /// Checks that at most one request succeeded, and none only if some outcome is unknown.
-async fn once(told: &Told, again: impl AsyncFn(usize) -> Result<Reply>, living: &[usize]) -> Result<()> {
-    let good = told.good.len();
-    ensure!(good == 1 || (good == 0 && told.unsure > 0), "{good} were served, {} know nothing", told.unsure);
+async fn once(
+    outcomes: &Outcomes,
+    again: impl AsyncFn(usize) -> Result<Reply>,
+    living: &[usize],
+) -> Result<()> {
+    let good = outcomes.good.len();
+    ensure!(
+        good == 1 || (good == 0 && outcomes.unsure > 0),
+        "{good} were served, {} know nothing",
+        outcomes.unsure
+    );
     let mut late = 0;
     for place in living {
-        let reply = at_last(async || {
+        let reply = retry(async || {
             let reply = again(*place).await?;
             ensure!(reply.status != 503, "{reply:?}");
             Ok(reply)
@@ -74,9 +82,9 @@ async fn taken_once(nodes: &mut Nodes, kill: bool) -> Result<()> {
         let began = Instant::now();
         let is_code = what.ends_with("code");
         let secret = if is_code {
-            at_last(async || shop.code(0, &mut Agent::new(&server), &alice).await).await?
+            retry(async || shop.code(0, &mut Agent::new(&server), &alice).await).await?
         } else {
-            let signed_in = at_last(async || {
+            let signed_in = retry(async || {
                 let reply = shop.sign_in(0, &alice, "openid").await?;
                 ensure!(reply.status == 200, "{reply:?}");
                 Ok(reply)
@@ -91,14 +99,14 @@ async fn taken_once(nodes: &mut Nodes, kill: bool) -> Result<()> {
         };
         // Not the first: the administrator is there.
         let killed = if kill { Some(nodes.leader().await?) } else { None };
-        let told = crowd(nodes, killed, ask).await?;
+        let outcomes = crowd(nodes, killed, ask).await?;
         let living: Vec<_> = (0..3).filter(|place| Some(*place) != killed).collect();
-        once(&told, ask, &living).await?;
+        once(&outcomes, ask, &living).await?;
         if let Some(killed) = killed {
             nodes.start_again(killed)?;
             nodes.ready(killed).await?;
         } else {
-            ensure!(told.good.len() == 1 || told.unsure > 0, "nobody was served");
+            ensure!(outcomes.good.len() == 1 || outcomes.unsure > 0, "nobody was served");
         }
         let how = if kill { ", the leader killed" } else { "" };
         ran(&format!("{CROWD} parallel {what} over three nodes{how}"), began);
@@ -161,7 +169,7 @@ async fn guesses(nodes: &Nodes) -> Result<()> {
 
     let began = Instant::now();
     let asked = (0..50).map(async |number| {
-        at_last(async || {
+        retry(async || {
             let reply = shop.sign_in(number % 3, &bob, "openid").await?;
             ensure!(reply.status == 200, "{reply:?}");
             Ok(())
@@ -253,9 +261,9 @@ async fn over_everywhere(nodes: &Nodes) -> Result<()> {
     for place in 0..3 {
         ensure!(shop.sign_in(place, &alice, "openid").await?.status == 200, "node {place} knows the realm");
     }
-    at_last(async || realm.change(json!({ "enabled": false })).await).await?;
+    retry(async || realm.change(json!({ "enabled": false })).await).await?;
     for place in [1, 2, 0] {
-        let reply = at_last(async || {
+        let reply = retry(async || {
             let reply = shop.sign_in(place, &alice, "openid").await?;
             ensure!(reply.status != 503, "{reply:?}");
             Ok(reply)
@@ -293,7 +301,7 @@ async fn copied_cookies(nodes: &Nodes, realm: &Realm<'_>, shop: &Shop, alice: &P
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_may_happen_once_happens_once_at_all_nodes_together() -> Result<()> {
+async fn single_use_and_revocation_hold_under_concurrency_across_nodes() -> Result<()> {
     let Some(mut nodes) = three().await? else { return Ok(()) };
     guesses(&nodes).await?;
     abuse_limits::failed_logins_are_counted_across_nodes(&nodes).await?;

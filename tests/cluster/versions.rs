@@ -5,7 +5,7 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use keyraft_harness::{Nodes, Setup};
 
-use super::{all_stay_signed_in, is_whole, ran, sign_in_everywhere, skipped, until_logged};
+use super::{all_stay_signed_in, is_healthy, ran, sign_in_everywhere, skipped, until_logged};
 
 /// How many releases a build takes itself to be ahead.
 const AHEAD: &str = "KEYRAFT_TEST_AHEAD";
@@ -18,7 +18,7 @@ async fn upgrade(nodes: &mut Nodes, place: usize, ahead: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_cluster_takes_a_version_when_all_support_it_and_refuses_who_does_not() -> Result<()> {
+async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &Setup::three()).await? else {
         skipped();
@@ -31,7 +31,7 @@ async fn the_cluster_takes_a_version_when_all_support_it_and_refuses_who_does_no
     for (place, ahead) in [(0, "1"), (1, "1"), (0, "0"), (0, "1")] {
         upgrade(&mut nodes, place, ahead).await?;
         nodes.ready(place).await?;
-        let status = nodes.until(place, "all are well", is_whole).await?;
+        let status = nodes.until(place, "all are well", is_healthy).await?;
         ensure!(version(&status) == Some(1), "it rose before all support it: {status:#}");
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
@@ -65,7 +65,7 @@ async fn the_cluster_takes_a_version_when_all_support_it_and_refuses_who_does_no
     until_logged(&nodes, late, "waiting for the cluster: the cluster has version 2").await?;
     upgrade(&mut nodes, late, "1").await?;
     nodes.ready(late).await?;
-    nodes.until(leader, "all are well", is_whole).await?;
+    nodes.until(leader, "all are well", is_healthy).await?;
     all_stay_signed_in(&nodes, late, &tokens).await?;
     ran("a build that is too old, and one that is too new, refused with a reason", began);
     Ok(())

@@ -53,7 +53,7 @@ impl<'a> Caller<'a> {
     fn browser(self) -> Result<Agent> {
         let mut headers = HeaderMap::new();
         headers.insert("x-forwarded-for", self.ip.parse()?);
-        Ok(Agent::new(self.realm.keyraft()).saying(headers))
+        Ok(Agent::new(self.realm.keyraft()).with_headers(headers))
     }
 
     /// The status of a password grant.
@@ -203,7 +203,7 @@ async fn check_registrations(caller: Caller<'_>) -> Result<()> {
 
 async fn check_failed_logins(caller: Caller<'_>, server: &Counted) -> Result<()> {
     caller.realm.change(limits(&[("failedLoginsPerAddress", "4/1h")])).await?;
-    let (alice, bob) = (caller.realm.person("alice").await?, caller.realm.person_with_codes("bob").await?);
+    let (alice, bob) = (caller.realm.person("alice").await?, caller.realm.person_with_otp("bob").await?);
     let office = caller.at("198.51.100.1");
 
     let before = server.sum(&[COMMANDS]).await?;

@@ -12,13 +12,13 @@ use crate::{
     shop::{Reply, Shop},
 };
 
-pub(crate) struct Asker<'a> {
+pub(crate) struct AccountClient<'a> {
     keyraft: &'a Keyraft,
     base: String,
     token: String,
 }
 
-impl<'a> Asker<'a> {
+impl<'a> AccountClient<'a> {
     pub(crate) fn with(shop: &Shop<'a>, tokens: &Reply) -> Result<Self> {
         let token = tokens.text("access_token")?.to_owned();
         Ok(Self { keyraft: shop.realm.keyraft(), base: format!("{}/account", shop.realm.issuer()), token })
@@ -43,10 +43,10 @@ impl<'a> Asker<'a> {
     }
 }
 
-async fn asker<'a>(shop: &Shop<'a>, name: &str) -> Result<Asker<'a>> {
+async fn account_client<'a>(shop: &Shop<'a>, name: &str) -> Result<AccountClient<'a>> {
     let password = format!("{name} likes long walks");
     let form = [("grant_type", "password"), ("username", name), ("password", &password)];
-    Asker::with(shop, &shop.token(&form).await?)
+    AccountClient::with(shop, &shop.token(&form).await?)
 }
 
 async fn offline(shop: &Shop<'_>, alice: &Person) -> Result<Reply> {
@@ -55,13 +55,13 @@ async fn offline(shop: &Shop<'_>, alice: &Person) -> Result<Reply> {
 }
 
 #[tokio::test]
-async fn a_person_reads_and_changes_his_own_profile_through_an_application() -> Result<()> {
+async fn account_api_reads_and_updates_the_profile() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("profile", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("alice").await?;
     realm.person("bob").await?;
-    let alice = asker(&shop, "alice").await?;
+    let alice = account_client(&shop, "alice").await?;
     let changed = json!({ "username": "alice", "email": "a@example.com", "firstName": "A", "lastName": "B" });
     let taken = json!({ "username": "alice", "email": "bob@example.com", "firstName": "A", "lastName": "B" });
 
@@ -81,7 +81,7 @@ async fn a_person_reads_and_changes_his_own_profile_through_an_application() -> 
 }
 
 #[tokio::test]
-async fn only_roles_of_the_account_client_that_the_application_may_carry_open_the_api() -> Result<()> {
+async fn account_api_requires_account_roles_in_the_client_scope() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("roles", json!({})).await?;
     let wide = Shop::open(&realm, "wide").await?;
@@ -91,8 +91,11 @@ async fn only_roles_of_the_account_client_that_the_application_may_carry_open_th
     let elsewhere = Shop::open(&other, "wide").await?;
     other.person("alice").await?;
 
-    let (wide, narrow, mut foreign) =
-        (asker(&wide, "alice").await?, asker(&narrow, "alice").await?, asker(&elsewhere, "alice").await?);
+    let (wide, narrow, mut foreign) = (
+        account_client(&wide, "alice").await?,
+        account_client(&narrow, "alice").await?,
+        account_client(&elsewhere, "alice").await?,
+    );
     foreign.base.clone_from(&wide.base);
     let roles = keyraft.read(&realm.path(&format!("/users/{}/role-mappings/realm", alice.id))).await?;
     let before = wide.ask(Method::GET, "/sessions", None).await?;
@@ -109,15 +112,18 @@ async fn only_roles_of_the_account_client_that_the_application_may_carry_open_th
 }
 
 #[tokio::test]
-async fn sessions_and_consents_are_seen_and_ended_and_only_his_own() -> Result<()> {
+async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sessions", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     Shop::open_with(&realm, "bank", json!({ "consentRequired": true })).await?;
     realm.person("alice").await?;
     realm.person("bob").await?;
-    let (first, second, bob) =
-        (asker(&shop, "alice").await?, asker(&shop, "alice").await?, asker(&shop, "bob").await?);
+    let (first, second, bob) = (
+        account_client(&shop, "alice").await?,
+        account_client(&shop, "alice").await?,
+        account_client(&shop, "bob").await?,
+    );
     let scopes = keyraft.read(&realm.path("/client-scopes")).await?;
     let profile = scopes.as_array().context("a list")?.iter().find(|scope| scope["name"] == "profile");
     let granted = json!({ "grantedScopes": [{ "id": profile.context("a scope")?["id"] }] });
@@ -149,13 +155,13 @@ async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
     let realm = keyraft.realm("offline", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let (phone, tablet) = (offline(&shop, &alice).await?, offline(&shop, &alice).await?);
-    let (asker, sid) = (asker(&shop, "alice").await?, phone.text("session_state")?);
+    let (account_client, sid) = (account_client(&shop, "alice").await?, phone.text("session_state")?);
 
-    assert!(asker.ask(Method::GET, "/sessions/devices", None).await?.1.to_string().contains(sid));
-    asker.ask(Method::DELETE, &format!("/sessions/{sid}"), None).await?;
+    assert!(account_client.ask(Method::GET, "/sessions/devices", None).await?.1.to_string().contains(sid));
+    account_client.ask(Method::DELETE, &format!("/sessions/{sid}"), None).await?;
     assert_eq!(shop.refresh(phone.text("refresh_token")?).await?.status, 400);
     assert_eq!(shop.refresh(tablet.text("refresh_token")?).await?.status, 200);
-    asker.ask(Method::DELETE, "/sessions", None).await?;
+    account_client.ask(Method::DELETE, "/sessions", None).await?;
     assert_eq!(shop.refresh(tablet.text("refresh_token")?).await?.status, 400);
     Ok(())
 }
@@ -179,7 +185,7 @@ async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_token_that_is_not_meant_for_the_account_does_not_open_it() -> Result<()> {
+async fn account_api_rejects_a_token_without_its_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("audience", json!({})).await?;
     realm.person("alice").await?;
@@ -189,7 +195,7 @@ async fn a_token_that_is_not_meant_for_the_account_does_not_open_it() -> Result<
             let attributes = json!({ "client.use.lightweight.access.token.enabled": light });
             let client = json!({ "defaultClientScopes": ["basic", scope], "attributes": attributes });
             let shop = Shop::open_with(&realm, &format!("{scope}-{light}"), client).await?;
-            let answer = asker(&shop, "alice").await?.ask(Method::GET, "/", None).await?;
+            let answer = account_client(&shop, "alice").await?.ask(Method::GET, "/", None).await?;
             assert_eq!(answer.0, status, "{}", shop.client_id);
         }
     }
@@ -197,7 +203,7 @@ async fn a_token_that_is_not_meant_for_the_account_does_not_open_it() -> Result<
 }
 
 #[tokio::test]
-async fn an_address_that_has_its_own_action_is_not_edited_with_the_profile() -> Result<()> {
+async fn profile_update_leaves_the_email_to_the_update_email_action() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("address", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -205,25 +211,25 @@ async fn an_address_that_has_its_own_action_is_not_edited_with_the_profile() -> 
     let mut action = keyraft.read(&path).await?;
     action["enabled"] = json!(true);
     keyraft.admin(Method::PUT, &path, Some(action)).await?;
-    let (asker, mut agent) = (asker(&shop, "alice").await?, Agent::new(&keyraft));
+    let (account_client, mut agent) = (account_client(&shop, "alice").await?, Agent::new(&keyraft));
     shop.code(&mut agent, &alice).await?;
     let mut profile = json!({ "username": "alice", "firstName": "A", "lastName": "B" });
 
-    let without = asker.ask(Method::POST, "/", Some(profile.clone())).await?;
+    let without = account_client.ask(Method::POST, "/", Some(profile.clone())).await?;
     profile["email"] = json!("thief@example.com");
-    let with = asker.ask(Method::POST, "/", Some(profile)).await?;
+    let with = account_client.ask(Method::POST, "/", Some(profile)).await?;
     assert_eq!((without.0, &with.1["errorMessage"]), (204, &json!("error-user-attribute-read-only")));
     let mut form = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?.form()?;
     assert!(form.has("firstName") && !form.has("email"));
     form.fields.push(("email".into(), "thief@example.com".into()));
     agent.send(&form).await?;
 
-    assert_eq!(asker.ask(Method::GET, "/", None).await?.1["email"], "alice@example.com");
+    assert_eq!(account_client.ask(Method::GET, "/", None).await?.1["email"], "alice@example.com");
     Ok(())
 }
 
 #[tokio::test]
-async fn the_pages_take_the_account_client_and_its_roles() -> Result<()> {
+async fn account_pages_require_the_account_client_and_its_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's account console is a separate application
@@ -248,12 +254,12 @@ async fn the_pages_take_the_account_client_and_its_roles() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_script_of_the_application_reads_why_it_is_refused() -> Result<()> {
+async fn account_api_errors_are_readable_across_origins() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("script", json!({})).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "webOrigins": ["http://shop.test"] })).await?;
     realm.person("alice").await?;
-    let alice = asker(&shop, "alice").await?;
+    let alice = account_client(&shop, "alice").await?;
 
     let request =
         keyraft.http().post(&alice.base).bearer_auth(&alice.token).json(&json!({ "email": "none" }));
@@ -265,28 +271,28 @@ async fn a_script_of_the_application_reads_why_it_is_refused() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_profile_may_say_enabled_to_no_effect() -> Result<()> {
+async fn profile_update_ignores_the_enabled_field() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("enabled", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
-    let mut profile = asker.ask(Method::GET, "/", None).await?.1;
+    let account_client = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
+    let mut profile = account_client.ask(Method::GET, "/", None).await?.1;
     profile["enabled"] = json!(false);
 
-    assert_eq!(asker.ask(Method::POST, "/", Some(profile)).await?.0, 204);
-    assert_eq!(asker.ask(Method::GET, "/", None).await?.0, 200);
+    assert_eq!(account_client.ask(Method::POST, "/", Some(profile)).await?.0, 204);
+    assert_eq!(account_client.ask(Method::GET, "/", None).await?.0, 200);
     Ok(())
 }
 
 #[tokio::test]
-async fn an_application_may_be_shown_to_who_never_used_it() -> Result<()> {
+async fn account_api_can_list_an_unused_application() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("shown", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     realm.client("wiki", json!({ "alwaysDisplayInConsole": true })).await?;
-    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let account_client = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
 
-    let listed = asker.ask(Method::GET, "/applications", None).await?.1.to_string();
+    let listed = account_client.ask(Method::GET, "/applications", None).await?.1.to_string();
 
     assert!(listed.contains("wiki") && !listed.contains("admin-cli"), "{listed}");
     Ok(())
@@ -298,7 +304,7 @@ async fn links_into_the_console_lead_to_a_page() -> Result<()> {
     let realm = keyraft.realm("links", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let accept = [(http::header::ACCEPT, "text/html".parse()?)];
-    let mut agent = Agent::new(&keyraft).saying(accept.into_iter().collect());
+    let mut agent = Agent::new(&keyraft).with_headers(accept.into_iter().collect());
     shop.code(&mut agent, &alice).await?;
 
     for page in ["applications", "account-security/signing-in", "account-security/device-activity"] {
@@ -308,17 +314,19 @@ async fn links_into_the_console_lead_to_a_page() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_a_person_changes_of_his_account_is_recorded() -> Result<()> {
+async fn account_changes_emit_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("recorded", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
-    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let account_client = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let profile = json!({ "username": "alice", "email": "a@example.com", "firstName": "A", "lastName": "B" });
 
-    asker.ask(Method::POST, "/", Some(profile)).await?;
-    asker.remove_codes().await?;
+    account_client.ask(Method::POST, "/", Some(profile)).await?;
+    account_client.remove_codes().await?;
     for method in [Method::POST, Method::PUT, Method::DELETE] {
-        asker.ask(method, "/applications/shop/consent", Some(json!({ "grantedScopes": [] }))).await?;
+        account_client
+            .ask(method, "/applications/shop/consent", Some(json!({ "grantedScopes": [] })))
+            .await?;
     }
 
     let begun = Instant::now();
@@ -340,7 +348,7 @@ async fn what_a_person_changes_of_his_account_is_recorded() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_fresh_master_has_keycloaks_name_for_programs_alone() -> Result<()> {
+async fn new_master_realm_has_keycloaks_name_only_in_the_api() -> Result<()> {
     let keyraft = keyraft().await?;
 
     let page = Agent::new(&keyraft).open(&format!("{}/realms/master/account/", keyraft.url())).await?;
@@ -374,7 +382,7 @@ async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_password_manager_finds_the_way_to_a_new_password_where_there_is_one_realm() -> Result<()> {
+async fn well_known_change_password_works_with_a_single_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.inside().is_none() {
         return Ok(()); // an external server has other realms

@@ -40,7 +40,7 @@ pub(crate) async fn set_up(agent: &mut Agent, page: &Answer) -> Result<(String, 
 }
 
 #[tokio::test]
-async fn codes_are_set_up_at_sign_in_and_asked_for_from_then_on() -> Result<()> {
+async fn otp_is_set_up_at_login_and_required_afterwards() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("codes", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -75,7 +75,7 @@ async fn codes_are_set_up_at_sign_in_and_asked_for_from_then_on() -> Result<()> 
 }
 
 #[tokio::test]
-async fn an_application_is_told_how_what_it_asked_for_ended() -> Result<()> {
+async fn application_initiated_action_reports_its_status() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("asked", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -100,7 +100,7 @@ async fn an_application_is_told_how_what_it_asked_for_ended() -> Result<()> {
 }
 
 #[tokio::test]
-async fn terms_are_accepted_once_or_the_application_is_told() -> Result<()> {
+async fn terms_are_accepted_once_or_the_client_gets_an_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let terms = json!({
         "alias": "TERMS_AND_CONDITIONS", "name": "Terms and Conditions", "providerId": "TERMS_AND_CONDITIONS",
@@ -126,7 +126,7 @@ async fn terms_are_accepted_once_or_the_application_is_told() -> Result<()> {
 }
 
 #[tokio::test]
-async fn who_was_signed_out_or_disabled_meanwhile_sets_no_password() -> Result<()> {
+async fn password_update_fails_after_logout_or_disabling() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("late", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -150,7 +150,7 @@ async fn who_was_signed_out_or_disabled_meanwhile_sets_no_password() -> Result<(
 }
 
 #[tokio::test]
-async fn the_copy_of_a_finished_login_sets_no_password() -> Result<()> {
+async fn password_update_rejects_a_replayed_finished_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("copied", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -169,7 +169,7 @@ async fn the_copy_of_a_finished_login_sets_no_password() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_action_that_is_asked_for_needs_a_recent_proof() -> Result<()> {
+async fn application_initiated_action_requires_recent_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("recent", json!({ "passwordPolicy": "maxAuthAge(1)" })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -192,7 +192,7 @@ async fn an_action_that_is_asked_for_needs_a_recent_proof() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_code_of_a_set_up_signs_nobody_in() -> Result<()> {
+async fn otp_used_for_setup_cannot_be_reused_to_sign_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("first", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -237,7 +237,7 @@ async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_impersonation_is_no_fresh_proof() -> Result<()> {
+async fn impersonation_does_not_count_as_recent_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("posing", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

@@ -4,13 +4,13 @@ use anyhow::Result;
 use http::Method;
 use serde_json::json;
 
-use crate::{account::Asker, keyraft, shop::Shop};
+use crate::{account::AccountClient, keyraft, shop::Shop};
 
 const OLD: &str = "alice@example.com";
 const NEW: &str = "new@example.com";
 
 #[tokio::test]
-async fn the_name_follows_the_address_that_an_administrator_changes() -> Result<()> {
+async fn email_as_username_follows_an_admin_email_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -29,12 +29,12 @@ async fn the_name_follows_the_address_that_an_administrator_changes() -> Result<
 }
 
 #[tokio::test]
-async fn a_person_changes_both_where_he_may_change_his_name_and_else_neither() -> Result<()> {
+async fn email_as_username_is_editable_only_if_the_username_is() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;
     let (shop, mut alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     OLD.clone_into(&mut alice.name);
-    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let asker = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let moved = json!({ "username": OLD, "email": NEW, "firstName": "Alice", "lastName": "Example" });
 
     for (may, stays) in [(false, OLD), (true, NEW)] {

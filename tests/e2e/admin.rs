@@ -10,7 +10,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn what_an_administrator_changes_counts_at_once() -> Result<()> {
+async fn admin_changes_take_effect_immediately() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("change", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -28,7 +28,7 @@ async fn what_an_administrator_changes_counts_at_once() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_role_of_a_person_is_in_the_next_token() -> Result<()> {
+async fn role_mapping_appears_in_the_next_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("role", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -50,7 +50,7 @@ async fn a_role_of_a_person_is_in_the_next_token() -> Result<()> {
 }
 
 #[tokio::test]
-async fn nobody_and_a_person_without_a_role_may_not_look() -> Result<()> {
+async fn admin_api_rejects_anonymous_and_roleless_callers() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stranger", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -79,7 +79,7 @@ async fn the_same_name_twice_is_a_conflict() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_realm_whose_id_its_maker_chose_is_made_again_as_soon_as_it_is_deleted() -> Result<()> {
+async fn realm_with_a_chosen_id_can_be_recreated_right_after_deletion() -> Result<()> {
     let keyraft = keyraft().await?;
     for _ in 0..3 {
         let realm = keyraft.realm("again", json!({ "id": "again" })).await?;
@@ -92,7 +92,7 @@ async fn a_realm_whose_id_its_maker_chose_is_made_again_as_soon_as_it_is_deleted
 }
 
 #[tokio::test]
-async fn a_client_that_names_its_protocol_is_set_up_for_it() -> Result<()> {
+async fn client_gets_the_defaults_of_its_protocol() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("set-up", json!({})).await?;
     let made = async |settings: Value| {
@@ -126,7 +126,7 @@ async fn a_client_that_names_its_protocol_is_set_up_for_it() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_answer_names_everything_that_is_wrong_with_a_client() -> Result<()> {
+async fn client_validation_reports_all_errors() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
     let client = json!({ "clientId": "x", "rootUrl": "x", "baseUrl": "javascript:x", "adminUrl": "data:x" });
@@ -144,7 +144,7 @@ async fn an_answer_names_everything_that_is_wrong_with_a_client() -> Result<()> 
 }
 
 #[tokio::test]
-async fn people_are_found_by_what_is_written_of_them() -> Result<()> {
+async fn user_search_matches_stored_fields() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("find", json!({})).await?;
     let anything = json!({ "unmanagedAttributePolicy": "ENABLED" });

@@ -113,7 +113,7 @@ async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_makes_a_login_stricter_is_applied_too() -> Result<()> {
+async fn apply_includes_settings_that_make_logins_stricter() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("strict");
     let mut wanted = file(&realm);

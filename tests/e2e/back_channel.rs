@@ -8,7 +8,7 @@ use keyraft_harness::{Agent, App};
 use serde_json::{Value, json};
 
 use crate::{
-    account::Asker,
+    account::AccountClient,
     keyraft,
     shop::{Shop, claims},
 };
@@ -28,13 +28,13 @@ fn heard_by(ear: &App) -> Value {
 }
 
 #[tokio::test]
-async fn a_client_whose_consent_is_taken_back_is_told() -> Result<()> {
+async fn revoking_consent_sends_a_back_channel_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("told", json!({})).await?;
     let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
     let mut agent = Agent::new(&keyraft);
     let shop = Shop::open_with(&realm, "shop", heard_by(&ear)).await?;
-    let asker = Asker::with(&shop, &shop.redeem(&shop.code(&mut agent, &alice).await?).await?)?;
+    let asker = AccountClient::with(&shop, &shop.redeem(&shop.code(&mut agent, &alice).await?).await?)?;
     for name in ["bank", "wiki"] {
         let app = Shop::open_with(&realm, name, heard_by(&ear)).await?;
         app.redeem(&app.code(&mut agent, &alice).await?).await?;
@@ -50,7 +50,7 @@ async fn a_client_whose_consent_is_taken_back_is_told() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_path_is_told_below_its_root_and_a_disabled_client_is_not() -> Result<()> {
+async fn back_channel_logout_resolves_relative_urls_and_skips_disabled_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("told", json!({})).await?;
     let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
@@ -75,7 +75,7 @@ async fn a_path_is_told_below_its_root_and_a_disabled_client_is_not() -> Result<
 }
 
 #[tokio::test]
-async fn applications_that_hang_keep_no_other_waiting() -> Result<()> {
+async fn hanging_clients_do_not_delay_other_back_channel_logouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("hanging", json!({})).await?;
     let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
@@ -103,7 +103,7 @@ async fn applications_that_hang_keep_no_other_waiting() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_application_that_hangs_takes_little_room_however_much_it_is_to_be_told() -> Result<()> {
+async fn hanging_client_uses_bounded_resources_for_back_channel_logouts() -> Result<()> {
     const SESSIONS: usize = 80;
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("hanging", json!({})).await?;

@@ -8,7 +8,7 @@ use http::Method;
 use keyraft_harness::{Database, Keyraft, skip};
 use serde_json::json;
 
-use crate::{account::Asker, shop::Shop};
+use crate::{account::AccountClient, shop::Shop};
 
 /// A server whose database the test may damage.
 async fn open() -> Result<Option<(Database, Keyraft)>> {
@@ -23,13 +23,13 @@ async fn open() -> Result<Option<(Database, Keyraft)>> {
 }
 
 #[tokio::test]
-async fn a_persons_applications_are_listed_without_reading_the_others() -> Result<()> {
+async fn user_applications_are_listed_without_reading_other_clients() -> Result<()> {
     let Some((database, keyraft)) = open().await? else { return Ok(()) };
     let realm = keyraft.realm("many", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     realm.client("wiki", json!({ "alwaysDisplayInConsole": true })).await?;
     realm.client("other", json!({})).await?;
-    let asker = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let asker = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     database.rows("UPDATE client SET doc = 'unreadable' WHERE client_id = 'other'")?;
 
     let (status, listed) = asker.ask(Method::GET, "/applications", None).await?;
@@ -51,7 +51,7 @@ async fn until(database: &Database, query: &str, rows: &[&str]) -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_job_goes_on_behind_a_realm_that_fails() -> Result<()> {
+async fn background_job_continues_after_a_failing_realm() -> Result<()> {
     let Some((database, _keyraft)) = open().await? else { return Ok(()) };
 
     database.rows(

@@ -10,7 +10,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_person_signs_in_and_the_application_learns_who() -> Result<()> {
+async fn code_flow_identifies_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("code", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -47,7 +47,7 @@ async fn a_code_is_redeemed_once() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_code_is_of_no_use_to_another_client_or_at_another_address() -> Result<()> {
+async fn code_is_bound_to_its_client_and_redirect_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("other", json!({})).await?;
     let (shop, thief) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "thief").await?);
@@ -96,7 +96,7 @@ async fn a_code_with_a_challenge_needs_its_verifier() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_unknown_redirect_address_is_never_followed() -> Result<()> {
+async fn unregistered_redirect_uri_is_never_followed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("redirect", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -110,7 +110,7 @@ async fn an_unknown_redirect_address_is_never_followed() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_silent_request_without_a_session_says_login_required() -> Result<()> {
+async fn prompt_none_without_a_session_returns_login_required() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("silent", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

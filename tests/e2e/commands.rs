@@ -85,7 +85,7 @@ async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_command_that_signs_in_forgets_earlier_failures() -> Result<()> {
+async fn sign_in_command_clears_earlier_failures() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("slip", json!({ "bruteForceProtected": true })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -107,7 +107,7 @@ async fn a_right_password_that_starts_no_session_leaves_no_attempt_in_flight() -
     // One attempt at a time: a leaked reservation would block the next one and then lock the user out.
     let realm =
         server.keyraft.realm("one", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let bob = realm.person_with("bob", json!({ "requiredActions": ["UPDATE_PASSWORD"] })).await?;
     let mut agent = Agent::new(&server.keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -127,7 +127,7 @@ async fn a_right_password_that_starts_no_session_leaves_no_attempt_in_flight() -
 }
 
 #[tokio::test]
-async fn a_stranger_writes_nothing() -> Result<()> {
+async fn unauthenticated_requests_write_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("strange", json!({ "bruteForceProtected": true })).await?;
     let public = json!({ "publicClient": true, "serviceAccountsEnabled": false });
@@ -145,13 +145,13 @@ async fn a_stranger_writes_nothing() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_one_time_code_is_no_command_of_its_own() -> Result<()> {
+async fn totp_needs_no_extra_command() -> Result<()> {
     let server = Counted::start().await?;
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
         let realm = server.keyraft.realm(name, json!({ "bruteForceProtected": is_protected })).await?;
         for (name, asks) in [("alice", false), ("bob", true)] {
             let shop = Shop::open_with(&realm, name, json!({ "consentRequired": asks })).await?;
-            let (person, mut agent) = (realm.person_with_codes(name).await?, Agent::new(&server.keyraft));
+            let (person, mut agent) = (realm.person_with_otp(name).await?, Agent::new(&server.keyraft));
             let page = agent.open(&shop.authorize(&[])?).await?;
             let mut form = try_password(&mut agent, &page, name, &person.password).await?.form()?;
             form.fill("otp", &code_now(&person.otp_secret));
@@ -160,7 +160,7 @@ async fn a_one_time_code_is_no_command_of_its_own() -> Result<()> {
 
             assert!(if asks { !next.form()?.has("otp") } else { parameter(&next.url, "code").is_ok() });
         }
-        let (shop, carol) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("carol").await?);
+        let (shop, carol) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("carol").await?);
         let code = code_now(&carol.otp_secret);
         let both = [
             ("grant_type", "password"),
@@ -175,7 +175,7 @@ async fn a_one_time_code_is_no_command_of_its_own() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_counted_code_is_no_command_of_its_own_and_stays_spent() -> Result<()> {
+async fn hotp_needs_no_extra_command_and_stays_spent() -> Result<()> {
     let server = Counted::start().await?;
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
         let realm = server.keyraft.realm(name, json!({ "bruteForceProtected": is_protected })).await?;

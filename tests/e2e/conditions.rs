@@ -51,7 +51,7 @@ async fn guarded<'a>(
 async fn asks_alice(keyraft: &Keyraft, name: &str, condition: &str, settings: Value) -> Result<(bool, bool)> {
     let realm = guarded(keyraft, name, condition, settings).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let alice = realm.person_with_codes("alice").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let path = realm.path(&format!("/users/{}", alice.id));
     let groups = keyraft.read(&realm.path("/group-by-path/staff/night")).await?;
     let group = groups["id"].as_str().unwrap_or_default();
@@ -74,7 +74,7 @@ async fn asks_alice(keyraft: &Keyraft, name: &str, condition: &str, settings: Va
 }
 
 #[tokio::test]
-async fn a_clients_role_counts_as_a_realms() -> Result<()> {
+async fn role_condition_matches_client_roles_and_realm_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     let role = |name: &str| json!({ "condUserRole": name, "negate": "false" });
 
@@ -85,7 +85,7 @@ async fn a_clients_role_counts_as_a_realms() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_attribute_may_be_a_pattern_a_groups_or_the_address() -> Result<()> {
+async fn attribute_condition_matches_patterns_group_attributes_and_email() -> Result<()> {
     let keyraft = keyraft().await?;
     for (name, value, how) in [
         ("email", "alice@example\\.(com|org)", "regex"),
@@ -102,7 +102,7 @@ async fn an_attribute_may_be_a_pattern_a_groups_or_the_address() -> Result<()> {
 }
 
 #[tokio::test]
-async fn who_is_not_meant_is_not_asked() -> Result<()> {
+async fn unmatched_condition_requires_no_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "attribute_name": "email", "attribute_expected_value": "alice", "regex": "true" });
 

@@ -28,7 +28,7 @@ async fn asking<'a>(
 }
 
 #[tokio::test]
-async fn where_nothing_is_to_be_asked_nobody_is() -> Result<()> {
+async fn consent_page_is_skipped_when_it_would_be_empty() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("quiet", json!({})).await?;
     let quiet = asking(&realm, "quiet", &["basic", "acr"], json!({})).await?;
@@ -47,7 +47,7 @@ async fn where_nothing_is_to_be_asked_nobody_is() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_client_that_is_to_be_shown_itself_is_asked_about() -> Result<()> {
+async fn consent_is_required_for_a_client_shown_on_the_consent_screen() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("itself", json!({})).await?;
     let shown = json!({ "display.on.consent.screen": "true", "consent.screen.text": "Water your plants" });
@@ -74,7 +74,7 @@ async fn a_client_that_is_to_be_shown_itself_is_asked_about() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_page_of_consent_lasts_as_long_as_that_of_an_action() -> Result<()> {
+async fn consent_page_has_the_lifespan_of_an_action_page() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak renews the page on each view, regardless of cookies
@@ -122,7 +122,7 @@ async fn a_client_inherits_no_consent_with_the_id_of_a_deleted_one() -> Result<(
 }
 
 #[tokio::test]
-async fn the_page_shows_what_is_handed_over() -> Result<()> {
+async fn consent_page_shows_the_shared_data() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("shown", json!({})).await?;
     let shop = asking(&realm, "shop", &["profile", "email", "offline_access"], json!({})).await?;

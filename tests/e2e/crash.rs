@@ -27,7 +27,7 @@ async fn mortal() -> Result<Option<Keyraft>> {
 }
 
 #[tokio::test]
-async fn a_signed_in_person_stays_signed_in_over_a_crash() -> Result<()> {
+async fn session_survives_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("stay", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -44,7 +44,7 @@ async fn a_signed_in_person_stays_signed_in_over_a_crash() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_was_used_up_stays_used_up_over_a_crash() -> Result<()> {
+async fn spent_single_use_values_stay_spent_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let settings = json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 });
     let realm = keyraft.realm("used", settings).await?;
@@ -67,7 +67,7 @@ async fn what_was_used_up_stays_used_up_over_a_crash() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_was_ended_stays_ended_over_a_crash() -> Result<()> {
+async fn ended_sessions_stay_ended_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("ended", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -109,7 +109,7 @@ async fn failures_stay_counted_over_a_crash() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_an_administrator_was_told_is_stored_survives_a_crash() -> Result<()> {
+async fn acknowledged_admin_write_survives_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("stored", json!({})).await?;
     let mut ids = Vec::new();
@@ -126,7 +126,7 @@ async fn what_an_administrator_was_told_is_stored_survives_a_crash() -> Result<(
 }
 
 #[tokio::test]
-async fn an_application_that_was_away_is_told_of_a_sign_out_after_a_crash() -> Result<()> {
+async fn pending_back_channel_logout_is_delivered_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("notice", json!({})).await?;
     let port = free_port()?;

@@ -56,7 +56,7 @@ pub(crate) async fn enter(
 }
 
 #[tokio::test]
-async fn a_device_gets_in_when_its_person_says_so_and_not_before() -> Result<()> {
+async fn device_gets_tokens_only_after_approval() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("television", json!({})).await?;
     let shop = television(&realm, "600").await?;
@@ -83,7 +83,7 @@ async fn a_device_gets_in_when_its_person_says_so_and_not_before() -> Result<()>
 }
 
 #[tokio::test]
-async fn who_is_signed_in_is_asked_all_the_same_and_may_say_no() -> Result<()> {
+async fn device_approval_is_required_of_a_signed_in_user_and_can_be_denied() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("no-television", json!({})).await?;
     let shop = television(&realm, "600").await?;
@@ -106,7 +106,7 @@ async fn who_is_signed_in_is_asked_all_the_same_and_may_say_no() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_code_is_good_for_its_own_device_with_its_own_proof_for_its_time() -> Result<()> {
+async fn device_code_is_bound_to_its_client_verifier_and_lifespan() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("proofs", json!({})).await?;
     let shop = television(&realm, "600").await?;

@@ -26,7 +26,7 @@ async fn the_discovery_document_leads_to_endpoints_that_answer() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_realm_that_is_not_there_is_404_everywhere() -> Result<()> {
+async fn unknown_realm_returns_404_on_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
 
     for path in ["", "/.well-known/openid-configuration", "/protocol/openid-connect/certs"] {

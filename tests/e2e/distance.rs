@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use futures::future::join_all;
-use keyraft_harness::{Agent, Database, FaultProxy, Keyraft, Weather, skip};
+use keyraft_harness::{Agent, Condition, Database, FaultProxy, Keyraft, skip};
 use serde_json::json;
 
 use crate::shop::Shop;
@@ -19,7 +19,7 @@ async fn everything_works_at_150_ms_to_the_database_without_a_disk_cache() -> Re
     let url = database.url_through(&proxy);
     let settings = [("KEYRAFT_DB_URL", url.as_str())];
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
-    proxy.set(Weather::Slow(Duration::from_millis(150)));
+    proxy.set(Condition::Slow(Duration::from_millis(150)));
 
     let realm = keyraft.realm("far", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

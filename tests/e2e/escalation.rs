@@ -6,8 +6,8 @@
 //! permissions.
 
 mod borrowed;
+mod coverage;
 mod further;
-mod judged;
 
 use anyhow::{Context as _, Result};
 use http::Method;
@@ -297,7 +297,7 @@ fn id(entity: &Value) -> &str {
 }
 
 #[tokio::test]
-async fn nobody_gives_authority_that_he_does_not_have() -> Result<()> {
+async fn callers_cannot_grant_permissions_that_they_lack() -> Result<()> {
     let keyraft = super::keyraft().await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak allows some of these
@@ -324,7 +324,7 @@ async fn nobody_gives_authority_that_he_does_not_have() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_is_said_beside_a_change_smuggles_no_authority_in() -> Result<()> {
+async fn extra_fields_in_an_update_grant_no_permissions() -> Result<()> {
     let keyraft = super::keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
     let before = scene.authority().await?;
@@ -343,7 +343,7 @@ async fn what_is_said_beside_a_change_smuggles_no_authority_in() -> Result<()> {
 
 /// Shows why `manage-realm` is only for fully trusted users. Keycloak behaves the same.
 #[tokio::test]
-async fn who_manages_a_realm_decides_how_its_people_prove_who_they_are() -> Result<()> {
+async fn manage_realm_controls_how_users_authenticate() -> Result<()> {
     let keyraft = super::keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
     let flow = json!({"alias": "open", "providerId": "basic-flow", "topLevel": true, "builtIn": false});
@@ -364,7 +364,7 @@ async fn who_manages_a_realm_decides_how_its_people_prove_who_they_are() -> Resu
 }
 
 #[tokio::test]
-async fn what_she_has_she_may_give_and_what_nobody_needs_as_well() -> Result<()> {
+async fn callers_can_grant_held_and_unprivileged_roles() -> Result<()> {
     let keyraft = super::keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
     let (friend, management) = (&scene.friend, &scene.management);
@@ -381,7 +381,7 @@ async fn what_she_has_she_may_give_and_what_nobody_needs_as_well() -> Result<()>
 }
 
 #[tokio::test]
-async fn a_robots_secret_is_shown_to_nobody_below_it() -> Result<()> {
+async fn service_account_secret_is_hidden_from_less_privileged_callers() -> Result<()> {
     let keyraft = super::keyraft().await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak shows it to every caller with `view-clients`

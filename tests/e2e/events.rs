@@ -17,7 +17,7 @@ fn last(keyraft: &Keyraft, error: &str) -> Result<String> {
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_told_of_the_user_and_an_unknown_name_of_nobody() -> Result<()> {
+async fn login_error_event_names_the_user_only_if_known() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("events", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -52,7 +52,7 @@ async fn a_wrong_password_is_told_of_the_user_and_an_unknown_name_of_nobody() ->
 }
 
 #[tokio::test]
-async fn a_kept_event_says_what_the_client_had_asked_for() -> Result<()> {
+async fn stored_event_has_the_details_of_the_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -82,7 +82,7 @@ async fn a_kept_event_says_what_the_client_had_asked_for() -> Result<()> {
 }
 
 #[tokio::test]
-async fn no_stranger_stops_the_keeping_of_events() -> Result<()> {
+async fn unauthenticated_input_cannot_stop_event_storage() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

@@ -40,7 +40,7 @@ pub(crate) async fn exchange(service: &Shop<'_>, token: &str, more: &[(&str, &st
 }
 
 #[tokio::test]
-async fn a_service_gets_a_token_of_its_own_for_the_next_one() -> Result<()> {
+async fn token_exchange_issues_a_token_for_the_next_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -99,7 +99,7 @@ async fn an_exchange_gives_no_refresh_token_beyond_the_online_session() -> Resul
 }
 
 #[tokio::test]
-async fn a_revocation_reaches_what_was_exchanged_and_no_more() -> Result<()> {
+async fn revocation_cascades_only_to_exchanged_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
     let alice = realm.person("alice").await?;

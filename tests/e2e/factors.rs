@@ -44,7 +44,7 @@ pub(crate) async fn by_count(shop: &Shop<'_>, person: &Person, counter: u64) -> 
 }
 
 #[tokio::test]
-async fn each_count_signs_in_once_in_a_browser() -> Result<()> {
+async fn hotp_is_single_use_in_the_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
     let password = with_counter(&realm).await?.password;
@@ -72,7 +72,7 @@ async fn each_count_signs_in_once_in_a_browser() -> Result<()> {
 }
 
 #[tokio::test]
-async fn each_count_is_taken_once_by_direct_grant() -> Result<()> {
+async fn hotp_is_single_use_in_the_direct_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
     let alice = with_counter(&realm).await?;
@@ -84,7 +84,7 @@ async fn each_count_is_taken_once_by_direct_grant() -> Result<()> {
 }
 
 #[tokio::test]
-async fn counts_that_race_are_taken_once_and_the_counter_is_past_all_of_them() -> Result<()> {
+async fn concurrent_hotps_are_single_use_and_advance_the_counter() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak does not guarantee this
@@ -106,7 +106,7 @@ async fn counts_that_race_are_taken_once_and_the_counter_is_past_all_of_them() -
 }
 
 #[tokio::test]
-async fn the_name_comes_first_and_then_the_password() -> Result<()> {
+async fn username_first_login_shows_two_forms() -> Result<()> {
     let keyraft = keyraft().await?;
     let flows = [
         flow("steps", true, vec![step("auth-cookie", "ALTERNATIVE"), part("forms", "ALTERNATIVE")]),
@@ -142,7 +142,7 @@ async fn the_name_comes_first_and_then_the_password() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_name_that_nobody_has_is_asked_for_a_code_like_any_other() -> Result<()> {
+async fn unknown_username_gets_the_otp_form_too() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak reveals that the username is unknown
@@ -154,7 +154,7 @@ async fn a_name_that_nobody_has_is_asked_for_a_code_like_any_other() -> Result<(
         ];
         let settings = json!({ "authenticationFlows": flows, "browserFlow": "named" });
         let realm = keyraft.realm(&requirement.to_lowercase(), settings).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
         let mut seen = Vec::new();
 
         for name in ["alice", "alike"] {

@@ -199,7 +199,7 @@ async fn people_sign_in(folder: &Folder, export: &Export) -> Result<usize> {
 }
 
 #[tokio::test]
-async fn realms_of_other_servers_move_in_and_out_again() -> Result<()> {
+async fn third_party_realms_survive_import_and_export() -> Result<()> {
     let Ok(folder) = std::env::var("KEYRAFT_REALMS") else {
         keyraft_harness::skip("KEYRAFT_REALMS names no folder with realm exports");
         return Ok(());

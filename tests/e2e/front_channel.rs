@@ -20,7 +20,7 @@ fn member(url: &Url, name: &str) -> Result<String> {
 }
 
 #[tokio::test]
-async fn tokens_travel_in_the_address_only_for_a_client_that_may_have_them_there() -> Result<()> {
+async fn front_channel_tokens_require_the_implicit_flow() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("front", json!({ "accessTokenLifespanForImplicitFlow": 77 })).await?;
     let alice = realm.person("alice").await?;
@@ -42,7 +42,7 @@ async fn tokens_travel_in_the_address_only_for_a_client_that_may_have_them_there
 }
 
 #[tokio::test]
-async fn a_client_policy_keeps_tokens_out_of_addresses() -> Result<()> {
+async fn client_policy_forbids_front_channel_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kept", json!({})).await?;
     let old = Shop::open_with(&realm, "old", json!({ "implicitFlowEnabled": true })).await?;
@@ -62,7 +62,7 @@ async fn a_client_policy_keeps_tokens_out_of_addresses() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_client_that_signs_its_requests_is_served_no_other() -> Result<()> {
+async fn client_that_must_sign_requests_rejects_unsigned_ones() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("objects", json!({})).await?;
     let attributes = json!({

@@ -9,7 +9,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_client_gets_a_token_of_its_own() -> Result<()> {
+async fn client_credentials_grant_issues_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("machine", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -24,7 +24,7 @@ async fn a_client_gets_a_token_of_its_own() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_password_gets_tokens_and_a_wrong_one_does_not() -> Result<()> {
+async fn password_grant_accepts_only_the_right_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("direct", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -50,7 +50,7 @@ async fn a_password_gets_tokens_and_a_wrong_one_does_not() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_client_that_cannot_prove_itself_gets_nothing() -> Result<()> {
+async fn failed_client_authentication_issues_no_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("proof", json!({})).await?;
     Shop::open(&realm, "shop").await?;

@@ -70,7 +70,7 @@ async fn algorithm(keyraft: &Keyraft, name: &str) -> Result<String> {
 }
 
 #[tokio::test]
-async fn a_password_of_the_original_signs_in_and_is_hashed_anew() -> Result<()> {
+async fn keycloak_password_hash_signs_in_and_is_rehashed() -> Result<()> {
     let folder = Folder::new()?;
     let import = folder.path().join("data/import");
     std::fs::create_dir_all(&import)?;

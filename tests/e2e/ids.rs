@@ -12,17 +12,17 @@ use keyraft_harness::{Mailbox, Realm};
 use serde_json::{Value, json};
 
 use crate::{
-    authority::give_admin_roles,
-    invitations::Club,
+    invitations::Organization,
     keyraft,
+    permissions::give_admin_roles,
     shop::{Reply, Shop, reply},
-    sweeps::{Row, picture, table},
+    unauthorized::{Row, picture, table},
 };
 
 /// The ids of a realm's entities, by kind.
-struct Things(BTreeMap<&'static str, String>);
+struct Entities(BTreeMap<&'static str, String>);
 
-impl Things {
+impl Entities {
     /// Makes one of each. Names differ between realms, as ids do.
     async fn lay_out(realm: &Realm<'_>) -> Result<Self> {
         let name = |what: &str| format!("{what}-of-{}", realm.name());
@@ -54,7 +54,7 @@ impl Things {
         things.insert("group path", name("group"));
         things.insert("client name", shop.client_id.clone());
         let organization = json!({ "name": name("organization"), "domains": [{ "name": format!("{}.example", realm.name()) }] });
-        let club = Club { realm, id: realm.create("/organizations", organization).await? };
+        let club = Organization { realm, id: realm.create("/organizations", organization).await? };
         club.invite(&[("email", "guest@example.com")]).await?;
         things.insert("invitation", club.invitation().await?);
         things.insert("organization", club.id);
@@ -205,7 +205,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
 }
 
 /// Fills a route's path with `own` names of one realm and the rest of another. Also returns the number of variables.
-fn fill(path: &str, own: usize, (here, there): (&Things, &Things)) -> Result<(String, usize)> {
+fn fill(path: &str, own: usize, (here, there): (&Entities, &Entities)) -> Result<(String, usize)> {
     let (mut filled, mut names, mut before) = (Vec::new(), 0, "");
     for part in path.split('/') {
         filled.push(match part.strip_prefix('{').and_then(|part| part.strip_suffix('}')) {
@@ -227,13 +227,13 @@ fn fill(path: &str, own: usize, (here, there): (&Things, &Things)) -> Result<(St
 struct Sweep<'a> {
     realm: &'a Realm<'a>,
     token: String,
-    own: Things,
-    foreign: Things,
-    nobodys: Things,
+    own: Entities,
+    foreign: Entities,
+    nobodys: Entities,
 }
 
 impl Sweep<'_> {
-    async fn ask(&self, row: &Row, own: usize, there: &Things) -> Result<(u16, String)> {
+    async fn ask(&self, row: &Row, own: usize, there: &Entities) -> Result<(u16, String)> {
         let keyraft = self.realm.keyraft();
         let (path, _) = fill(&row.path, own, (&self.own, there))?;
         let url = format!("{}{}", keyraft.url(), path.replacen('~', &self.realm.path(""), 1));
@@ -265,7 +265,7 @@ impl Sweep<'_> {
 }
 
 /// Returns the other realm's state, as its administrator sees it.
-async fn all_of(realm: &Realm<'_>, things: &Things) -> Result<Vec<Value>> {
+async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
     let (user, organization) = (things.get("user")?, things.get("organization")?);
     let mut seen = vec![picture(realm).await?];
     for part in ["role-mappings", "groups", "credentials", "sessions", "federated-identity", "consents"] {
@@ -291,14 +291,14 @@ async fn all_of(realm: &Realm<'_>, things: &Things) -> Result<Vec<Value>> {
 }
 
 #[tokio::test]
-async fn what_another_realm_has_is_as_unknown_as_what_never_was() -> Result<()> {
+async fn ids_of_another_realm_look_like_nonexistent_ids_on_every_route() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let settings = json!({
         "organizationsEnabled": true, "accessTokenLifespan": 3600, "smtpServer": mailbox.settings(),
     });
     let (home, abroad) =
         (keyraft.realm("home", settings.clone()).await?, keyraft.realm("abroad", settings).await?);
-    let (own, foreign) = (Things::lay_out(&home).await?, Things::lay_out(&abroad).await?);
+    let (own, foreign) = (Entities::lay_out(&home).await?, Entities::lay_out(&abroad).await?);
     let (shop, ann) = (Shop::open(&home, "shop").await?, home.person("ann").await?);
     give_admin_roles(&home, &ann.id, &["realm-admin"]).await?;
     let token = shop.sign_in(&ann).await?.text("access_token")?.to_owned();

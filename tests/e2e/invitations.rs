@@ -18,12 +18,12 @@ async fn realm_with<'a>(keyraft: &'a Keyraft, name: &str, mailbox: &Mailbox) -> 
 }
 
 /// An organization of a realm.
-pub(crate) struct Club<'a> {
+pub(crate) struct Organization<'a> {
     pub(crate) realm: &'a Realm<'a>,
     pub(crate) id: String,
 }
 
-impl<'a> Club<'a> {
+impl<'a> Organization<'a> {
     async fn found(realm: &'a Realm<'a>, name: &str) -> Result<Self> {
         let domains = json!([{ "name": format!("{name}.example") }]);
         let id = realm.create("/organizations", json!({ "name": name, "domains": domains })).await?;
@@ -81,10 +81,10 @@ fn member(name: &str, kind: &str) -> (String, String) {
 }
 
 #[tokio::test]
-async fn an_invited_user_confirms_and_is_a_member() -> Result<()> {
+async fn invited_user_confirms_and_becomes_a_member() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "confirm", &mailbox).await?;
-    let club = Club::found(&realm, "acme").await?;
+    let club = Organization::found(&realm, "acme").await?;
     realm.person("alice").await?;
     club.invite(&[("email", "Alice@example.com")]).await?;
     let mail = mailbox.get(0).await?;
@@ -118,10 +118,10 @@ async fn an_invited_user_confirms_and_is_a_member() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_invited_stranger_makes_an_account_where_nobody_else_may() -> Result<()> {
+async fn invitation_allows_registration_when_it_is_disabled() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "stranger", &mailbox).await?;
-    let club = Club::found(&realm, "acme").await?;
+    let club = Organization::found(&realm, "acme").await?;
     club.invite(&[("email", "zoe@example.com"), ("firstName", "Zoe"), ("lastName", "Zed")]).await?;
     let link = mailbox.get(0).await?.link()?;
     let mut agent = Agent::new(&keyraft);
@@ -152,12 +152,12 @@ async fn an_invited_stranger_makes_an_account_where_nobody_else_may() -> Result<
 }
 
 #[tokio::test]
-async fn an_invitation_makes_one_account_however_many_hold_its_link() -> Result<()> {
+async fn invitation_creates_only_one_account() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "single", &mailbox).await?;
     // Only the invitation prevents a second account with this email address.
     realm.change(json!({ "loginWithEmailAllowed": false, "duplicateEmailsAllowed": true })).await?;
-    let club = Club::found(&realm, "acme").await?;
+    let club = Organization::found(&realm, "acme").await?;
     club.invite(&[("email", "zoe@example.com")]).await?;
     let link = mailbox.get(0).await?.link()?;
 
@@ -177,10 +177,10 @@ async fn an_invitation_makes_one_account_however_many_hold_its_link() -> Result<
 }
 
 #[tokio::test]
-async fn what_was_taken_back_or_replaced_or_is_too_old_opens_nothing() -> Result<()> {
+async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "void", &mailbox).await?;
-    let club = Club::found(&realm, "acme").await?;
+    let club = Organization::found(&realm, "acme").await?;
     realm.person("alice").await?;
     let stale = async |link: &str| -> Result<bool> {
         let page = Agent::new(&keyraft).open(link).await?;
@@ -225,12 +225,13 @@ async fn what_was_taken_back_or_replaced_or_is_too_old_opens_nothing() -> Result
 }
 
 #[tokio::test]
-async fn an_invitation_is_never_one_of_another_organization_address_or_realm() -> Result<()> {
+async fn invitation_is_bound_to_its_organization_email_and_realm() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let (realm, other) =
         (realm_with(&keyraft, "here", &mailbox).await?, realm_with(&keyraft, "there", &mailbox).await?);
-    let (acme, beta) = (Club::found(&realm, "acme").await?, Club::found(&realm, "beta").await?);
-    let elsewhere = Club::found(&other, "acme").await?;
+    let (acme, beta) =
+        (Organization::found(&realm, "acme").await?, Organization::found(&realm, "beta").await?);
+    let elsewhere = Organization::found(&other, "acme").await?;
     let alice = realm.person("alice").await?;
     acme.invite(&[("email", "zoe@example.com")]).await?;
     acme.invite(&[("email", "alice@example.com")]).await?;

@@ -38,7 +38,7 @@ fn kid(token: &str) -> Result<Value> {
 }
 
 #[tokio::test]
-async fn keys_that_an_export_left_out_are_made_when_it_comes_in() -> Result<()> {
+async fn keys_missing_from_an_export_are_generated_on_import() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let priority = json!({ "priority": ["100"] });
     let keys = without_secrets(&[
@@ -60,7 +60,7 @@ async fn keys_that_an_export_left_out_are_made_when_it_comes_in() -> Result<()> 
 }
 
 #[tokio::test]
-async fn a_realm_of_an_old_export_signs_people_in_without_a_key_for_that() -> Result<()> {
+async fn old_export_without_a_needed_key_still_signs_users_in() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let keys = without_secrets(&[("hmac-generated", json!({ "algorithm": ["HS256"] }))]);
     let realm = keyraft.realm("old", keys).await?;
@@ -77,7 +77,7 @@ async fn a_realm_of_an_old_export_signs_people_in_without_a_key_for_that() -> Re
 }
 
 #[tokio::test]
-async fn tokens_go_on_when_the_last_key_of_an_algorithm_is_passive() -> Result<()> {
+async fn tokens_are_issued_when_the_last_key_of_an_algorithm_is_passive() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("passive", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -99,7 +99,7 @@ async fn tokens_go_on_when_the_last_key_of_an_algorithm_is_passive() -> Result<(
 }
 
 #[tokio::test]
-async fn a_key_that_was_replaced_by_its_age_still_verifies_what_it_signed() -> Result<()> {
+async fn rotated_key_still_verifies_its_tokens() -> Result<()> {
     const DAY: i64 = 24 * 3_600;
     let folder = Child::folder("clock")?;
     let clock = folder.join("clock");
@@ -153,7 +153,7 @@ async fn publish(listener: TcpListener, keys: [Value; 2]) -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_key_that_a_client_withdrew_is_gone_when_the_cache_is_cleared() -> Result<()> {
+async fn clearing_the_key_cache_drops_a_withdrawn_client_key() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("withdrawn", json!({})).await?;
     let (listener, stolen) = (TcpListener::bind("127.0.0.1:0").await?, Forge::new()?);

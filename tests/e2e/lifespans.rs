@@ -22,7 +22,7 @@ async fn until_refused(mut is_served: impl AsyncFnMut() -> Result<bool>) -> Resu
 }
 
 #[tokio::test]
-async fn a_session_that_nobody_uses_ends() -> Result<()> {
+async fn idle_session_expires() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm =
         keyraft.realm("idle", json!({ "ssoSessionIdleTimeout": 3, "accessTokenLifespan": 600 })).await?;
@@ -40,7 +40,7 @@ async fn a_session_that_nobody_uses_ends() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_session_ends_at_its_maximum_however_busy() -> Result<()> {
+async fn active_session_expires_at_its_maximum_lifespan() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("longest", json!({ "ssoSessionMaxLifespan": 4 })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -66,7 +66,7 @@ async fn a_session_ends_at_its_maximum_however_busy() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_client_may_end_its_part_of_a_session_sooner() -> Result<()> {
+async fn client_session_can_expire_before_the_user_session() -> Result<()> {
     for limit in ["client.session.max.lifespan", "client.session.idle.timeout"] {
         let keyraft = keyraft().await?;
         let realm = keyraft.realm("part", json!({})).await?;
@@ -153,7 +153,7 @@ async fn odd_lifespans_mean_what_they_mean_in_keycloak() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_refresh_token_lives_as_long_as_it_says_after_a_limit_was_raised() -> Result<()> {
+async fn refresh_token_keeps_its_expiry_after_a_limit_is_raised() -> Result<()> {
     let keyraft = keyraft().await?;
     let case = async |limit: &str, revokes: bool| {
         let realm = keyraft.realm(limit, json!({ limit: 6, "revokeRefreshToken": revokes })).await?;
@@ -185,7 +185,7 @@ async fn a_client_is_refused_longer_sessions_than_its_realm_has() -> Result<()> 
 }
 
 #[tokio::test]
-async fn who_is_remembered_has_the_limits_for_that_as_long_as_the_realm_remembers() -> Result<()> {
+async fn remember_me_lifespans_apply_while_the_realm_enables_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
         "rememberMe": true, "accessTokenLifespan": 100_000,

@@ -57,7 +57,7 @@ async fn a_query_of_more_than_100_fields_is_refused() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_password_of_more_than_1_kib_is_wrong_and_nothing_else() -> Result<()> {
+async fn password_over_1_kib_is_treated_as_wrong() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("passwords", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -89,7 +89,7 @@ async fn a_password_of_more_than_1_kib_is_wrong_and_nothing_else() -> Result<()>
 }
 
 #[tokio::test]
-async fn long_names_and_parameters_are_taken_or_refused_but_never_a_fault() -> Result<()> {
+async fn long_names_and_parameters_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("long", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -143,7 +143,7 @@ async fn headers_that_are_too_large_end_the_request_and_not_the_server() -> Resu
 }
 
 #[tokio::test]
-async fn malformed_authorization_is_refused_at_every_door() -> Result<()> {
+async fn malformed_authorization_header_is_rejected_at_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("malformed", json!({})).await?;
     let users = format!("{}{}", keyraft.url(), realm.path("/users"));
@@ -180,7 +180,7 @@ async fn admin_text(keyraft: &keyraft_harness::Keyraft, path: &str, body: String
 }
 
 #[tokio::test]
-async fn admin_json_has_a_depth_and_a_size() -> Result<()> {
+async fn admin_json_has_depth_and_size_limits() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("depth", json!({})).await?;
 
@@ -203,7 +203,7 @@ async fn admin_json_has_a_depth_and_a_size() -> Result<()> {
 }
 
 #[tokio::test]
-async fn bad_admin_json_is_the_callers_fault() -> Result<()> {
+async fn invalid_admin_json_is_a_client_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("json", json!({})).await?;
 
@@ -230,7 +230,7 @@ async fn bad_admin_json_is_the_callers_fault() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_a_caller_types_forges_no_line_of_the_log() -> Result<()> {
+async fn user_input_cannot_inject_log_lines() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("log", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -259,7 +259,7 @@ async fn what_a_caller_types_forges_no_line_of_the_log() -> Result<()> {
 }
 
 #[tokio::test]
-async fn no_secret_that_somebody_sends_is_in_the_log() -> Result<()> {
+async fn submitted_secrets_are_not_logged() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("secrets", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -283,7 +283,7 @@ async fn no_secret_that_somebody_sends_is_in_the_log() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_path_that_is_not_plain_is_refused() -> Result<()> {
+async fn non_normalized_path_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let host = keyraft.url().strip_prefix("http://").context("http")?;
 
@@ -317,7 +317,7 @@ async fn raw(host: &str, path: &str) -> Result<u16> {
 }
 
 #[tokio::test]
-async fn many_fields_of_many_values_cost_no_fault() -> Result<()> {
+async fn many_multivalued_fields_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("scopes", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -332,7 +332,7 @@ async fn many_fields_of_many_values_cost_no_fault() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_request_that_no_form_can_carry_is_refused_before_anybody_types() -> Result<()> {
+async fn request_too_large_for_the_login_form_is_rejected_up_front() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("large", json!({})).await?;
     let (shop, long) = (Shop::open(&realm, "shop").await?, "x".repeat(4_000));

@@ -23,7 +23,7 @@ pub(crate) async fn try_password(
 }
 
 #[tokio::test]
-async fn a_wrong_password_gets_the_page_again_and_so_does_an_unknown_name() -> Result<()> {
+async fn wrong_password_and_unknown_username_show_the_form_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -43,7 +43,7 @@ async fn a_wrong_password_gets_the_page_again_and_so_does_an_unknown_name() -> R
 }
 
 #[tokio::test]
-async fn who_is_signed_in_at_one_application_is_signed_in_at_the_next() -> Result<()> {
+async fn single_sign_on_works_across_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sso", json!({})).await?;
     let (shop, wiki) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "wiki").await?);
@@ -59,7 +59,7 @@ async fn who_is_signed_in_at_one_application_is_signed_in_at_the_next() -> Resul
 }
 
 #[tokio::test]
-async fn a_person_who_was_disabled_gets_no_further() -> Result<()> {
+async fn disabled_user_cannot_sign_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("disabled", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -75,10 +75,10 @@ async fn a_person_who_was_disabled_gets_no_further() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_second_factor_is_asked_of_who_has_one() -> Result<()> {
+async fn otp_is_required_of_users_who_have_one() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("otp", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
 
@@ -95,7 +95,7 @@ async fn a_second_factor_is_asked_of_who_has_one() -> Result<()> {
 }
 
 #[tokio::test]
-async fn guessing_locks_a_person_out_for_a_while_even_with_the_right_password() -> Result<()> {
+async fn brute_force_lockout_rejects_even_the_right_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let protection = json!({
         "bruteForceProtected": true, "failureFactor": 3, "waitIncrementSeconds": 60, "maxFailureWaitSeconds": 900,
@@ -121,7 +121,7 @@ async fn guessing_locks_a_person_out_for_a_while_even_with_the_right_password() 
 }
 
 #[tokio::test]
-async fn who_gives_up_is_sent_back_and_the_application_hears_so() -> Result<()> {
+async fn cancelled_login_returns_an_error_to_the_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("cancel", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

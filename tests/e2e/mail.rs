@@ -60,7 +60,7 @@ async fn user(realm: &Realm<'_>, id: &str) -> Result<Value> {
 }
 
 #[tokio::test]
-async fn who_forgot_his_password_chooses_another_and_is_signed_in() -> Result<()> {
+async fn password_reset_sets_a_password_and_signs_in() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "forgot", &mailbox).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -83,7 +83,7 @@ async fn who_forgot_his_password_chooses_another_and_is_signed_in() -> Result<()
 }
 
 #[tokio::test]
-async fn in_another_browser_the_password_changes_and_nobody_is_signed_in() -> Result<()> {
+async fn password_reset_in_another_browser_starts_no_session() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "elsewhere", &mailbox).await?;
     let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -102,7 +102,7 @@ async fn in_another_browser_the_password_changes_and_nobody_is_signed_in() -> Re
 }
 
 #[tokio::test]
-async fn a_link_changes_a_password_once_however_many_hold_it() -> Result<()> {
+async fn reset_link_changes_the_password_only_once() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "once", &mailbox).await?;
     let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -130,7 +130,7 @@ async fn a_link_changes_a_password_once_however_many_hold_it() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_answer_does_not_tell_who_has_an_account_nor_whether_mail_goes_out() -> Result<()> {
+async fn reset_response_reveals_neither_accounts_nor_delivery() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "sameness", &mailbox).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -163,7 +163,7 @@ fn without_secrets(page: &str, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_link_to_an_address_that_is_his_no_more_does_nothing() -> Result<()> {
+async fn reset_link_is_invalid_after_an_email_change() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "moved", &mailbox).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -180,7 +180,7 @@ async fn a_link_to_an_address_that_is_his_no_more_does_nothing() -> Result<()> {
 }
 
 #[tokio::test]
-async fn without_the_link_no_form_changes_a_password() -> Result<()> {
+async fn password_cannot_be_reset_without_the_link() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "forged", &mailbox).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -217,7 +217,7 @@ async fn without_the_link_no_form_changes_a_password() -> Result<()> {
 }
 
 #[tokio::test]
-async fn keys_of_other_realms_kinds_and_hands_open_nothing() -> Result<()> {
+async fn action_tokens_of_other_realms_kinds_or_signers_are_rejected() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let (realm, other) =
         (realm_with(&keyraft, "here", &mailbox).await?, realm_with(&keyraft, "there", &mailbox).await?);
@@ -243,7 +243,7 @@ async fn keys_of_other_realms_kinds_and_hands_open_nothing() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_address_is_confirmed_and_the_login_goes_on() -> Result<()> {
+async fn email_verification_continues_the_login() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "verify", &mailbox).await?;
     realm.change(json!({ "verifyEmail": true })).await?;
@@ -268,7 +268,7 @@ async fn an_address_is_confirmed_and_the_login_goes_on() -> Result<()> {
 }
 
 #[tokio::test]
-async fn in_another_browser_an_address_is_confirmed_by_a_person_not_by_a_scanner() -> Result<()> {
+async fn email_verification_in_another_browser_needs_a_confirmation() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "scanner", &mailbox).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -292,7 +292,7 @@ async fn in_another_browser_an_address_is_confirmed_by_a_person_not_by_a_scanner
 }
 
 #[tokio::test]
-async fn without_a_mail_server_an_address_cannot_be_confirmed_and_the_page_says_so() -> Result<()> {
+async fn email_verification_without_a_mail_server_shows_an_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("nomail", json!({})).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "baseUrl": "http://shop.example/" })).await?;
@@ -309,7 +309,7 @@ async fn without_a_mail_server_an_address_cannot_be_confirmed_and_the_page_says_
 }
 
 #[tokio::test]
-async fn what_an_administrator_asks_for_is_done_once() -> Result<()> {
+async fn execute_actions_link_works_once() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "execute", &mailbox).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -349,7 +349,7 @@ async fn what_an_administrator_asks_for_is_done_once() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_settings_of_mail_can_be_tried_and_the_password_stays_where_it_is() -> Result<()> {
+async fn smtp_test_works_and_does_not_leak_the_stored_password() -> Result<()> {
     let (keyraft, mailbox, thief) = (keyraft().await?, Mailbox::start().await?, Mailbox::start().await?);
     let realm = keyraft.realm("trial", json!({})).await?;
     let mut settings = mailbox.settings();
@@ -383,7 +383,7 @@ async fn the_settings_of_mail_can_be_tried_and_the_password_stays_where_it_is() 
 }
 
 #[tokio::test]
-async fn a_link_does_no_more_than_was_mailed() -> Result<()> {
+async fn action_link_performs_only_its_own_actions() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "more", &mailbox).await?;
@@ -402,12 +402,12 @@ async fn a_link_does_no_more_than_was_mailed() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_reset_that_asks_for_a_code_goes_on_to_the_new_password() -> Result<()> {
+async fn reset_flow_with_otp_continues_to_the_new_password() -> Result<()> {
     reset_with_a_code("reset-credential-email", "auth-otp-form").await
 }
 
 #[tokio::test]
-async fn a_code_that_stands_before_the_mail_is_asked_for_behind_the_link() -> Result<()> {
+async fn otp_step_before_the_email_is_deferred_until_after_the_link() -> Result<()> {
     reset_with_a_code("auth-otp-form", "reset-credential-email").await
 }
 
@@ -423,7 +423,7 @@ async fn reset_with_a_code(first: &str, second: &str) -> Result<()> {
         "authenticationFlows": [flow("careful", true, steps.map(|name| step(name, "REQUIRED")).into())],
     });
     let realm = keyraft.realm("careful", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let mut agent = Agent::new(&keyraft);
     forget(&mut agent, &shop, "alice").await?;
 

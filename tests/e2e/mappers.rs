@@ -36,7 +36,7 @@ fn holds(list: &Value, names: &[&str]) -> bool {
 }
 
 #[tokio::test]
-async fn lists_add_up_over_mappers_and_over_the_groups_above() -> Result<()> {
+async fn multivalued_claims_aggregate_over_mappers_and_parent_groups() -> Result<()> {
     let said = token(&["keys", "codes"].map(|name| listing("usermodel-attribute", "opens", name))).await?;
 
     assert!(holds(&said["opens"], &["gate", "hall", "safe"]), "{said}");
@@ -60,7 +60,7 @@ async fn other_mappers_add_to_the_roles() -> Result<()> {
 }
 
 #[tokio::test]
-async fn audience_and_origins_need_no_switch() -> Result<()> {
+async fn audience_and_origin_mappers_run_without_a_claim_setting() -> Result<()> {
     let said = token(&["audience-resolve", "allowed-origins"].map(|kind| mapper(kind, &json!({})))).await?;
 
     assert_eq!((&said["aud"], &said["allowed-origins"]), (&json!("account"), &json!(["http://shop.test"])));
@@ -76,7 +76,7 @@ fn fixed(claim: &str, value: &str, kind: &str) -> Value {
 }
 
 #[tokio::test]
-async fn mappers_write_claims_that_the_protocol_knows_too() -> Result<()> {
+async fn mappers_can_write_standard_claims() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("known", json!({})).await?;
     let property = json!({ "claim.name": "who", "user.attribute": "Username", "access.token.claim": "true" });
@@ -116,7 +116,7 @@ async fn a_large_mapper_runs_or_is_refused() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_a_clients_own_roles_include_is_in_its_scope() -> Result<()> {
+async fn composites_of_a_clients_own_roles_are_in_its_scope() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("included", json!({})).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "fullScopeAllowed": false })).await?;

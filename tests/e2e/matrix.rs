@@ -15,7 +15,7 @@ async fn token(keyraft: &Keyraft, realm: &Realm<'_>, name: &str, password: &str)
 }
 
 #[tokio::test]
-async fn each_admin_role_opens_the_doors_that_it_opens_on_the_original() -> Result<()> {
+async fn each_admin_role_permits_the_same_routes_as_in_keycloak() -> Result<()> {
     let keyraft = super::keyraft().await?;
     let realm = keyraft.realm("matrix", json!({"organizationsEnabled": true})).await?;
     realm.client("cli", json!({"publicClient": true, "directAccessGrantsEnabled": true})).await?;

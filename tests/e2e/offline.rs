@@ -15,7 +15,7 @@ async fn code(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Result<Str
 }
 
 #[tokio::test]
-async fn a_code_gives_nothing_that_needs_a_consent_which_is_not_there() -> Result<()> {
+async fn code_exchange_fails_without_the_required_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unasked", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -29,7 +29,7 @@ async fn a_code_gives_nothing_that_needs_a_consent_which_is_not_there() -> Resul
 }
 
 #[tokio::test]
-async fn an_administrator_who_signs_somebody_out_makes_his_offline_tokens_stale() -> Result<()> {
+async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -96,7 +96,7 @@ async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive
 }
 
 #[tokio::test]
-async fn what_an_administrator_takes_back_counts_for_codes_and_introspection() -> Result<()> {
+async fn admin_revocation_applies_to_codes_and_introspection() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("back", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -118,7 +118,7 @@ async fn what_an_administrator_takes_back_counts_for_codes_and_introspection() -
 }
 
 #[tokio::test]
-async fn a_realm_with_scopes_of_its_own_has_offline_access_and_the_others_if_it_asks() -> Result<()> {
+async fn realm_with_custom_scopes_has_offline_access_and_defaults_on_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let own = json!([{ "name": "mine", "protocol": "openid-connect" }]);
     for (asks, scopes, default) in [("false", 2, 1), ("true", 16, 10)] {

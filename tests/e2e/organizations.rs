@@ -20,7 +20,7 @@ fn mapper(name: &str, config: Value) -> Value {
 }
 
 #[tokio::test]
-async fn tokens_tell_organizations_with_groups_and_what_they_give_there() -> Result<()> {
+async fn tokens_contain_organizations_with_their_groups_and_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("organizations", json!({ "organizationsEnabled": true })).await?;
     let alice = realm.person("alice").await?;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::future::join_all;
 use http::Method;
-use keyraft_harness::{Agent, Database, Fault, FaultProxy, Keyraft, Point, Weather, skip};
+use keyraft_harness::{Agent, Condition, Database, Fault, FaultProxy, Keyraft, Point, skip};
 use serde_json::{Value, json};
 
 use crate::{
@@ -21,13 +21,13 @@ const IN_TIME: Duration = Duration::from_millis(2_500);
 /// Connections that the server may have to its database.
 const CONNECTIONS: usize = 8;
 
-struct House {
+struct Fixture {
     keyraft: Keyraft,
     proxy: FaultProxy,
     _database: Database,
 }
 
-impl House {
+impl Fixture {
     /// `None` where there is no PostgreSQL.
     async fn open() -> Result<Option<Self>> {
         let Some(database) = Database::on_postgres()? else {
@@ -64,13 +64,13 @@ impl House {
 
 /// Sends each kind of request and returns its name, status and `Retry-After`.
 async fn ask(
-    house: &House,
+    fixture: &Fixture,
     shop: &Shop<'_>,
     token: &str,
     round: usize,
 ) -> Result<Vec<(&'static str, u16, Option<String>, Duration)>> {
-    let http = house.keyraft.http();
-    let base = house.keyraft.url();
+    let http = fixture.keyraft.http();
+    let base = fixture.keyraft.url();
     let someone = format!("somebody-{round}");
     let (form, users) = (
         [("grant_type", "password"), ("username", &someone), ("password", "guess")],
@@ -101,49 +101,50 @@ async fn ask(
 }
 
 #[tokio::test]
-async fn a_database_that_hangs_is_503_in_time_leaks_nothing_and_heals_by_itself() -> Result<()> {
-    let Some(house) = House::open().await? else { return Ok(()) };
-    let realm = house.keyraft.realm("outage", json!({})).await?;
+async fn hanging_database_returns_503_in_time_without_leaks_and_recovers() -> Result<()> {
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("outage", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let token = house.keyraft.token().await?;
+    let token = fixture.keyraft.token().await?;
     shop.sign_in(&alice).await?;
-    ask(&house, &shop, &token, 0).await?;
-    let before = house.footprint()?;
+    ask(&fixture, &shop, &token, 0).await?;
+    let before = fixture.footprint()?;
 
-    for (round, weather) in [Weather::Silent, Weather::Broken, Weather::Silent].into_iter().enumerate() {
-        house.proxy.set(weather);
+    for (round, weather) in [Condition::Silent, Condition::Broken, Condition::Silent].into_iter().enumerate()
+    {
+        fixture.proxy.set(weather);
         for turn in 1..=6 {
             let round = 100 * round + 10 * turn;
-            for answers in join_all((0..4).map(|n| ask(&house, &shop, &token, round + n))).await {
+            for answers in join_all((0..4).map(|n| ask(&fixture, &shop, &token, round + n))).await {
                 for (what, status, again, took) in answers? {
-                    assert_eq!(status, 503, "{what}, {weather:?}\n{}", house.keyraft.log());
+                    assert_eq!(status, 503, "{what}, {weather:?}\n{}", fixture.keyraft.log());
                     assert!(again.is_some(), "{what} says when to come back");
                     assert!(took < IN_TIME, "{what} took {took:?} ({weather:?})");
                 }
             }
         }
         // Cached data needs no database.
-        let known = house.keyraft.http().get(realm.issuer()).send().await?;
+        let known = fixture.keyraft.http().get(realm.issuer()).send().await?;
         assert_eq!(known.status(), 200);
 
         if round == 2 {
-            house.proxy.strand();
+            fixture.proxy.strand();
         }
-        house.proxy.set(Weather::Clear);
+        fixture.proxy.set(Condition::Clear);
         let began = Instant::now();
         while !shop.is_served().await? {
-            ensure!(began.elapsed() < Duration::from_secs(10), "still away: {}", house.keyraft.log());
+            ensure!(began.elapsed() < Duration::from_secs(10), "still away: {}", fixture.keyraft.log());
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
 
-    let page = Agent::new(&house.keyraft).sign_in(&shop.authorize(&[])?, &alice).await?;
+    let page = Agent::new(&fixture.keyraft).sign_in(&shop.authorize(&[])?, &alice).await?;
     assert!(page.query().is_some_and(|query| query.contains("code=")), "{page}");
-    assert!(house.proxy.connections() <= CONNECTIONS, "{} connections", house.proxy.connections());
+    assert!(fixture.proxy.connections() <= CONNECTIONS, "{} connections", fixture.proxy.connections());
     // Idle blocking threads exit after ten seconds; leaked ones remain.
     let began = Instant::now();
     loop {
-        let after = house.footprint()?;
+        let after = fixture.footprint()?;
         if after.0 <= before.0 + 2 && after.1 <= before.1 + CONNECTIONS + 4 {
             break;
         }
@@ -154,28 +155,28 @@ async fn a_database_that_hangs_is_503_in_time_leaks_nothing_and_heals_by_itself(
 }
 
 #[tokio::test]
-async fn a_change_whose_commit_got_no_answer_is_made_once() -> Result<()> {
-    let Some(house) = House::open().await? else { return Ok(()) };
-    let realm = house.keyraft.realm("commits", json!({})).await?;
+async fn write_with_a_lost_commit_response_is_applied_once() -> Result<()> {
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("commits", json!({})).await?;
     let users = realm.path("/users");
 
     let faults = [Fault::LoseAnswer, Fault::LoseRequest, Fault::Late(Duration::from_millis(200))];
     for (number, fault) in faults.into_iter().enumerate() {
-        house.proxy.at(Point::Commit, fault);
+        fixture.proxy.at(Point::Commit, fault);
         let user = json!({ "username": format!("user-{number}") });
-        let made = house.keyraft.admin(Method::POST, &users, Some(user)).await;
+        let made = fixture.keyraft.admin(Method::POST, &users, Some(user)).await;
         assert!(made.is_ok(), "{fault:?}: {made:?}");
         tokio::time::sleep(Duration::from_millis(300)).await;
-        let all = house.keyraft.read(&users).await?;
+        let all = fixture.keyraft.read(&users).await?;
         let all = all.as_array().map(Vec::len);
         assert_eq!(all, Some(number + 1), "{fault:?}");
     }
     for number in 0..5 {
-        house.proxy.at(Point::Statement(1 + number), Fault::Refuse("40001"));
+        fixture.proxy.at(Point::Statement(1 + number), Fault::Refuse("40001"));
         let user = json!({ "username": format!("retried-{number}") });
-        house.keyraft.admin(Method::POST, &users, Some(user)).await?;
+        fixture.keyraft.admin(Method::POST, &users, Some(user)).await?;
     }
-    let count: Value = house.keyraft.read(&realm.path("/users/count")).await?;
+    let count: Value = fixture.keyraft.read(&realm.path("/users/count")).await?;
     assert_eq!(count, json!(8));
     Ok(())
 }
@@ -188,10 +189,10 @@ async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
     };
     let proxy = FaultProxy::start(database.upstream()).await?;
     let url = database.url_through(&proxy);
-    proxy.set(Weather::Broken);
+    proxy.set(Condition::Broken);
     let comes = async {
         tokio::time::sleep(Duration::from_secs(3)).await;
-        proxy.set(Weather::Clear);
+        proxy.set(Condition::Clear);
     };
     let settings = [("KEYRAFT_DB_URL", url.as_str())];
     let starts = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings);
@@ -204,16 +205,16 @@ async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
-    let Some(house) = House::open().await? else { return Ok(()) };
-    let realm = house.keyraft.realm("later", json!({})).await?;
+async fn code_remains_valid_after_a_503() -> Result<()> {
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("later", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let code = shop.code(&mut Agent::new(&house.keyraft), &alice).await?;
+    let code = shop.code(&mut Agent::new(&fixture.keyraft), &alice).await?;
 
-    house.proxy.set(Weather::Broken);
+    fixture.proxy.set(Condition::Broken);
     // After this the user is in neither the memory cache nor the disk cache.
-    house.keyraft.crash().await?;
-    let (_, data) = house.keyraft.inside().context("a server of the test's own")?;
+    fixture.keyraft.crash().await?;
+    let (_, data) = fixture.keyraft.inside().context("a server of the test's own")?;
     for folder in std::fs::read_dir(data.join("copies"))? {
         let folder = folder?;
         if folder.file_name() != "realms" {
@@ -222,7 +223,7 @@ async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
     }
     let mut answer = shop.redeem(&code).await?;
     assert_eq!(answer.status, 503, "{}", answer.body);
-    house.proxy.set(Weather::Clear);
+    fixture.proxy.set(Condition::Clear);
     let began = Instant::now();
     while answer.status == 503 && began.elapsed() < Duration::from_secs(20) {
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -234,18 +235,18 @@ async fn a_code_that_cannot_be_judged_now_is_good_later() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_consent_holds_while_the_database_is_away() -> Result<()> {
-    let Some(house) = House::open().await? else { return Ok(()) };
-    let realm = house.keyraft.realm("allowed", json!({})).await?;
+async fn consent_is_honoured_during_a_database_outage() -> Result<()> {
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("allowed", json!({})).await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "consentRequired": true })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&house.keyraft));
+    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&fixture.keyraft));
     let page = agent.open(&bank.authorize(&[])?).await?;
     let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
     form.fields.retain(|(name, _)| name != "cancel");
     let tokens = bank.redeem(&parameter(&agent.send(&form).await?.url, "code")?).await?;
     bank.code(&mut agent, &alice).await?;
 
-    house.proxy.set(Weather::Broken);
+    fixture.proxy.set(Condition::Broken);
 
     assert_eq!(bank.refresh(tokens.text("refresh_token")?).await?.status, 200);
     assert_eq!(bank.redeem(&bank.code(&mut agent, &alice).await?).await?.status, 200);
@@ -253,20 +254,20 @@ async fn a_consent_holds_while_the_database_is_away() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_address_that_signs_nobody_in_any_more_does_not_without_the_database() -> Result<()> {
-    let Some(house) = House::open().await? else { return Ok(()) };
-    let realm = house.keyraft.realm("named", json!({})).await?;
+async fn disabled_email_login_is_not_served_from_cache_during_an_outage() -> Result<()> {
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("named", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let alice = realm.person_with("alice", json!({ "email": "a@example.com" })).await?;
     let form = |name| [("grant_type", "password"), ("username", name), ("password", alice.password.as_str())];
     assert_eq!(shop.token(&form("a@example.com")).await?.status, 200);
-    house
+    fixture
         .keyraft
         .admin(Method::PUT, &realm.path(""), Some(json!({ "loginWithEmailAllowed": false })))
         .await?;
     assert_eq!(shop.token(&form("alice")).await?.status, 200);
 
-    house.proxy.set(Weather::Broken);
+    fixture.proxy.set(Condition::Broken);
 
     assert_eq!(shop.token(&form("alice")).await?.status, 200);
     assert_eq!(shop.token(&form("a@example.com")).await?.status, 503);
@@ -275,38 +276,38 @@ async fn an_address_that_signs_nobody_in_any_more_does_not_without_the_database(
 
 #[tokio::test]
 async fn cockroach_outages_lose_no_event_and_do_not_stop_a_restart() -> Result<()> {
-    let Some(house) = House::open().await? else { return Ok(()) };
-    let realm = house.keyraft.realm("ranges", json!({ "eventsEnabled": true })).await?;
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("ranges", json!({ "eventsEnabled": true })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let password = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
     let tokens = shop.token(&password).await?;
     let outages =
-        [Weather::Refusing("XXUUU"), Weather::Refusing("XXC02"), Weather::Stalled, Weather::Draining];
+        [Condition::Refusing("XXUUU"), Condition::Refusing("XXC02"), Condition::Stalled, Condition::Draining];
 
     for (round, weather) in outages.into_iter().enumerate() {
-        let token = house.keyraft.token().await?;
+        let token = fixture.keyraft.token().await?;
         assert_eq!(shop.token(&password).await?.status, 200);
-        house.proxy.set(weather);
-        for (what, status, _, took) in ask(&house, &shop, &token, round).await? {
+        fixture.proxy.set(weather);
+        for (what, status, _, took) in ask(&fixture, &shop, &token, round).await? {
             assert!(status == 503 && took < IN_TIME, "{what}: {status} after {took:?} ({weather:?})");
         }
-        assert_eq!(house.database_health().await?, "DOWN", "{weather:?}");
+        assert_eq!(fixture.database_health().await?, "DOWN", "{weather:?}");
         assert_eq!(shop.token(&password).await?.status, 200, "{weather:?}");
 
-        house.proxy.set(Weather::Clear);
+        fixture.proxy.set(Condition::Clear);
         let (began, logins) = (Instant::now(), realm.path(&format!("/events?type=LOGIN&user={}", alice.id)));
-        while house.database_health().await? != "UP"
-            || house.keyraft.read(&logins).await.ok().and_then(|all| all.as_array().map(Vec::len))
+        while fixture.database_health().await? != "UP"
+            || fixture.keyraft.read(&logins).await.ok().and_then(|all| all.as_array().map(Vec::len))
                 != Some(3 + 2 * round)
         {
-            ensure!(began.elapsed() < Duration::from_secs(30), "{weather:?}: {}", house.keyraft.log());
+            ensure!(began.elapsed() < Duration::from_secs(30), "{weather:?}: {}", fixture.keyraft.log());
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
-    for weather in [Weather::Refusing("XXUUU"), Weather::Stalled] {
-        house.proxy.set(weather);
-        house.keyraft.crash().await?;
+    for weather in [Condition::Refusing("XXUUU"), Condition::Stalled] {
+        fixture.proxy.set(weather);
+        fixture.keyraft.crash().await?;
         assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200, "{weather:?}");
     }
     Ok(())

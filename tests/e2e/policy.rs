@@ -58,7 +58,7 @@ fn key(kind: &str) -> Value {
 }
 
 #[tokio::test]
-async fn who_has_a_security_key_is_not_let_in_without_it() -> Result<()> {
+async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let password = json!({ "type": "password", "value": "a long password", "temporary": false });
     let user = json!({
@@ -91,7 +91,7 @@ async fn who_has_a_security_key_is_not_let_in_without_it() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_action_that_is_due_and_not_built_refuses_the_login() -> Result<()> {
+async fn unimplemented_required_action_fails_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("actions", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -112,7 +112,7 @@ async fn an_action_that_is_due_and_not_built_refuses_the_login() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_realm_that_verifies_addresses_lets_nobody_in_unverified() -> Result<()> {
+async fn verify_email_blocks_unverified_users() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("verify", json!({ "verifyEmail": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -141,7 +141,7 @@ async fn with_flow<'a>(
 }
 
 #[tokio::test]
-async fn a_step_that_nobody_knows_refuses_the_login() -> Result<()> {
+async fn unknown_authenticator_fails_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "browserFlow", "auth-username-password-form", "REQUIRED").await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -150,7 +150,7 @@ async fn a_step_that_nobody_knows_refuses_the_login() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_step_that_nobody_knows_refuses_the_direct_grant() -> Result<()> {
+async fn unknown_authenticator_fails_the_direct_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "directGrantFlow", "direct-grant-validate-username", "REQUIRED").await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -163,7 +163,7 @@ async fn a_step_that_nobody_knows_refuses_the_direct_grant() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_step_that_is_switched_off_hinders_nobody() -> Result<()> {
+async fn disabled_unknown_authenticator_is_ignored() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "browserFlow", "auth-username-password-form", "DISABLED").await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -173,7 +173,7 @@ async fn a_step_that_is_switched_off_hinders_nobody() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_client_that_proves_itself_otherwise_is_not_let_in_by_its_secret() -> Result<()> {
+async fn client_with_another_authenticator_cannot_use_its_secret() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("clients", json!({})).await?;
 
@@ -192,7 +192,7 @@ async fn a_client_that_proves_itself_otherwise_is_not_let_in_by_its_secret() -> 
 }
 
 #[tokio::test]
-async fn a_policy_for_passwords_holds_on_every_way_to_one() -> Result<()> {
+async fn password_policy_applies_to_every_password_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy", json!({ "passwordPolicy": "length(12) and digits(1)" })).await?;
     let short = json!({ "type": "password", "value": "short", "temporary": false });
@@ -211,7 +211,7 @@ async fn a_policy_for_passwords_holds_on_every_way_to_one() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_realm_that_wants_pkce_or_no_flow_of_a_client_is_obeyed() -> Result<()> {
+async fn required_pkce_and_disabled_client_flows_are_enforced() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("switches", json!({})).await?;
     let pkce = json!({ "attributes": { "pkce.code.challenge.method": "S256" } });
@@ -245,7 +245,7 @@ async fn a_realm_that_wants_pkce_or_no_flow_of_a_client_is_obeyed() -> Result<()
 }
 
 #[tokio::test]
-async fn a_client_proves_itself_only_in_a_way_that_the_realm_runs() -> Result<()> {
+async fn client_authentication_follows_the_realms_client_flow() -> Result<()> {
     let keyraft = keyraft().await?;
     for (name, secret, assertion, status) in [
         ("both", "ALTERNATIVE", "ALTERNATIVE", 200),
@@ -288,7 +288,7 @@ async fn a_password_that_has_expired_gets_no_tokens() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_token_endpoint_names_what_is_not_built_in_events_alone() -> Result<()> {
+async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let bcrypt = json!({
         "type": "password", "credentialData": r#"{"algorithm":"bcrypt","hashIterations":10}"#,
@@ -323,7 +323,7 @@ async fn the_token_endpoint_names_what_is_not_built_in_events_alone() -> Result<
 }
 
 #[tokio::test]
-async fn a_secret_whose_time_is_over_proves_nothing() -> Result<()> {
+async fn expired_client_secret_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("aged", json!({})).await?;
     let shop =
@@ -342,7 +342,7 @@ async fn a_secret_whose_time_is_over_proves_nothing() -> Result<()> {
 }
 
 #[tokio::test]
-async fn pkce_is_not_asked_for_where_there_is_no_code() -> Result<()> {
+async fn pkce_is_not_required_without_a_code() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("implicit", json!({})).await?;
     let client =

@@ -44,7 +44,7 @@ async fn a_client_gets_no_weaker_tokens_than_it_was_configured_for() -> Result<(
 }
 
 #[tokio::test]
-async fn encrypted_answers_are_refused_where_they_would_be_readable() -> Result<()> {
+async fn required_response_encryption_never_falls_back_to_plaintext() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sealed", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -63,7 +63,7 @@ async fn encrypted_answers_are_refused_where_they_would_be_readable() -> Result<
 }
 
 #[tokio::test]
-async fn client_policies_want_pkce_and_no_passwords_of_whom_they_name() -> Result<()> {
+async fn client_policies_require_pkce_and_reject_the_password_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policies", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -95,7 +95,7 @@ async fn client_policies_want_pkce_and_no_passwords_of_whom_they_name() -> Resul
 }
 
 #[tokio::test]
-async fn two_sectors_are_told_of_two_people() -> Result<()> {
+async fn pairwise_subjects_differ_between_sectors() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pairwise", json!({})).await?;
     let alice = realm.person("alice").await?;

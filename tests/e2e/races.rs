@@ -23,7 +23,7 @@ async fn password_grant(shop: &Shop<'_>, password: &str) -> Result<Reply> {
 }
 
 #[tokio::test]
-async fn of_two_hundred_guesses_at_once_five_are_looked_at() -> Result<()> {
+async fn only_five_of_two_hundred_concurrent_guesses_are_checked() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("guesses", limit_of_five()).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -42,7 +42,7 @@ async fn of_two_hundred_guesses_at_once_five_are_looked_at() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_right_guess_behind_the_limit_is_not_found() -> Result<()> {
+async fn right_guess_after_the_limit_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("behind", limit_of_five()).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -58,7 +58,7 @@ async fn a_right_guess_behind_the_limit_is_not_found() -> Result<()> {
 }
 
 #[tokio::test]
-async fn fifty_right_passwords_at_once_are_all_right() -> Result<()> {
+async fn fifty_concurrent_right_passwords_all_succeed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("right", limit_of_five()).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -117,14 +117,14 @@ async fn before_the_code(shop: &Shop<'_>, person: &keyraft_harness::Person) -> R
 }
 
 #[tokio::test]
-async fn a_one_time_code_is_taken_once_by_twenty_browsers_at_once() -> Result<()> {
+async fn otp_is_accepted_once_among_twenty_concurrent_browsers() -> Result<()> {
     let keyraft = keyraft().await?;
     // The OTP is consumed with the session, with the login attempt, or on its own.
     for (is_protected, asks) in [(false, false), (false, true), (true, false), (true, true)] {
         let settings = json!({ "bruteForceProtected": is_protected, "quickLoginCheckMilliSeconds": 0 });
         let realm = keyraft.realm(&format!("codes-{is_protected}-{asks}"), settings).await?;
         let shop = Shop::open_with(&realm, "shop", json!({ "consentRequired": asks })).await?;
-        let alice = realm.person_with_codes("alice").await?;
+        let alice = realm.person_with_otp("alice").await?;
         let browsers = try_join_all((0..20).map(|_| before_the_code(&shop, &alice))).await?;
 
         let code = code_now(&alice.otp_secret);
@@ -147,7 +147,7 @@ async fn a_one_time_code_is_taken_once_by_twenty_browsers_at_once() -> Result<()
 }
 
 #[tokio::test]
-async fn one_form_sent_by_many_at_once_is_no_fault_of_ours() -> Result<()> {
+async fn concurrent_submissions_of_one_form_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forms", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

@@ -105,7 +105,7 @@ const TRICKS: [&str; 62] = [
 ];
 
 #[tokio::test]
-async fn no_known_trick_makes_a_redirect() -> Result<()> {
+async fn known_redirect_uri_bypasses_are_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("tricks", json!({})).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "redirectUris": PATTERNS })).await?;
@@ -131,7 +131,7 @@ async fn no_known_trick_makes_a_redirect() -> Result<()> {
 }
 
 #[tokio::test]
-async fn what_is_registered_is_answered() -> Result<()> {
+async fn registered_redirect_uris_are_accepted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("good", json!({})).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "redirectUris": PATTERNS })).await?;
@@ -158,7 +158,7 @@ async fn what_is_registered_is_answered() -> Result<()> {
 }
 
 #[tokio::test]
-async fn who_is_not_known_is_never_answered_by_a_redirect() -> Result<()> {
+async fn unknown_client_never_gets_a_redirect() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unknown", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -186,7 +186,7 @@ async fn who_is_not_known_is_never_answered_by_a_redirect() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_parameter_that_comes_twice_is_refused_and_which_one_counts_is_never_in_doubt() -> Result<()> {
+async fn duplicate_parameters_are_rejected_unambiguously() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("twice", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -216,7 +216,7 @@ async fn a_parameter_that_comes_twice_is_refused_and_which_one_counts_is_never_i
 }
 
 #[tokio::test]
-async fn what_a_redirect_address_carries_never_passes_for_the_answer() -> Result<()> {
+async fn redirect_uri_cannot_inject_response_parameters() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pollution", json!({})).await?;
     Shop::open_with(&realm, "shop", json!({ "redirectUris": ["https://app.example/cb*"] })).await?;
@@ -252,7 +252,7 @@ async fn what_a_redirect_address_carries_never_passes_for_the_answer() -> Result
 }
 
 #[tokio::test]
-async fn a_client_may_not_register_an_address_that_is_a_program() -> Result<()> {
+async fn client_cannot_register_a_script_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("programs", json!({})).await?;
 
@@ -268,7 +268,7 @@ async fn a_client_may_not_register_an_address_that_is_a_program() -> Result<()> 
 }
 
 #[tokio::test]
-async fn after_a_logout_the_browser_comes_back_to_its_route() -> Result<()> {
+async fn post_logout_redirect_keeps_its_route() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("routes", json!({})).await?;
     Shop::open_with(&realm, "shop", json!({ "redirectUris": ["https://app.example/*"] })).await?;
@@ -293,7 +293,7 @@ async fn after_a_logout_the_browser_comes_back_to_its_route() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_code_goes_to_an_address_with_other_letters() -> Result<()> {
+async fn redirect_uri_may_contain_non_ascii_letters() -> Result<()> {
     const BACK: &str = "https://app.example/rückruf";
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("letters", json!({})).await?;

@@ -80,7 +80,7 @@ async fn a_refresh_token_is_of_no_use_to_another_client_or_after_a_change() -> R
 }
 
 #[tokio::test]
-async fn what_a_client_got_before_stays_good_when_it_asks_again_silently() -> Result<()> {
+async fn earlier_tokens_stay_valid_after_a_silent_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("again", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -117,7 +117,7 @@ async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_offline_token_is_revoked_for_its_client_and_signs_out_of_all() -> Result<()> {
+async fn offline_token_revocation_is_per_client_and_its_logout_ends_all() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refresh", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

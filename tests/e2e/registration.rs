@@ -57,7 +57,7 @@ async fn a_new_account_is_made_once_and_signed_in() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_account_without_names_is_called_by_its_address_and_confirms_it() -> Result<()> {
+async fn registration_uses_the_email_as_username_and_verifies_it() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let settings = json!({
         "registrationAllowed": true, "registrationEmailAsUsername": true, "verifyEmail": true,
@@ -82,7 +82,7 @@ async fn an_account_without_names_is_called_by_its_address_and_confirms_it() -> 
 }
 
 #[tokio::test]
-async fn where_nobody_may_register_no_form_makes_an_account() -> Result<()> {
+async fn disabled_registration_creates_no_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("closed", json!({ "registrationAllowed": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;

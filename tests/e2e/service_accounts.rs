@@ -18,7 +18,7 @@ async fn account_of(shop: &Shop<'_>) -> Result<String> {
 }
 
 #[tokio::test]
-async fn it_is_given_no_password() -> Result<()> {
+async fn service_account_cannot_be_given_a_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("accounts", json!({})).await?;
     let account = account_of(&Shop::open(&realm, "shop").await?).await?;
@@ -35,7 +35,7 @@ async fn it_is_given_no_password() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_password_that_an_import_brought_for_it_signs_nobody_in() -> Result<()> {
+async fn service_account_cannot_sign_in_with_an_imported_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let (name, password) = ("service-account-shop", "mine now");
     let contents = json!({
@@ -65,7 +65,7 @@ async fn a_password_that_an_import_brought_for_it_signs_nobody_in() -> Result<()
 }
 
 #[tokio::test]
-async fn a_client_hears_that_it_is_disabled_or_gone_and_an_update_brings_it_back() -> Result<()> {
+async fn disabled_or_deleted_service_account_is_reported_and_restored_by_an_update() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("accounts", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -89,7 +89,7 @@ async fn a_client_hears_that_it_is_disabled_or_gone_and_an_update_brings_it_back
 }
 
 #[tokio::test]
-async fn its_token_lasts_no_longer_than_a_session_may() -> Result<()> {
+async fn service_account_token_is_limited_by_the_session_lifespan() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "accessTokenLifespan": 86_400, "ssoSessionMaxLifespan": 3_600 });
     let realm = keyraft.realm("accounts", settings).await?;

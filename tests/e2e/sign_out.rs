@@ -14,7 +14,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn after_sign_out_no_token_of_the_session_is_good() -> Result<()> {
+async fn logout_invalidates_all_tokens_of_the_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("out", json!({})).await?;
     let (shop, wiki) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "wiki").await?);
@@ -55,7 +55,7 @@ async fn an_application_may_end_the_session_without_a_browser() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_revoked_token_is_dead_and_the_endpoint_tells_nothing() -> Result<()> {
+async fn revocation_invalidates_the_token_and_reveals_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("revoked", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -69,7 +69,7 @@ async fn a_revoked_token_is_dead_and_the_endpoint_tells_nothing() -> Result<()> 
 }
 
 #[tokio::test]
-async fn an_administrator_signs_a_person_out_everywhere() -> Result<()> {
+async fn admin_logout_ends_all_sessions_of_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("everywhere", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -85,7 +85,7 @@ async fn an_administrator_signs_a_person_out_everywhere() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_signed_out_browser_is_sent_back_only_to_an_address_of_the_client() -> Result<()> {
+async fn post_logout_redirect_uri_must_be_registered() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("after", json!({})).await?;
     let more = json!({ "attributes": { "post.logout.redirect.uris": "http://127.0.0.1:9/bye" } });
@@ -108,7 +108,7 @@ async fn a_signed_out_browser_is_sent_back_only_to_an_address_of_the_client() ->
 }
 
 #[tokio::test]
-async fn a_realm_that_revokes_all_before_now_revokes_its_cookies() -> Result<()> {
+async fn realm_not_before_invalidates_cookies() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("revoked", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -124,8 +124,7 @@ async fn a_realm_that_revokes_all_before_now_revokes_its_cookies() -> Result<()>
 }
 
 #[tokio::test]
-async fn a_new_password_that_ends_other_sessions_is_told_by_the_subject_that_each_client_knows() -> Result<()>
-{
+async fn password_change_logout_uses_each_clients_subject() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("others", json!({})).await?;
     let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
@@ -157,7 +156,7 @@ async fn a_new_password_that_ends_other_sessions_is_told_by_the_subject_that_eac
 }
 
 #[tokio::test]
-async fn a_client_may_have_the_end_confirmed_by_a_page() -> Result<()> {
+async fn client_can_enable_a_logout_confirmation_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("confirmed", json!({})).await?;
     let client =

@@ -13,10 +13,10 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_form_of_an_earlier_step_leads_on_to_the_same_application() -> Result<()> {
+async fn form_of_an_earlier_step_continues_to_the_same_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let mut agent = Agent::new(&keyraft);
     let first = agent.open(&shop.authorize(&[("state", "the basket")])?).await?;
     let asked = try_password(&mut agent, &first, "alice", &alice.password).await?;
@@ -40,7 +40,7 @@ async fn a_form_of_an_earlier_step_leads_on_to_the_same_application() -> Result<
 }
 
 #[tokio::test]
-async fn a_form_without_its_cookies_says_so_and_leads_to_the_same_application() -> Result<()> {
+async fn form_without_cookies_reports_it_and_continues_to_the_same_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("lost", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -62,7 +62,7 @@ fn refusal_on(page: &Answer) -> Result<String> {
 }
 
 #[tokio::test]
-async fn a_refusal_names_what_is_to_be_changed() -> Result<()> {
+async fn error_response_names_what_to_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("named", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -103,7 +103,7 @@ async fn a_refusal_names_what_is_to_be_changed() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_old_form_gets_nothing_that_its_client_has_since_ruled_out() -> Result<()> {
+async fn old_form_is_checked_against_the_current_client_settings() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("since", json!({})).await?;
     let alice = realm.person("alice").await?;
@@ -129,7 +129,7 @@ async fn an_old_form_gets_nothing_that_its_client_has_since_ruled_out() -> Resul
 }
 
 #[tokio::test]
-async fn a_realm_that_wants_https_takes_no_password_without() -> Result<()> {
+async fn realm_that_requires_https_accepts_no_password_over_http() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("plain", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

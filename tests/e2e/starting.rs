@@ -203,7 +203,7 @@ async fn health_and_metrics_can_each_be_switched_off() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_bare_host_name_keeps_the_port_that_was_asked_in_development() -> Result<()> {
+async fn bare_hostname_keeps_the_request_port_in_development() -> Result<()> {
     let folder = Folder::new()?;
     let server =
         Server::start(&folder, &[("KC_HOSTNAME", "sso.test"), ("KC_PROXY_HEADERS", "xforwarded")]).await?;
@@ -287,7 +287,7 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> Result<bool>) -> Resu
 }
 
 #[tokio::test]
-async fn a_node_that_is_told_to_stop_finishes_what_it_has_begun() -> Result<()> {
+async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
     let folder = Folder::new()?;
     let (port, management) = (free_port()?, free_port()?);
     let mut command = binary();

@@ -7,7 +7,7 @@ use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};
 use serde_json::{Value, json};
 
 use crate::{
-    account::Asker,
+    account::AccountClient,
     actions::set_up,
     flows::{config, configured, flow, part, step},
     keyraft,
@@ -48,10 +48,10 @@ async fn give_code(agent: &mut Agent, page: &Answer, person: &Person) -> Result<
 }
 
 #[tokio::test]
-async fn who_is_signed_in_is_asked_for_no_more_than_the_missing_level() -> Result<()> {
+async fn step_up_requires_only_the_missing_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -71,10 +71,10 @@ async fn who_is_signed_in_is_asked_for_no_more_than_the_missing_level() -> Resul
 }
 
 #[tokio::test]
-async fn a_stranger_climbs_as_high_as_is_asked() -> Result<()> {
+async fn new_login_reaches_the_requested_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let demands =
         |level: &str| json!({ "id_token": { "acr": { "essential": true, "values": [level] } } }).to_string();
 
@@ -90,7 +90,7 @@ async fn a_stranger_climbs_as_high_as_is_asked() -> Result<()> {
     assert!(short.body.contains("Invalid parameter: claims"), "{}", short.body);
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[("claims", &demands("3"))])?).await?;
-    let bob = realm.person_with_codes("bob").await?;
+    let bob = realm.person_with_otp("bob").await?;
     let asked = try_password(&mut agent, &page, "bob", &bob.password).await?;
     let short = give_code(&mut agent, &asked, &bob).await?;
     assert_eq!(short.status, 400, "{}", short.url);
@@ -99,7 +99,7 @@ async fn a_stranger_climbs_as_high_as_is_asked() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_level_that_is_too_old_is_reached_anew() -> Result<()> {
+async fn expired_level_requires_authentication_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 2).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -126,7 +126,7 @@ async fn a_level_that_is_too_old_is_reached_anew() -> Result<()> {
 }
 
 #[tokio::test]
-async fn who_lacks_the_factor_of_a_level_sets_it_up_first() -> Result<()> {
+async fn step_up_enrols_a_missing_factor_first() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -151,7 +151,7 @@ async fn who_lacks_the_factor_of_a_level_sets_it_up_first() -> Result<()> {
 async fn a_password_alone_adds_no_second_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let (adding, mut agent) = (shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?, Agent::new(&keyraft));
 
     let page = agent.open(&adding).await?;
@@ -171,7 +171,7 @@ async fn a_password_alone_adds_no_second_device() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_name_beside_a_cookie_is_no_fresh_proof() -> Result<()> {
+async fn username_with_a_cookie_is_not_fresh_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let level = configured("conditional-level-of-authentication", "REQUIRED", "one");
     let flows = [
@@ -202,12 +202,12 @@ async fn a_name_beside_a_cookie_is_no_fresh_proof() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_device_is_let_in_at_no_less_than_its_clients_minimum() -> Result<()> {
+async fn device_grant_requires_the_clients_minimum_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
     let attributes = json!({ "oauth2.device.authorization.grant.enabled": "true", "minimum.acr.value": "2" });
     let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;
-    let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_codes("alice").await?);
+    let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_otp("alice").await?);
     let begun = shop.post("auth/device", &[("scope", "openid")]).await?;
 
     let page = agent.open(begun.text("verification_uri_complete")?).await?;
@@ -227,10 +227,10 @@ async fn a_device_is_let_in_at_no_less_than_its_clients_minimum() -> Result<()> 
 async fn a_password_alone_removes_no_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
-    let low = Asker::with(&shop, &shop.sign_in(&alice).await?)?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let low = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[("acr_values", "2")])?, &alice).await?;
-    let high = Asker::with(&shop, &shop.redeem(&parameter(&back, "code")?).await?)?;
+    let high = AccountClient::with(&shop, &shop.redeem(&parameter(&back, "code")?).await?)?;
 
     assert_eq!(low.remove_codes().await?, 403);
     assert_eq!(high.remove_codes().await?, 204);
@@ -238,7 +238,7 @@ async fn a_password_alone_removes_no_device() -> Result<()> {
 }
 
 #[tokio::test]
-async fn the_password_grant_climbs_to_its_clients_minimum() -> Result<()> {
+async fn password_grant_requires_the_clients_minimum_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let level = |name: &str| configured("conditional-level-of-authentication", "REQUIRED", name);
     let check = |what: &str| step(&format!("direct-grant-validate-{what}"), "REQUIRED");
@@ -251,7 +251,7 @@ async fn the_password_grant_climbs_to_its_clients_minimum() -> Result<()> {
     let settings =
         json!({ "authenticationFlows": flows, "authenticatorConfig": configs, "directGrantFlow": "climb" });
     let realm = keyraft.realm("direct", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let attributes = json!({ "acr.loa.map": r#"{"gold":2}"#, "minimum.acr.value": "gold" });
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
     let code = code_now(&alice.otp_secret);
@@ -260,10 +260,10 @@ async fn the_password_grant_climbs_to_its_clients_minimum() -> Result<()> {
 
     assert_eq!(claims(shop.token(&form[..3]).await?.text("access_token")?)?["acr"], "1");
     assert_eq!(bank.token(&form[..3]).await?.refusal(), (400, "invalid_grant"));
-    assert_eq!(Asker::with(&shop, &shop.token(&form[..3]).await?)?.remove_codes().await?, 403);
+    assert_eq!(AccountClient::with(&shop, &shop.token(&form[..3]).await?)?.remove_codes().await?, 403);
     let high = bank.token(&form).await?;
     assert_eq!(claims(high.text("access_token")?)?["acr"], "gold");
-    assert_eq!(Asker::with(&bank, &high)?.remove_codes().await?, 204);
+    assert_eq!(AccountClient::with(&bank, &high)?.remove_codes().await?, 204);
     Ok(())
 }
 
@@ -277,11 +277,11 @@ async fn bound<'a>(realm: &'a Realm<'a>, alias: &str) -> Result<Shop<'a>> {
 }
 
 #[tokio::test]
-async fn a_password_alone_changes_no_device_that_another_client_asks_for() -> Result<()> {
+async fn password_alone_changes_no_otp_device_that_another_client_requires() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
     realm.change(json!({ "browserFlow": "plain" })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let (adding, mut agent) = (shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?, Agent::new(&keyraft));
     let page = agent.open(&adding).await?;
     let offered = try_password(&mut agent, &page, "alice", &alice.password).await?;
@@ -289,7 +289,7 @@ async fn a_password_alone_changes_no_device_that_another_client_asks_for() -> Re
 
     bound(&realm, "climb").await?;
 
-    assert_eq!(Asker::with(&shop, &shop.sign_in(&alice).await?)?.remove_codes().await?, 403);
+    assert_eq!(AccountClient::with(&shop, &shop.sign_in(&alice).await?)?.remove_codes().await?, 403);
     let mut form = offered.form()?;
     form.fields.retain(|(name, _)| name != "cancel-aia");
     assert_eq!(agent.send(&form).await?.status, 403);
@@ -297,12 +297,12 @@ async fn a_password_alone_changes_no_device_that_another_client_asks_for() -> Re
     assert_eq!(try_password(&mut agent, &page, "alice", &alice.password).await?.status, 403);
     // The default flow requires the OTP and has no levels.
     let usual = bound(&realm, "browser").await?;
-    assert_eq!(Asker::with(&usual, &usual.sign_in(&alice).await?)?.remove_codes().await?, 204);
+    assert_eq!(AccountClient::with(&usual, &usual.sign_in(&alice).await?)?.remove_codes().await?, 204);
     Ok(())
 }
 
 #[tokio::test]
-async fn who_has_just_set_a_device_up_may_add_another() -> Result<()> {
+async fn second_otp_device_can_be_added_right_after_the_first() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
     realm.change(json!({ "browserFlow": "browser" })).await?;

@@ -131,7 +131,7 @@ fn on_data(folder: &Folder, arguments: &[&str]) -> Result<(Option<i32>, String)>
 }
 
 #[tokio::test]
-async fn users_go_out_in_several_files_and_come_in_again() -> Result<()> {
+async fn users_are_exported_to_several_files_and_reimported() -> Result<()> {
     let (folder, other) = (Folder::new()?, Folder::new()?);
     let files = folder.path().join("files");
     std::fs::create_dir_all(&files)?;
@@ -218,7 +218,7 @@ async fn service_token(server: &Server, client_id: &str, secret: &str) -> Result
 }
 
 #[tokio::test]
-async fn a_service_that_may_administrate_is_made_at_the_first_start_or_by_command() -> Result<()> {
+async fn admin_service_account_is_created_at_first_start_or_by_command() -> Result<()> {
     let folder = Folder::new()?;
     let first = [
         ("KC_BOOTSTRAP_ADMIN_CLIENT_ID", "robot"),

@@ -5,7 +5,7 @@ use http::Method;
 use keyraft_harness::{Agent, Keyraft, Realm};
 use serde_json::{Value, json};
 
-use crate::{account::Asker, keyraft, settings::sign_in, shop::Shop};
+use crate::{account::AccountClient, keyraft, settings::sign_in, shop::Shop};
 
 /// An attribute that users and administrators may edit, with further fields.
 fn editable(name: &str, mut more: Value) -> Value {
@@ -42,12 +42,12 @@ async fn import<'a>(keyraft: &'a Keyraft, profile: &Value) -> Result<Realm<'a>> 
 
 const PASSWORD: &str = "alice likes long walks";
 
-async fn account<'a>(shop: &Shop<'a>, scope: &str) -> Result<Asker<'a>> {
+async fn account<'a>(shop: &Shop<'a>, scope: &str) -> Result<AccountClient<'a>> {
     let form = [("grant_type", "password"), ("username", "alice"), ("password", PASSWORD), ("scope", scope)];
-    Asker::with(shop, &shop.token(&form).await?)
+    AccountClient::with(shop, &shop.token(&form).await?)
 }
 
-async fn save(account: &Asker<'_>, attributes: Value) -> Result<(u16, Value)> {
+async fn save(account: &AccountClient<'_>, attributes: Value) -> Result<(u16, Value)> {
     let user = json!({
         "username": "alice", "email": "alice@example.com", "firstName": "A", "lastName": "B", "attributes": attributes,
     });

@@ -69,7 +69,7 @@ pub(crate) async fn told(listener: TcpListener) -> Result<String> {
 }
 
 #[tokio::test]
-async fn every_kind_of_token_is_what_another_library_takes_it_for() -> Result<()> {
+async fn every_token_kind_verifies_with_an_independent_library() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kinds", json!({})).await?;
     let alice = realm.person("alice").await?;

@@ -14,7 +14,7 @@ use crate::otp::code_now;
 use crate::realm::Person;
 
 /// The maximum number of consecutive redirects.
-const MOST_REDIRECTS: usize = 10;
+const MAX_REDIRECTS: usize = 10;
 
 /// A simulated browser.
 #[derive(Clone, Debug)]
@@ -70,7 +70,7 @@ impl Agent {
     /// # Panics
     /// `site` is not a URL.
     #[must_use]
-    pub fn at_home_on(mut self, keyraft: &Keyraft, site: &str) -> Self {
+    pub fn following_to(mut self, keyraft: &Keyraft, site: &str) -> Self {
         for home in [keyraft.url(), site] {
             self.homes.push(Url::parse(home).expect("a site has an address").origin());
         }
@@ -79,7 +79,7 @@ impl Agent {
 
     /// Adds headers to every request.
     #[must_use]
-    pub fn saying(self, headers: HeaderMap) -> Self {
+    pub fn with_headers(self, headers: HeaderMap) -> Self {
         Self { headers, ..self }
     }
 
@@ -151,7 +151,7 @@ impl Agent {
     async fn go(&mut self, mut method: Method, url: Url, fields: &[(String, String)]) -> Result<Answer> {
         let mut url = self.inside(&url)?;
         let server = url.origin();
-        for _ in 0..MOST_REDIRECTS {
+        for _ in 0..MAX_REDIRECTS {
             if url.origin() != server && !self.homes.contains(&url.origin()) {
                 return Ok(Answer { url, status: 0, body: String::new() });
             }
@@ -169,7 +169,7 @@ impl Agent {
             url = self.inside(&url.join(location.to_str()?)?)?;
             method = Method::GET;
         }
-        bail!("more than {MOST_REDIRECTS} redirects, the last to {url}")
+        bail!("more than {MAX_REDIRECTS} redirects, the last to {url}")
     }
 
     fn cookies_for(&self, url: &Url) -> String {

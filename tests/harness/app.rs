@@ -108,7 +108,7 @@ impl Rp {
     }
 
     /// An authorization request with PKCE, state and nonce.
-    pub fn begin(&self) -> (Url, Begun) {
+    pub fn begin(&self) -> (Url, PendingLogin) {
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let (url, state, nonce) = self
             .library
@@ -121,11 +121,11 @@ impl Rp {
             .add_scope(Scope::new("email".to_owned()))
             .set_pkce_challenge(challenge)
             .url();
-        (url, Begun { state: state.secret().clone(), nonce, verifier })
+        (url, PendingLogin { state: state.secret().clone(), nonce, verifier })
     }
 
     /// The same, with `prompt`.
-    pub fn begin_with(&self, prompt: &str) -> (Url, Begun) {
+    pub fn begin_with(&self, prompt: &str) -> (Url, PendingLogin) {
         let (mut url, begun) = self.begin();
         url.query_pairs_mut().append_pair("prompt", prompt);
         (url, begun)
@@ -135,7 +135,7 @@ impl Rp {
     ///
     /// # Errors
     /// The state differs, the code is rejected, or the ID token is invalid.
-    pub async fn finish(&self, callback: &Url, begun: Begun) -> Result<Tokens> {
+    pub async fn finish(&self, callback: &Url, begun: PendingLogin) -> Result<Tokens> {
         let query: HashMap<_, _> = callback.query_pairs().into_owned().collect();
         anyhow::ensure!(query.get("state") == Some(&begun.state), "another state: {callback}");
         if let Some(error) = query.get("error") {
@@ -182,7 +182,7 @@ impl Rp {
 
 /// The client's state between the authorization request and the callback.
 #[derive(Debug)]
-pub struct Begun {
+pub struct PendingLogin {
     state: String,
     nonce: Nonce,
     verifier: PkceCodeVerifier,
@@ -293,7 +293,7 @@ struct Shop {
     name: String,
     url: String,
     rp: Rp,
-    waiting: Mutex<HashMap<String, Begun>>,
+    waiting: Mutex<HashMap<String, PendingLogin>>,
     signed_in: Mutex<HashMap<String, Tokens>>,
     told: Mutex<Vec<String>>,
 }
@@ -346,7 +346,7 @@ impl App {
     ///
     /// # Errors
     /// The server refuses.
-    pub async fn wants_to_be_told(&self, realm: &Realm<'_>) -> Result<()> {
+    pub async fn enable_back_channel_logout(&self, realm: &Realm<'_>) -> Result<()> {
         let mut client = realm.keyraft().read(&realm.path(&format!("/clients/{}", self.id))).await?;
         client["attributes"]["backchannel.logout.url"] = json!(format!("{}/backchannel-logout", self.url));
         client["attributes"]["backchannel.logout.session.required"] = json!("true");

@@ -19,9 +19,9 @@ use crate::skip::skip;
 use crate::tools::find_program;
 
 /// The time limit for a page.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// The polling interval.
-const GLANCE: Duration = Duration::from_millis(40);
+const POLL_INTERVAL: Duration = Duration::from_millis(40);
 
 /// The settings of a browser window.
 #[derive(Clone, Copy, Debug)]
@@ -139,7 +139,7 @@ impl Browser {
     /// # Errors
     /// It does not appear; the error includes the page's text.
     pub async fn find(&self, css: &str) -> Result<WebElement> {
-        match self.driver().query(By::Css(css)).wait(PATIENCE, GLANCE).first().await {
+        match self.driver().query(By::Css(css)).wait(TIMEOUT, POLL_INTERVAL).first().await {
             Ok(element) => Ok(element),
             Err(_) => bail!("no {css} on {}: {}", self.url().await?, self.words().await?),
         }
@@ -196,12 +196,12 @@ impl Browser {
         let pressed = self.find(css).await?;
         pressed.click().await.with_context(|| format!("pressing {css}"))?;
         let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             // An error is a navigation under way.
             if matches!(pressed.is_present().await, Ok(false)) {
                 return Ok(());
             }
-            tokio::time::sleep(GLANCE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         bail!("{css} leads nowhere from {}: {}", self.url().await?, self.words().await?)
     }
@@ -220,11 +220,11 @@ impl Browser {
     /// It does not.
     pub async fn arrive(&self, start: &str) -> Result<()> {
         let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             if self.url().await?.starts_with(start) {
                 return Ok(());
             }
-            tokio::time::sleep(GLANCE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         bail!("not at {start} but at {}: {}", self.url().await?, self.words().await?)
     }
@@ -298,7 +298,7 @@ impl Drop for Browser {
 /// Asks chromedriver to end a session, and waits for the answer.
 fn end_session(port: u16, session: &str) -> std::io::Result<()> {
     let mut connection = TcpStream::connect(("127.0.0.1", port))?;
-    connection.set_read_timeout(Some(PATIENCE))?;
+    connection.set_read_timeout(Some(TIMEOUT))?;
     write!(
         connection,
         "DELETE /session/{session} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nConnection: close\r\n\r\n"

@@ -10,7 +10,7 @@ use url::Url;
 use uuid::Uuid;
 
 use crate::child::Child;
-use crate::fault_proxy::{FaultProxy, Upstream, Weather};
+use crate::fault_proxy::{Condition, FaultProxy, Upstream};
 use crate::pgbouncer::PgBouncer;
 use crate::tools::postgres_program;
 
@@ -42,7 +42,7 @@ impl Database {
             "pg" => postgres(),
             "pgbouncer-session" => postgres()?.behind_pgbouncer("session"),
             "pgbouncer-transaction" => postgres()?.behind_pgbouncer("transaction"),
-            "crdb-proxy" => postgres()?.behind_proxy(Weather::Cockroach),
+            "crdb-proxy" => postgres()?.behind_proxy(Condition::Cockroach),
             "crdb" => Self::create(&std::env::var("KEYRAFT_TEST_CRDB_URL")?, true),
             _ => bail!("KEYRAFT_TEST_DB={kind} is unknown; docs/testing.md lists the values"),
         };
@@ -73,7 +73,7 @@ impl Database {
         Ok(self)
     }
 
-    fn behind_proxy(mut self, weather: Weather) -> Result<Self> {
+    fn behind_proxy(mut self, weather: Condition) -> Result<Self> {
         // A reused server outlives the runtime of the test that started it.
         static RUNTIME: LazyLock<std::io::Result<Runtime>> =
             LazyLock::new(|| Builder::new_multi_thread().worker_threads(1).enable_all().build());

@@ -12,9 +12,9 @@ use tokio::task::JoinHandle;
 
 /// The server's behaviour.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Mood {
+pub enum DnsMode {
     /// Answers with these ports, which may be complete, partial, empty or stale.
-    Says(Vec<u16>),
+    Answers(Vec<u16>),
     /// Answers SERVFAIL.
     Fails,
     /// Answers with these ports after a delay.
@@ -25,7 +25,7 @@ pub enum Mood {
 #[derive(Debug)]
 pub struct Dns {
     address: SocketAddr,
-    mood: Arc<Mutex<Mood>>,
+    mode: Arc<Mutex<DnsMode>>,
     serving: JoinHandle<()>,
 }
 
@@ -39,9 +39,9 @@ impl Dns {
     /// An operating system error.
     pub(crate) async fn start(ports: &[u16]) -> io::Result<Self> {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await?);
-        let (address, mood) = (socket.local_addr()?, Arc::new(Mutex::new(Mood::Says(ports.to_vec()))));
-        let serving = tokio::spawn(serve(socket, Arc::clone(&mood)));
-        Ok(Self { address, mood, serving })
+        let (address, mode) = (socket.local_addr()?, Arc::new(Mutex::new(DnsMode::Answers(ports.to_vec()))));
+        let serving = tokio::spawn(serve(socket, Arc::clone(&mode)));
+        Ok(Self { address, mode, serving })
     }
 
     /// Returns the listening address.
@@ -50,8 +50,8 @@ impl Dns {
     }
 
     /// Changes the behaviour from now on.
-    pub fn turn(&self, mood: Mood) {
-        *self.mood.lock().unwrap_or_else(PoisonError::into_inner) = mood;
+    pub fn set_mode(&self, mode: DnsMode) {
+        *self.mode.lock().unwrap_or_else(PoisonError::into_inner) = mode;
     }
 }
 
@@ -61,14 +61,14 @@ impl Drop for Dns {
     }
 }
 
-async fn serve(socket: Arc<UdpSocket>, mood: Arc<Mutex<Mood>>) {
+async fn serve(socket: Arc<UdpSocket>, mode: Arc<Mutex<DnsMode>>) {
     let mut question = [0; 512];
     while let Ok((length, from)) = socket.recv_from(&mut question).await {
-        let mood = mood.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(answer) = answer(&question[..length], &mood) else { continue };
+        let mode = mode.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let Some(answer) = answer(&question[..length], &mode) else { continue };
         let socket = Arc::clone(&socket);
         tokio::spawn(async move {
-            if let Mood::Slow(_, pause) = mood {
+            if let DnsMode::Slow(_, pause) = mode {
                 tokio::time::sleep(pause).await;
             }
             // The client may be gone.
@@ -78,12 +78,12 @@ async fn serve(socket: Arc<UdpSocket>, mood: Arc<Mutex<Mood>>) {
 }
 
 /// The answer to a question (RFC 1035, section 4.1): its header, itself, and a record for each port.
-fn answer(question: &[u8], mood: &Mood) -> Option<Vec<u8>> {
+fn answer(question: &[u8], mode: &DnsMode) -> Option<Vec<u8>> {
     let name = question.get(12..)?;
     let end = 12 + name.iter().position(|byte| *byte == 0)? + 5;
-    let (ports, failed) = match mood {
-        Mood::Says(ports) | Mood::Slow(ports, _) => (ports.as_slice(), 0),
-        Mood::Fails => (&[][..], 2),
+    let (ports, failed) = match mode {
+        DnsMode::Answers(ports) | DnsMode::Slow(ports, _) => (ports.as_slice(), 0),
+        DnsMode::Fails => (&[][..], 2),
     };
     let count = u16::try_from(ports.len()).ok()?.to_be_bytes();
     let mut answer = [question.get(..2)?, &[0x84, 0x80 | failed, 0, 1], &count, &[0; 4]].concat();

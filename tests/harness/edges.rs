@@ -15,7 +15,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 
-use crate::roads::Roads;
+use crate::links::Links;
 
 /// The links between nodes, which are identified by index.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct Edges {
 
 #[derive(Debug)]
 struct Shared {
-    roads: watch::Sender<Roads>,
+    links: watch::Sender<Links>,
     /// The port and process id of each node.
     nodes: Mutex<Vec<(u16, Option<u32>)>>,
 }
@@ -44,7 +44,7 @@ impl Edges {
     pub(crate) async fn start(listens: &[u16]) -> io::Result<Self> {
         let nodes = listens.iter().map(|port| (*port, None)).collect();
         let shared =
-            Arc::new(Shared { roads: watch::Sender::new(Roads::default()), nodes: Mutex::new(nodes) });
+            Arc::new(Shared { links: watch::Sender::new(Links::default()), nodes: Mutex::new(nodes) });
         let mut edges = Self { ports: Vec::new(), shared, listening: Vec::new() };
         for to in 0..listens.len() {
             let listener = TcpListener::bind("127.0.0.1:0").await?;
@@ -60,14 +60,14 @@ impl Edges {
     }
 
     /// Records a node's current process id.
-    pub(crate) fn is_process(&self, place: usize, id: u32) {
+    pub(crate) fn set_process(&self, place: usize, id: u32) {
         lock(&self.shared.nodes)[place].1 = Some(id);
     }
 
     /// Blocks traffic from one node to another, in that direction only.
     pub fn cut(&self, from: usize, to: usize) {
-        self.shared.roads.send_modify(|roads| {
-            roads.cut.insert((from, to));
+        self.shared.links.send_modify(|links| {
+            links.cut.insert((from, to));
         });
     }
 
@@ -81,17 +81,17 @@ impl Edges {
 
     /// Delays all traffic by a random time in this range.
     pub fn delay(&self, least: Duration, most: Duration) {
-        self.shared.roads.send_modify(|roads| roads.delay = Some((least, most)));
+        self.shared.links.send_modify(|links| links.delay = Some((least, most)));
     }
 
     /// Loses this percentage of packets on every link.
     pub fn lose(&self, percent: u8) {
-        self.shared.roads.send_modify(|roads| roads.lost = percent.min(99));
+        self.shared.links.send_modify(|links| links.lost = percent.min(99));
     }
 
     /// Restores all links.
     pub fn heal(&self) {
-        self.shared.roads.send_modify(|roads| *roads = Roads::default());
+        self.shared.links.send_modify(|links| *links = Links::default());
     }
 }
 
@@ -125,8 +125,8 @@ async fn connection(shared: Arc<Shared>, dialler: TcpStream, to: usize) -> io::R
     acceptor.set_nodelay(true)?;
     let ((of_dialler, to_dialler), (of_acceptor, to_acceptor)) =
         (dialler.into_split(), acceptor.into_split());
-    let there = carry(of_dialler, to_acceptor, from.map(|from| (from, to)), shared.roads.subscribe());
-    let back = carry(of_acceptor, to_dialler, from.map(|from| (to, from)), shared.roads.subscribe());
+    let there = carry(of_dialler, to_acceptor, from.map(|from| (from, to)), shared.links.subscribe());
+    let back = carry(of_acceptor, to_dialler, from.map(|from| (to, from)), shared.links.subscribe());
     // When one side closes, the other is closed at once.
     tokio::select! { there = there => there, back = back => back }
 }
@@ -136,10 +136,10 @@ async fn carry(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
     way: Option<(usize, usize)>,
-    mut roads: watch::Receiver<Roads>,
+    mut links: watch::Receiver<Links>,
 ) -> io::Result<()> {
     let (under_way, mut arriving) = mpsc::channel::<(Instant, Vec<u8>)>(64);
-    let delays = roads.clone();
+    let delays = links.clone();
     let leave = async move {
         let mut bytes = vec![0; 64 << 10];
         let mut last = Instant::now();
@@ -157,7 +157,7 @@ async fn carry(
         while let Some((at, bytes)) = arriving.recv().await {
             sleep_until(at).await;
             if let Some(way) = way
-                && roads.wait_for(|roads| !roads.cut.contains(&way)).await.is_err()
+                && links.wait_for(|links| !links.cut.contains(&way)).await.is_err()
             {
                 return Ok(());
             }

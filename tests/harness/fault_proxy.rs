@@ -36,7 +36,7 @@ pub enum Upstream {
 
 /// The condition that applies to all connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Weather {
+pub enum Condition {
     /// All passes.
     Clear,
     /// Traffic is blocked silently.
@@ -55,7 +55,7 @@ pub enum Weather {
     Cockroach,
 }
 
-impl Weather {
+impl Condition {
     fn latency(self) -> Duration {
         if let Self::Slow(latency) = self { latency } else { Duration::ZERO }
     }
@@ -63,8 +63,8 @@ impl Weather {
 
 /// The current condition and connection generation.
 #[derive(Clone, Copy, Debug)]
-struct Sky {
-    weather: Weather,
+struct Network {
+    condition: Condition,
     /// Connections of earlier eras are stranded.
     era: u32,
 }
@@ -102,7 +102,7 @@ pub struct FaultProxy {
 #[derive(Debug)]
 struct Shared {
     upstream: Upstream,
-    sky: watch::Sender<Sky>,
+    network: watch::Sender<Network>,
     plan: Mutex<VecDeque<(Point, Fault)>>,
     /// Each with its era.
     connections: Mutex<Vec<(u32, AbortHandle)>>,
@@ -118,7 +118,7 @@ impl FaultProxy {
         let port = listener.local_addr()?.port();
         let shared = Arc::new(Shared {
             upstream,
-            sky: watch::Sender::new(Sky { weather: Weather::Clear, era: 0 }),
+            network: watch::Sender::new(Network { condition: Condition::Clear, era: 0 }),
             plan: Mutex::default(),
             connections: Mutex::default(),
         });
@@ -126,7 +126,7 @@ impl FaultProxy {
         let listening = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let connection = tokio::spawn(connection(Arc::clone(&serving), stream));
-                let era = serving.sky.borrow().era;
+                let era = serving.network.borrow().era;
                 lock(&serving.connections).push((era, connection.abort_handle()));
             }
         });
@@ -139,13 +139,13 @@ impl FaultProxy {
     }
 
     /// Sets the condition of all connections.
-    pub fn set(&self, weather: Weather) {
-        self.shared.sky.send_modify(|sky| sky.weather = weather);
+    pub fn set(&self, condition: Condition) {
+        self.shared.network.send_modify(|network| network.condition = condition);
     }
 
     /// Connections that are open now stay so and carry nothing any more, as after a failover to another machine.
     pub fn strand(&self) {
-        self.shared.sky.send_modify(|sky| sky.era += 1);
+        self.shared.network.send_modify(|network| network.era += 1);
     }
 
     /// Schedules a one-time fault after those already scheduled.
@@ -160,7 +160,7 @@ impl FaultProxy {
 
     /// Returns the number of open connections, excluding stranded ones.
     pub fn connections(&self) -> usize {
-        let era = self.shared.sky.borrow().era;
+        let era = self.shared.network.borrow().era;
         let connections = lock(&self.shared.connections);
         connections.iter().filter(|(of, connection)| *of == era && !connection.is_finished()).count()
     }
@@ -250,7 +250,7 @@ trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 async fn connection(shared: Arc<Shared>, mut client: TcpStream) {
-    let mut sky = shared.sky.subscribe();
+    let mut network = shared.network.subscribe();
     // Small messages both ways would wait for each other's acknowledgement otherwise, 40 ms each.
     let at_once = |stream: TcpStream| stream.set_nodelay(true).map(|()| stream);
     let server: io::Result<Box<dyn Stream>> = match &shared.upstream {
@@ -262,7 +262,7 @@ async fn connection(shared: Arc<Shared>, mut client: TcpStream) {
     };
     let (Ok(mut server), Ok(())) = (server, client.set_nodelay(true)) else { return };
     let is_broken = tokio::select! {
-        _ = sky.wait_for(|sky| sky.weather == Weather::Broken) => true,
+        _ = network.wait_for(|network| network.condition == Condition::Broken) => true,
         passed = pass(&shared, &mut client, &mut server) => passed.is_err(),
     };
     if is_broken {
@@ -271,38 +271,38 @@ async fn connection(shared: Arc<Shared>, mut client: TcpStream) {
 }
 
 /// Waits until something may pass.
-async fn fair(sky: &mut watch::Receiver<Sky>, era: u32) {
-    let _ = sky.wait_for(|sky| sky.weather != Weather::Silent && sky.era == era).await;
+async fn fair(network: &mut watch::Receiver<Network>, era: u32) {
+    let _ = network.wait_for(|network| network.condition != Condition::Silent && network.era == era).await;
 }
 
 /// Carries bytes both ways until an end, or a fault that resets the client (an error).
 async fn pass(shared: &Shared, client: &mut TcpStream, server: &mut Box<dyn Stream>) -> io::Result<()> {
-    let mut sky = shared.sky.subscribe();
-    let era = sky.borrow().era;
+    let mut network = shared.network.subscribe();
+    let era = network.borrow().era;
     let (mut asked, mut answer) = (Vec::new(), vec![0; 16 * 1_024]);
     // Parts of answers that are under way, each with its time of arrival. An empty part is the end.
     let mut delayed: VecDeque<(Instant, Vec<u8>)> = VecDeque::new();
     let (mut session, mut is_first, mut is_open) = (Session::default(), true, true);
-    let handshake = sky.borrow().weather.latency();
+    let handshake = network.borrow().condition.latency();
     sleep(handshake).await;
     loop {
-        fair(&mut sky, era).await;
+        fair(&mut network, era).await;
         let arrival = delayed.front().map(|(arrival, _)| *arrival);
         tokio::select! {
             read = client.read_buf(&mut asked) => {
-                fair(&mut sky, era).await;
+                fair(&mut network, era).await;
                 if read? == 0 {
                     return Ok(());
                 }
                 while let Some(mut message) = Message::take(&mut asked, is_first) {
                     is_first = false;
-                    let weather = sky.borrow().weather;
-                    let fault = match session.judge(weather, &mut message) {
+                    let condition = network.borrow().condition;
+                    let fault = match session.decide(condition, &mut message) {
                         Verdict::Forward => shared.due(&message),
                         Verdict::Refuse(code) => Some(Fault::Refuse(code)),
                         Verdict::Disconnect(code) => return client.write_all(&error("FATAL", code)).await,
                         Verdict::Hold => {
-                            hold(&mut sky, client, &mut asked).await?;
+                            hold(&mut network, client, &mut asked).await?;
                             None
                         }
                     };
@@ -313,17 +313,17 @@ async fn pass(shared: &Shared, client: &mut TcpStream, server: &mut Box<dyn Stre
                 }
             }
             read = server.read(&mut answer), if is_open => {
-                let (read, latency) = (read?, sky.borrow().weather.latency());
+                let (read, latency) = (read?, network.borrow().condition.latency());
                 is_open = read > 0;
                 if latency.is_zero() && delayed.is_empty() && is_open {
-                    fair(&mut sky, era).await;
+                    fair(&mut network, era).await;
                     client.write_all(&answer[..read]).await?;
                 } else {
                     delayed.push_back((Instant::now() + latency, answer[..read].to_vec()));
                 }
             }
             () = sleep_until(arrival.unwrap_or_else(Instant::now)), if arrival.is_some() => {
-                fair(&mut sky, era).await;
+                fair(&mut network, era).await;
                 match delayed.pop_front() {
                     Some((_, part)) if !part.is_empty() => client.write_all(&part).await?,
                     _ => return Ok(()),
@@ -334,13 +334,17 @@ async fn pass(shared: &Shared, client: &mut TcpStream, server: &mut Box<dyn Stre
 }
 
 /// Waits until statements are no longer stalled; an error if the client leaves first.
-async fn hold(sky: &mut watch::Receiver<Sky>, client: &mut TcpStream, asked: &mut Vec<u8>) -> io::Result<()> {
+async fn hold(
+    network: &mut watch::Receiver<Network>,
+    client: &mut TcpStream,
+    asked: &mut Vec<u8>,
+) -> io::Result<()> {
     let left = async {
         while client.read_buf(asked).await? > 0 {}
         Err(io::ErrorKind::UnexpectedEof.into())
     };
     tokio::select! {
-        _ = sky.wait_for(|sky| sky.weather != Weather::Stalled) => Ok(()),
+        _ = network.wait_for(|network| network.condition != Condition::Stalled) => Ok(()),
         left = left => left,
     }
 }

@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 
 /// An address on loopback that leads to one of several ports.
 #[derive(Debug)]
-pub struct Front {
+pub struct LoadBalancer {
     port: u16,
     to: watch::Sender<u16>,
     /// Whether answers are kept back.
@@ -19,7 +19,7 @@ pub struct Front {
     listening: JoinHandle<()>,
 }
 
-impl Front {
+impl LoadBalancer {
     /// Starts listening, without a target.
     ///
     /// # Errors
@@ -70,7 +70,7 @@ impl Front {
     }
 }
 
-impl Drop for Front {
+impl Drop for LoadBalancer {
     fn drop(&mut self) {
         self.listening.abort();
         self.close();

@@ -17,7 +17,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::certificate::Certificate;
 
 /// The time limit for a message to arrive.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A message as it arrived.
 #[derive(Clone, Debug, Default)]
@@ -92,7 +92,7 @@ impl Mailbox {
     /// # Errors
     /// There is no port.
     pub async fn start() -> Result<Self> {
-        Self::listen(Wire::Clear).await
+        Self::listen(TlsMode::Clear).await
     }
 
     /// Starts one that offers TLS when asked for it (`STARTTLS`, RFC 3207).
@@ -100,7 +100,7 @@ impl Mailbox {
     /// # Errors
     /// There is no port.
     pub async fn start_with_offer(certificate: &Certificate) -> Result<Self> {
-        Self::listen(Wire::Offered(certificate.acceptor()?)).await
+        Self::listen(TlsMode::Offered(certificate.acceptor()?)).await
     }
 
     /// Starts one that speaks TLS from the first byte (RFC 8314 section 3.3).
@@ -108,20 +108,20 @@ impl Mailbox {
     /// # Errors
     /// There is no port.
     pub async fn start_wrapped(certificate: &Certificate) -> Result<Self> {
-        Self::listen(Wire::Wrapped(certificate.acceptor()?)).await
+        Self::listen(TlsMode::Wrapped(certificate.acceptor()?)).await
     }
 
-    async fn listen(wire: Wire) -> Result<Self> {
+    async fn listen(tls_mode: TlsMode) -> Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
         let port = listener.local_addr()?.port();
         let mails = Arc::new(Mutex::new(Vec::new()));
         let kept = Arc::clone(&mails);
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (wire, kept) = (wire.clone(), Arc::clone(&kept));
+                let (tls_mode, kept) = (tls_mode.clone(), Arc::clone(&kept));
                 tokio::spawn(async move {
                     // A client may disconnect at any time.
-                    let _ = wire.serve(stream, &kept).await;
+                    let _ = tls_mode.serve(stream, &kept).await;
                 });
             }
         });
@@ -152,7 +152,7 @@ impl Mailbox {
     /// It does not come.
     pub async fn get(&self, number: usize) -> Result<Mail> {
         let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             if let Some(mail) = self.all().into_iter().nth(number) {
                 return Ok(mail);
             }
@@ -170,25 +170,25 @@ impl Drop for Mailbox {
 
 /// The server's TLS mode.
 #[derive(Clone)]
-enum Wire {
+enum TlsMode {
     Clear,
     Offered(TlsAcceptor),
     Wrapped(TlsAcceptor),
 }
 
-impl Wire {
+impl TlsMode {
     async fn serve(&self, stream: TcpStream, kept: &Mutex<Vec<Mail>>) -> Result<()> {
         match self {
-            Self::Clear => Talk::new(stream, kept).run(Some("220 mailbox"), false).await.map(drop),
+            Self::Clear => SmtpSession::new(stream, kept).run(Some("220 mailbox"), false).await.map(drop),
             Self::Wrapped(acceptor) => {
-                let mut talk = Talk::new(acceptor.accept(stream).await?, kept);
+                let mut talk = SmtpSession::new(acceptor.accept(stream).await?, kept);
                 talk.mail.secret = true;
                 talk.run(Some("220 mailbox"), false).await.map(drop)
             }
             Self::Offered(acceptor) => {
-                let mut talk = Talk::new(stream, kept);
+                let mut talk = SmtpSession::new(stream, kept);
                 if talk.run(Some("220 mailbox"), true).await? {
-                    let mut talk = Talk::new(acceptor.accept(talk.stream.into_inner()).await?, kept);
+                    let mut talk = SmtpSession::new(acceptor.accept(talk.stream.into_inner()).await?, kept);
                     talk.mail.secret = true;
                     talk.run(None, false).await?;
                 }
@@ -199,13 +199,13 @@ impl Wire {
 }
 
 /// One connection.
-struct Talk<'a, S> {
+struct SmtpSession<'a, S> {
     stream: BufReader<S>,
     kept: &'a Mutex<Vec<Mail>>,
     mail: Mail,
 }
 
-impl<'a, S: AsyncRead + AsyncWrite + Unpin> Talk<'a, S> {
+impl<'a, S: AsyncRead + AsyncWrite + Unpin> SmtpSession<'a, S> {
     fn new(stream: S, kept: &'a Mutex<Vec<Mail>>) -> Self {
         Self { stream: BufReader::new(stream), kept, mail: Mail::default() }
     }

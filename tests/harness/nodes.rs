@@ -14,10 +14,10 @@ use crate::child::{Child, free_port, free_ports};
 use crate::database::Database;
 use crate::dns::Dns;
 use crate::edges::Edges;
-use crate::fault_proxy::{FaultProxy, Weather};
-use crate::front::Front;
+use crate::fault_proxy::{Condition, FaultProxy};
+use crate::front::LoadBalancer;
 use crate::keyraft::Keyraft;
-use crate::visitor::{ADMINISTRATOR, PASSWORD, Visitor};
+use crate::visitor::{ADMINISTRATOR, ClusterClient, PASSWORD};
 use node::Node;
 
 /// The public URL of all nodes.
@@ -131,7 +131,7 @@ impl Nodes {
             |place| proxies.get(place).map_or_else(|| database.url(), |proxy| database.url_through(proxy));
         // Cluster, HTTP and management ports.
         let free = free_ports(3 * all)?;
-        let (ports, doors) = free.split_at(all);
+        let (ports, http_ports) = free.split_at(all);
         let edges = if setup.edges { Some(Edges::start(ports).await?) } else { None };
         let reached = |place: usize| edges.as_ref().map_or(ports[place], |edges| edges.port(place));
         let peers: Vec<String> =
@@ -139,7 +139,7 @@ impl Nodes {
         let dns = if setup.dns { Some(Dns::start(&ports[..setup.count]).await?) } else { None };
         let mut members: Vec<Node> = (0..ports.len())
             .map(|place| {
-                let ports = (ports[place], doors[2 * place], doors[2 * place + 1]);
+                let ports = (ports[place], http_ports[2 * place], http_ports[2 * place + 1]);
                 Node::new(binary, (place, ports), &peers, &url(place), setup)
             })
             .collect::<Result<_>>()?;
@@ -154,7 +154,7 @@ impl Nodes {
         let public = hostname.map_or(PUBLIC, |(_, url)| url).to_owned();
         let mut nodes = Self { members, count: setup.count, http, proxies, dns, edges, public, database };
         for place in 0..setup.count {
-            nodes.tell_edges(place);
+            nodes.register_process(place);
         }
         for place in 0..setup.count {
             nodes.ready(place).await?;
@@ -162,9 +162,9 @@ impl Nodes {
         Ok(Some(nodes))
     }
 
-    fn tell_edges(&self, place: usize) {
+    fn register_process(&self, place: usize) {
         if let (Some(edges), Some(child)) = (&self.edges, &self.members[place].child) {
-            edges.is_process(place, child.id());
+            edges.set_process(place, child.id());
         }
     }
 
@@ -185,15 +185,15 @@ impl Nodes {
     ///
     /// # Panics
     /// There are no fault proxies.
-    pub fn weather(&self, weather: Weather) {
-        (0..self.members.len()).for_each(|place| self.weather_at(place, weather));
+    pub fn set_database_condition(&self, weather: Condition) {
+        (0..self.members.len()).for_each(|place| self.set_database_condition_at(place, weather));
     }
 
     /// Sets the condition of one node's database connections.
     ///
     /// # Panics
     /// There are no fault proxies.
-    pub fn weather_at(&self, place: usize, weather: Weather) {
+    pub fn set_database_condition_at(&self, place: usize, weather: Condition) {
         self.proxies[place].set(weather);
     }
 
@@ -225,7 +225,7 @@ impl Nodes {
     ///
     /// # Errors
     /// Never: a node has a port.
-    pub fn lead(&self, front: &Front, place: usize) -> Result<()> {
+    pub fn lead(&self, front: &LoadBalancer, place: usize) -> Result<()> {
         let port = self.members[place].url.rsplit(':').next().and_then(|port| port.parse().ok());
         front.lead_to(port.context("a node's address ends with its port")?);
         Ok(())
@@ -280,7 +280,7 @@ impl Nodes {
     /// The program cannot be started.
     pub fn start_again(&mut self, place: usize) -> Result<()> {
         self.members[place].start()?;
-        self.tell_edges(place);
+        self.register_process(place);
         Ok(())
     }
 
@@ -493,9 +493,13 @@ impl Nodes {
     }
 
     /// A client of these nodes that outlives changes to them.
-    pub fn client(&self) -> Visitor {
+    pub fn client(&self) -> ClusterClient {
         let of = |part: fn(&Node) -> &String| self.members.iter().map(part).cloned().collect();
-        Visitor { http: self.http.clone(), urls: of(|node| &node.url), healths: of(|node| &node.health) }
+        ClusterClient {
+            http: self.http.clone(),
+            urls: of(|node| &node.url),
+            healths: of(|node| &node.health),
+        }
     }
 
     /// Returns a node's metrics.

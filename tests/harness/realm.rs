@@ -78,7 +78,7 @@ impl<'a> Realm<'a> {
     ///
     /// # Errors
     /// The server refuses.
-    pub async fn person_with_codes(&self, name: &str) -> Result<Person> {
+    pub async fn person_with_otp(&self, name: &str) -> Result<Person> {
         let secret = "it is twenty chars.."; // a plain string, which is how Keycloak stores a secret without an encoding
         let otp = json!({
             "type": "otp", "userLabel": "phone",

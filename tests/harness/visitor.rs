@@ -10,7 +10,7 @@ pub(crate) const PASSWORD: &str = "4fT0v9zLk2QmXw7R";
 
 /// A client of the cluster's nodes.
 #[derive(Clone, Debug)]
-pub struct Visitor {
+pub struct ClusterClient {
     pub(crate) http: Client,
     /// One for each node.
     pub(crate) urls: Vec<String>,
@@ -18,7 +18,7 @@ pub struct Visitor {
     pub(crate) healths: Vec<String>,
 }
 
-impl Visitor {
+impl ClusterClient {
     /// Returns the number of nodes.
     pub fn count(&self) -> usize {
         self.urls.len()

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 
 use crate::compare::{Comparison, Difference};
 use crate::http::Answer;
-use crate::judge::{Manner, Read, judge};
 use crate::lists::{List, Subject};
-use crate::pattern::Place;
+use crate::pattern::Placeholders;
 use crate::report::{Lists, Verdict};
+use crate::responses::{CompareOptions, Read, compare_response};
 
 /// Runs all self-checks.
 pub(crate) fn run() -> Result<()> {
-    let place = Place { base: "http://localhost:1".into(), host: "localhost:1".into() };
+    let place = Placeholders { base: "http://localhost:1".into(), host: "localhost:1".into() };
     let id = "0d7f1c4e-6f3a-4d6b-9c55-0a1b2c3d4e5f";
     for (sentence, holds) in [
         ("an id stands where one was recorded", place.matches("users/{{uuid}}", &format!("users/{id}"))),
@@ -64,14 +64,14 @@ pub(crate) fn run() -> Result<()> {
     Ok(())
 }
 
-fn differ(place: &Place, ordered: bool, expected: &Value, got: &Value) -> bool {
+fn differ(place: &Placeholders, ordered: bool, expected: &Value, got: &Value) -> bool {
     let mut comparison = Comparison::new(place, ordered);
     comparison.value("body", expected, got);
     !comparison.found.is_empty()
 }
 
 /// Compares an error page with `cookie` and an extra header against a recording that has an error message.
-fn answers(place: &Place, cookie: &str) -> Vec<Difference> {
+fn answers(place: &Placeholders, cookie: &str) -> Vec<Difference> {
     let mut headers = vec![
         ("content-type".to_owned(), "text/html".to_owned()),
         ("pragma".to_owned(), "no-cache".to_owned()),
@@ -85,7 +85,7 @@ fn answers(place: &Place, cookie: &str) -> Vec<Difference> {
         "headers": {"content-type": "text/html", "set-cookie": [{"name": "c", "value": "v", "path": "/", "httponly": true}]},
         "body": {"page": {"by_id": {"kc-error-message": "Invalid parameter: redirect_uri"}}},
     });
-    judge(place, &recorded, &Read::new(&got), Manner::default())
+    compare_response(place, &recorded, &Read::new(&got), CompareOptions::default())
 }
 
 fn has(found: &[Difference], fact: &str) -> bool {

@@ -8,7 +8,7 @@ use std::fmt::Display;
 
 use serde_json::{Map, Value};
 
-use crate::pattern::Place;
+use crate::pattern::Placeholders;
 
 /// One fact in which an answer and its recording differ.
 #[derive(Debug, Clone)]
@@ -30,7 +30,7 @@ impl Difference {
 
 /// Collects differences below one place in an answer.
 pub(crate) struct Comparison<'a> {
-    pub(crate) place: &'a Place,
+    pub(crate) place: &'a Placeholders,
     /// Whether the order of keys in objects counts.
     pub(crate) ordered: bool,
     /// Only these keys keep an order, if it counts at all.
@@ -41,7 +41,7 @@ pub(crate) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    pub(crate) fn new(place: &'a Place, ordered: bool) -> Self {
+    pub(crate) fn new(place: &'a Placeholders, ordered: bool) -> Self {
         Self { place, ordered, set: false, order_of: None, found: Vec::new() }
     }
 

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::compare::{Comparison, Difference};
 use crate::lists::Subject;
-use crate::pattern::Place;
+use crate::pattern::Placeholders;
 use crate::replay::Replay;
 use crate::report::{Lists, Report};
 
@@ -163,7 +163,7 @@ fn composites(replay: &mut Replay, base: &str) -> Result<Value> {
 }
 
 fn compare(replay: &Replay, name: &str, expected: &Value, got: &Value) -> Vec<Difference> {
-    let place = Place { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
+    let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let mut c = Comparison::new(&place, false);
     c.set = name != "flow-executions";
     c.value("body", expected, got);

@@ -62,7 +62,7 @@ pub(crate) struct Origin {
 }
 
 /// The number of 503 responses tolerated per run, as during an election. This suite tests content, not availability.
-const MAX_DOUBTS: usize = 10;
+const MAX_RETRIES: usize = 10;
 
 impl Origin {
     pub(crate) fn new(base: &str) -> Result<Self> {
@@ -125,7 +125,7 @@ impl Origin {
     /// Whether a cluster node answered 503 with `Retry-After`, and retries are left.
     fn is_in_doubt(&self, answer: &Answer) -> bool {
         let says_later = answer.status == 503 && answer.header("retry-after").is_some();
-        says_later && !self.nodes.is_empty() && self.doubts.fetch_add(1, Ordering::Relaxed) < MAX_DOUBTS
+        says_later && !self.nodes.is_empty() && self.doubts.fetch_add(1, Ordering::Relaxed) < MAX_RETRIES
     }
 
     /// Returns the number of such responses.

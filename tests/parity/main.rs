@@ -10,7 +10,6 @@ mod compare;
 mod decoded;
 mod fresh;
 mod http;
-mod judge;
 mod listener;
 mod lists;
 mod page;
@@ -19,6 +18,7 @@ mod pattern;
 mod record;
 mod replay;
 mod report;
+mod responses;
 mod server;
 mod sign;
 mod steps;
@@ -33,12 +33,12 @@ use keyraft_harness::{Mailbox, folder as suites};
 use serde_json::Value;
 
 use crate::http::Origin;
-use crate::judge::Manner;
 use crate::listener::Listener;
 use crate::lists::{List, Subject};
-use crate::pattern::Place;
+use crate::pattern::Placeholders;
 use crate::replay::{Outcome, Replay};
 use crate::report::{Lists, Report, Verdict};
+use crate::responses::CompareOptions;
 use crate::server::Server;
 use crate::steps::Steps;
 
@@ -143,7 +143,7 @@ fn clear(replay: &mut Replay) -> Result<()> {
 /// Sends every recorded exchange and compares the responses.
 fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Report) -> Result<()> {
     let steps = Steps::parse(&read(folder, "steps.toml")?)?;
-    let place = Place { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
+    let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let requests = match std::env::var_os("KEYRAFT_PARITY_REQUESTS") {
         Some(path) => std::fs::read_to_string(path)?,
         None => read(folder, "data/exchanges.jsonl")? + read(folder, "data/more.jsonl")?.as_str(),
@@ -158,9 +158,12 @@ fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Rep
             subject.request.contains("/openid-connect/token") || subject.request.contains("/.well-known/");
         let outcome = replay.run(&exchange, &steps);
         let found = match &outcome {
-            Outcome::Answered(read) => {
-                judge::judge(&place, &exchange["response"], read, Manner { ordered, set, reduce })
-            }
+            Outcome::Answered(read) => responses::compare_response(
+                &place,
+                &exchange["response"],
+                read,
+                CompareOptions { ordered, set, reduce },
+            ),
             Outcome::Blocked(why) => vec![compare::Difference {
                 fact: "blocked".into(),
                 expected: exchange["response"]["status"].to_string(),

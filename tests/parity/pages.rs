@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 
 use crate::compare::Difference;
 use crate::http::{self, Request};
-use crate::judge::{self, Manner, Read};
 use crate::lists::Subject;
-use crate::pattern::Place;
+use crate::pattern::Placeholders;
 use crate::replay::Replay;
 use crate::report::{Lists, Report};
+use crate::responses::{self, CompareOptions, Read};
 use crate::steps::Call;
 use crate::text::changed;
 
@@ -60,7 +60,7 @@ pub(crate) fn run(
 ) -> Result<()> {
     let script: Script = toml::from_str(script).context("pages.toml")?;
     let pages: Value = serde_json::from_str(pages)?;
-    let place = Place { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
+    let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let ready = script.setup.iter().try_for_each(|call| {
         let answer = replay.admin(&call.method, &call.path, call.json.as_ref())?;
         ensure!(answer.status < 300, "{} {}: {} {}", call.method, call.path, answer.status, answer.text());
@@ -159,7 +159,7 @@ fn first(walk: &Walk, forms: &Forms) -> Result<Request> {
     Ok(Request { method: "POST".into(), path, headers, body: http::form(pairs).into_bytes() })
 }
 
-fn judged(place: &Place, recorded: &Value, answers: &[Read]) -> Vec<Difference> {
+fn judged(place: &Placeholders, recorded: &Value, answers: &[Read]) -> Vec<Difference> {
     let none = Vec::new();
     let chain = recorded["chain"].as_array().unwrap_or(&none);
     let mut found = Vec::new();
@@ -184,7 +184,7 @@ fn judged(place: &Place, recorded: &Value, answers: &[Read]) -> Vec<Difference> 
             json!("...")
         };
         let response = json!({"status": expected["status"], "headers": headers, "body": body});
-        let mut step = judge::judge(place, &response, got, Manner::default());
+        let mut step = responses::compare_response(place, &response, got, CompareOptions::default());
         if chain.len() > 1 {
             for difference in &mut step {
                 difference.fact = format!("chain[{at}].{}", difference.fact);

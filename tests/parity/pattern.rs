@@ -6,7 +6,7 @@
 
 /// The values of one run's placeholders.
 #[derive(Debug, Clone)]
-pub(crate) struct Place {
+pub(crate) struct Placeholders {
     pub(crate) base: String,
     pub(crate) host: String,
 }
@@ -33,7 +33,7 @@ fn parts(pattern: &str) -> Vec<Part<'_>> {
     parts
 }
 
-impl Place {
+impl Placeholders {
     /// Whether `actual` is what `pattern` describes.
     pub(crate) fn matches(&self, pattern: &str, actual: &str) -> bool {
         if pattern == actual {

@@ -5,11 +5,11 @@
 use serde_json::{Map, Value, json};
 
 use crate::http::encode;
-use crate::judge::Read;
-use crate::pattern::{Place, is_uuid};
+use crate::pattern::{Placeholders, is_uuid};
+use crate::responses::Read;
 
 /// One line of `data/exchanges.jsonl`: the exchange with `read` as its answer.
-pub(crate) fn line(exchange: &Value, read: &Read, place: &Place) -> Value {
+pub(crate) fn line(exchange: &Value, read: &Read, place: &Placeholders) -> Value {
     let mut headers: Map<String, Value> =
         read.headers.iter().map(|(name, value)| (name.clone(), json!(text(value, place)))).collect();
     let cookies: Vec<Value> = read
@@ -32,7 +32,7 @@ pub(crate) fn line(exchange: &Value, read: &Read, place: &Place) -> Value {
     recorded
 }
 
-fn value(body: &Value, place: &Place) -> Value {
+fn value(body: &Value, place: &Placeholders) -> Value {
     match body {
         Value::String(s) => json!(text(s, place)),
         Value::Number(n) => match n.as_u64() {
@@ -52,13 +52,13 @@ fn value(body: &Value, place: &Place) -> Value {
     }
 }
 
-fn opaque(value: &str, place: &Place) -> String {
+fn opaque(value: &str, place: &Placeholders) -> String {
     let shaped = text(value, place);
     if shaped == value && value.len() >= 40 { format!("{{{{opaque:{}}}}}", value.len()) } else { shaped }
 }
 
 /// Text with the server's address, ids and tokens as placeholders.
-fn text(text: &str, place: &Place) -> String {
+fn text(text: &str, place: &Placeholders) -> String {
     let text = text.replace(&place.base, "{{base}}").replace(&encode(&place.base), "{{base%}}");
     let mut out = String::new();
     let mut rest = text.as_str();

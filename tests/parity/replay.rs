@@ -13,8 +13,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::http::{self, Answer, Jar, Origin, Request};
-use crate::judge::Read;
 use crate::listener::PORT;
+use crate::responses::Read;
 use crate::sign::{self, Signer};
 use crate::steps::{Browse, Find, Jwt, Step, Steps};
 use crate::text::{captured, changed, spaced};

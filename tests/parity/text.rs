@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::http;
-use crate::judge::Read;
+use crate::responses::Read;
 
 /// JSON with a space after `:` and `,`, as the recording's client wrote it: errors name columns.
 pub(crate) fn spaced(value: &Value) -> String {

@@ -14,12 +14,12 @@ use serde_json::{Value, json};
 use crate::compare::{Comparison, Difference};
 use crate::decoded::{decoded, front, plain, tokens};
 use crate::http::{self, Answer, parameters};
-use crate::judge::Read;
 use crate::listener::Listener;
 use crate::lists::{Numbers, Subject};
-use crate::pattern::Place;
+use crate::pattern::Placeholders;
 use crate::replay::Replay;
 use crate::report::{Lists, Report};
+use crate::responses::Read;
 use crate::sign;
 use crate::steps::Call;
 use crate::text::captured;
@@ -339,7 +339,7 @@ fn relations(replay: &Replay, made: &mut Value, with: &str, name: &str, recorded
 }
 
 fn compare(replay: &Replay, recorded: &Value, made: &Value) -> Vec<Difference> {
-    let place = Place { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
+    let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let mut c = Comparison::new(&place, true);
     c.order_of = Some(&ORDERED);
     let skipped = ["name", "settings", "request", "AUTH_SESSION_ID", "KC_AUTH_SESSION_HASH"];

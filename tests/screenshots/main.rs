@@ -23,7 +23,7 @@ async fn main() -> Result<()> {
         "ssoSessionIdleTimeoutRememberMe": month, "ssoSessionMaxLifespanRememberMe": month,
     });
     let realm = keyraft.realm("acme", settings).await?;
-    let alice = realm.person_with_codes("alice").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
 
     for (name, window) in [

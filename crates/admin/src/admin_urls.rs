@@ -3,7 +3,7 @@
 //! A notification is a signed token, valid for thirty seconds, sent to the client's URL or instead to each of its
 //! registered nodes. Setting such a URL makes this server send requests, so they pass the outbound guard against SSRF.
 
-use keyraft_core::{Error as CoreError, outbound::UrlSource};
+use keyraft_core::{Error as CoreError, services::outbound::UrlSource};
 use keyraft_crypto::{
     jose::{self, HeaderFields},
     keys::Algorithm,
@@ -20,11 +20,11 @@ use crate::{context::Context, error::Error};
 const LIFETIME: i64 = 30;
 
 /// The maximum number of concurrent notifications.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT: usize = 16;
 
 /// A notification to a client adapter.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Word {
+pub(crate) enum AdminAction {
     /// Tokens issued before this second are revoked.
     NotBefore(i64),
     /// All sessions ended at this second.
@@ -33,7 +33,7 @@ pub(crate) enum Word {
     Test,
 }
 
-impl Word {
+impl AdminAction {
     fn action(self) -> (&'static str, &'static str) {
         match self {
             Self::NotBefore(_) => ("k_push_not_before", "PUSH_NOT_BEFORE"),
@@ -44,7 +44,7 @@ impl Word {
 
     fn signed(self, cx: &Context, client: &Client, now: UnixMs) -> Result<String, CoreError> {
         let realm = &cx.realm;
-        let algorithm = realm.realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
+        let algorithm = realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
         let key = realm.keys.active(algorithm);
         let key = key.ok_or_else(|| CoreError::Internal(format!("no active key for {algorithm}")))?;
         let mut said = json!({
@@ -63,34 +63,34 @@ impl Word {
 
 /// Sends each client the action from `action_for` and returns Keycloak's `GlobalRequestResult`, which lists the successful and the
 /// failed requests.
-pub(crate) async fn tell(
+pub(crate) async fn notify_clients(
     cx: &Context,
     clients: impl IntoIterator<Item = &Client>,
-    word: impl Fn(&Client) -> Word,
+    action_for: impl Fn(&Client) -> AdminAction,
 ) -> Result<Value, Error> {
     let now = cx.core.sessions.view().await?.now();
     let (mut due, mut results) = (Vec::new(), Vec::new());
     for client in clients {
-        for address in addresses(client) {
-            let word = word(client);
+        for address in target_urls(client) {
+            let action_for = action_for(client);
             due.push((
-                format!("{}/{}", address.trim_end_matches('/'), word.action().0),
+                format!("{}/{}", address.trim_end_matches('/'), action_for.action().0),
                 UrlSource::of_client(client),
-                word.signed(cx, client, now)?,
+                action_for.signed(cx, client, now)?,
             ));
             results.push((address, false));
         }
     }
-    for (first, some) in due.chunks(AT_ONCE).enumerate() {
-        let mut told = JoinSet::new();
-        for (place, (url, source, said)) in some.iter().cloned().enumerate() {
+    for (first, some) in due.chunks(MAX_CONCURRENT).enumerate() {
+        let mut deliveries = JoinSet::new();
+        for (index, (url, source, said)) in some.iter().cloned().enumerate() {
             let core = cx.core.clone();
-            let post = async move { (place, core.outbound.post_text(&url, source, said).await.is_ok()) };
-            told.spawn(keyraft_core::spans::in_current_trace(post));
+            let post = async move { (index, core.outbound.post_text(&url, source, said).await.is_ok()) };
+            deliveries.spawn(keyraft_core::services::spans::in_current_trace(post));
         }
-        while let Some(done) = told.join_next().await {
-            if let Ok((place, heard)) = done {
-                results[first * AT_ONCE + place].1 = heard;
+        while let Some(done) = deliveries.join_next().await {
+            if let Ok((index, heard)) = done {
+                results[first * MAX_CONCURRENT + index].1 = heard;
             }
         }
     }
@@ -106,7 +106,7 @@ pub(crate) async fn tell(
 }
 
 /// Returns the URLs to notify: the client's admin URL, or that URL on each registered node.
-fn addresses(client: &Client) -> Vec<String> {
+fn target_urls(client: &Client) -> Vec<String> {
     let Some(url) = client.admin_url.as_deref().filter(|url| !url.is_empty()) else { return Vec::new() };
     let url = if url.starts_with('/') {
         format!("{}{url}", client.root_url.as_deref().unwrap_or_default())
@@ -133,23 +133,23 @@ mod tests {
 
     fn client(url: &str, nodes: &[&str]) -> Client {
         let nodes: Map<String, Value> = nodes.iter().map(|node| ((*node).to_owned(), json!(1))).collect();
-        let rest = [("registeredNodes".to_owned(), nodes.into())].into_iter().collect();
+        let extra = [("registeredNodes".to_owned(), nodes.into())].into_iter().collect();
         Client {
             admin_url: Some(url.into()),
             root_url: Some("https://shop.test".into()),
-            rest,
+            extra,
             ..Client::default()
         }
     }
 
     #[test]
-    fn nodes_are_told_each_at_its_own_host() {
-        assert_eq!(addresses(&client("", &["a"])), [""; 0]);
-        assert_eq!(addresses(&client("https://shop.test/app", &[])), ["https://shop.test/app"]);
-        assert_eq!(addresses(&client("/app", &[])), ["https://shop.test/app"]);
+    fn each_registered_node_is_notified_at_its_own_host() {
+        assert_eq!(target_urls(&client("", &["a"])), [""; 0]);
+        assert_eq!(target_urls(&client("https://shop.test/app", &[])), ["https://shop.test/app"]);
+        assert_eq!(target_urls(&client("/app", &[])), ["https://shop.test/app"]);
         let both = ["http://10.0.0.1:8080/app", "http://10.0.0.2:8080/app"];
-        assert_eq!(addresses(&client("http://shop.test:8080/app", &["10.0.0.1", "10.0.0.2"])), both);
+        assert_eq!(target_urls(&client("http://shop.test:8080/app", &["10.0.0.1", "10.0.0.2"])), both);
         let named = client("http://${application.session.host}:8080/app", &["10.0.0.1"]);
-        assert_eq!(addresses(&named), both[..1]);
+        assert_eq!(target_urls(&named), both[..1]);
     }
 }

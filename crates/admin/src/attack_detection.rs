@@ -1,6 +1,6 @@
 //! `attack-detection/brute-force/users`.
 
-use keyraft_core::login_failures::BruteForceStatus;
+use keyraft_core::admin::login_failures::BruteForceStatus;
 use keyraft_model::UserId;
 use serde_json::json;
 
@@ -29,11 +29,11 @@ pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
     cx.core.clear_login_failures(&cx.actor, &cx.realm, Some(&user)).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …`: clears the login failures of all users.
 pub(crate) async fn clear_all(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_login_failures(&cx.actor, &cx.realm, None).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

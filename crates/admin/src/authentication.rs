@@ -4,11 +4,11 @@ pub(crate) mod configs;
 pub(crate) mod executions;
 pub(crate) mod flows;
 pub(crate) mod providers;
+mod representations;
 pub(crate) mod required_actions;
-mod shapes;
 
 use http::StatusCode;
-use keyraft_core::flows::FlowError;
+use keyraft_core::admin::flows::FlowError;
 
 use crate::{
     error::Error,
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The operation-specific error messages for a rejected flow change.
-pub(crate) struct Sentences {
+pub(crate) struct FlowErrorMessages {
     /// The flow does not exist.
     no_flow: &'static str,
     /// The flow is built in.
@@ -27,7 +27,7 @@ pub(crate) struct Sentences {
     taken: String,
 }
 
-impl Default for Sentences {
+impl Default for FlowErrorMessages {
     fn default() -> Self {
         Self {
             no_flow: "Flow not found",
@@ -38,10 +38,10 @@ impl Default for Sentences {
     }
 }
 
-impl Sentences {
+impl FlowErrorMessages {
     /// Maps a flow error to Keycloak's response.
-    pub(crate) fn say(self, error: FlowError) -> Error {
-        let exists = |sentence: String| Error::Message(StatusCode::CONFLICT, sentence);
+    pub(crate) fn into_error(self, error: FlowError) -> Error {
+        let exists = |message: String| Error::Message(StatusCode::CONFLICT, message);
         match error {
             FlowError::NoFlow => Error::not_found(self.no_flow),
             FlowError::NoExecution => Error::not_found("Illegal execution"),
@@ -60,7 +60,7 @@ impl Sentences {
 
 impl From<FlowError> for Error {
     fn from(error: FlowError) -> Self {
-        Sentences::default().say(error)
+        FlowErrorMessages::default().into_error(error)
     }
 }
 
@@ -70,7 +70,7 @@ fn string(body: &Object, name: &str) -> Option<String> {
 }
 
 /// Returns a URL below this realm's `authentication` resource.
-fn address(cx: &crate::context::Context, path: &str) -> String {
-    let realm = keyraft_web::extract::segment(&cx.realm.realm.realm);
+fn resource_url(cx: &crate::context::Context, path: &str) -> String {
+    let realm = keyraft_web::extract::segment(&cx.realm.name);
     format!("{}/admin/realms/{realm}/authentication/{path}", cx.origin.admin())
 }

@@ -1,6 +1,6 @@
 //! `clients/{id}/certificates/{attr}`: a client's keys, stored in its attributes.
 
-use keyraft_core::{clients::ClientKeys, input::Input};
+use keyraft_core::admin::{clients::ClientKeys, input::Input};
 
 use crate::{
     context::Context,

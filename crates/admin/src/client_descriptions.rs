@@ -1,7 +1,7 @@
 //! `client-description-converter`: converts client metadata in another format to a `ClientRepresentation`.
 
 use http::StatusCode;
-use keyraft_model::{Rest, client_attribute};
+use keyraft_model::{JsonObject, client_attribute};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, reply::Reply};
@@ -52,24 +52,24 @@ pub(crate) async fn convert(cx: Context) -> Result<Reply, Error> {
         return Err(unsupported());
     }
     if text.contains("\"clientId\"") {
-        let mut given = body::object(text.as_bytes(), "ClientRepresentation")?;
-        given.retain(|_, value| !value.is_null());
-        return Ok(Reply::Json(body::ordered(&given.into(), "ClientRepresentation", &mut |_, _| {})));
+        let mut metadata = body::object(text.as_bytes(), "ClientRepresentation")?;
+        metadata.retain(|_, value| !value.is_null());
+        return Ok(Reply::Json(body::ordered(&metadata.into(), "ClientRepresentation", &mut |_, _| {})));
     }
     if text.contains("\"redirect_uris\"") {
-        let given = body::object(text.as_bytes(), "OIDCClientRepresentation")?;
-        return Ok(Reply::Json(client(&given)));
+        let metadata = body::object(text.as_bytes(), "OIDCClientRepresentation")?;
+        return Ok(Reply::Json(client(&metadata)));
     }
     Err(unsupported())
 }
 
 /// Converts client metadata (OpenID Connect Dynamic Client Registration 1.0 section 2) to a `ClientRepresentation`.
-pub(crate) fn client(given: &Rest) -> Value {
-    let text = |name: &str| given.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
-    let list = |name: &str| given.get(name).and_then(Value::as_array);
+pub(crate) fn client(metadata: &JsonObject) -> Value {
+    let text = |name: &str| metadata.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
+    let list = |name: &str| metadata.get(name).and_then(Value::as_array);
     let has =
         |name: &str, word: &str| list(name).is_some_and(|words| words.iter().any(|other| other == word));
-    let mut client = Rest::new();
+    let mut client = JsonObject::new();
     let mut put = |name: &str, value: Option<Value>| {
         client.extend(value.map(|value| (name.to_owned(), value)));
     };
@@ -97,7 +97,7 @@ pub(crate) fn client(given: &Rest) -> Value {
     put("publicClient", Some(json!(method == "none")));
     put("frontchannelLogout", Some(json!(text("frontchannel_logout_uri").is_some())));
     put("protocol", Some(json!("openid-connect")));
-    put("attributes", Some(attributes(given, names_grants)));
+    put("attributes", Some(attributes(metadata, names_grants)));
     let scopes = text("scope").map(|scope| scope.split_whitespace().collect::<Vec<_>>());
     put("optionalClientScopes", scopes.map(|scopes| json!(scopes)));
     client.into()
@@ -113,10 +113,10 @@ fn authenticator(method: &str) -> &'static str {
     }
 }
 
-fn attributes(given: &Rest, names_grants: bool) -> Value {
-    let text = |name: &str| given.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
-    let is_on = |name: &str, absent: bool| given.get(name).and_then(Value::as_bool).unwrap_or(absent);
-    let mut attributes = Rest::new();
+fn attributes(metadata: &JsonObject, names_grants: bool) -> Value {
+    let text = |name: &str| metadata.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
+    let is_on = |name: &str, absent: bool| metadata.get(name).and_then(Value::as_bool).unwrap_or(absent);
+    let mut attributes = JsonObject::new();
     let mut put = |name: &str, value: String| drop(attributes.insert(name.to_owned(), value.into()));
     for (name, absent, attribute) in [
         ("backchannel_logout_session_required", true, client_attribute::BACKCHANNEL_LOGOUT_SESSION_REQUIRED),
@@ -134,7 +134,7 @@ fn attributes(given: &Rest, names_grants: bool) -> Value {
         put(attribute, is_on(name, absent).to_string());
     }
     if names_grants {
-        let grants = given.get("grant_types").and_then(Value::as_array);
+        let grants = metadata.get("grant_types").and_then(Value::as_array);
         for (grant, attribute) in GRANTS {
             let named = grants.is_some_and(|grants| grants.iter().any(|other| other == grant));
             put(attribute, named.to_string());
@@ -144,7 +144,7 @@ fn attributes(given: &Rest, names_grants: bool) -> Value {
         put(client_attribute::USE_JWKS_URL, "true".to_owned());
         put(client_attribute::JWKS_URL, address.to_owned());
         put(client_attribute::USE_JWKS_STRING, "false".to_owned());
-    } else if let Some(jwks) = given.get("jwks").filter(|jwks| jwks.is_object()) {
+    } else if let Some(jwks) = metadata.get("jwks").filter(|jwks| jwks.is_object()) {
         put(client_attribute::USE_JWKS_STRING, "true".to_owned());
         put(client_attribute::JWKS_STRING, jwks.to_string());
         put(client_attribute::USE_JWKS_URL, "false".to_owned());
@@ -159,7 +159,7 @@ fn attributes(given: &Rest, names_grants: bool) -> Value {
         ("request_uris", client_attribute::REQUEST_URIS),
     ] {
         let uris =
-            given.get(member).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+            metadata.get(member).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
         let joined = uris.collect::<Vec<_>>().join("##");
         if !joined.is_empty() {
             put(attribute, joined);
@@ -173,13 +173,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn grants_and_responses_become_switches() {
-        let given = json!({
+    fn grant_and_response_types_map_to_client_flags() {
+        let metadata = json!({
             "client_id": "c", "redirect_uris": ["http://z/"], "grant_types": ["client_credentials", "implicit"],
             "response_types": ["code"], "token_endpoint_auth_method": "none", "scope": "a b",
         });
 
-        let client = client(given.as_object().expect("an object"));
+        let client = client(metadata.as_object().expect("an object"));
 
         assert_eq!(client["publicClient"], true);
         assert_eq!(client["implicitFlowEnabled"], true);

@@ -1,7 +1,10 @@
 //! `clients/{id}/certificates/{attr}/download` and `…/generate-and-download`: a client's key as a Java keystore.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, clients::KeystoreInput, input::Input};
+use keyraft_core::{
+    Error as CoreError,
+    admin::{clients::KeystoreInput, input::Input},
+};
 
 use crate::{context::Context, error::Error, json, reply::Reply};
 
@@ -27,8 +30,8 @@ pub(crate) async fn generate_and_download(cx: Context) -> Result<Reply, Error> {
 fn input(cx: &Context) -> Result<KeystoreInput, Error> {
     let input = KeystoreInput::from_object(json::object(&cx.body, KeystoreInput::CLASS)?)?;
     if input.format.as_deref().is_some_and(|format| !FORMATS.contains(&format)) {
-        let sentence = "Not supported keystore format. Supported keystore formats: [JKS, BCFKS, PKCS12]";
-        return Err(Error::Plain(StatusCode::NOT_ACCEPTABLE, sentence.to_owned()));
+        let message = "Not supported keystore format. Supported keystore formats: [JKS, BCFKS, PKCS12]";
+        return Err(Error::Plain(StatusCode::NOT_ACCEPTABLE, message.to_owned()));
     }
     Ok(input)
 }
@@ -42,7 +45,7 @@ fn refused(error: CoreError) -> Error {
         CoreError::Invalid { field, rule } if field == "format" => {
             Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", rule)
         }
-        CoreError::Invalid { field, .. } if field == "keystore" => Error::confused(),
+        CoreError::Invalid { field, .. } if field == "keystore" => Error::malformed(),
         other => other.into(),
     }
 }

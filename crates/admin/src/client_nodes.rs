@@ -8,14 +8,14 @@ use crate::{context::Context, error::Error, json::Fault, reply::Reply};
 /// `POST …`.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let given = match cx.object("{t}") {
-        Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
+    let representation = match cx.object("{t}") {
+        Err(Error::Body(Fault::Empty)) => return Err(Error::malformed()),
         read => read?,
     };
-    let node = given.get("node").and_then(Value::as_str);
+    let node = representation.get("node").and_then(Value::as_str);
     let node = node.ok_or_else(|| Error::plain("Node not found in params"))?;
     cx.core.add_client_node(&cx.actor, &cx.realm, &view.client, node).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{node}`.
@@ -25,7 +25,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
         .remove_client_node(&cx.actor, &cx.realm, &view.client, cx.parameter("node"))
         .await
         .map_err(refused)?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 fn refused(error: CoreError) -> Error {

@@ -1,7 +1,10 @@
 //! `client-policies`, and the list of client registration policies.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, components, input::Input};
+use keyraft_core::{
+    Error as CoreError,
+    admin::{components, input::Input},
+};
 use keyraft_model::client_policy::PolicyList;
 use serde_json::{Value, json};
 
@@ -12,17 +15,17 @@ const REGISTRATION: &str = "org.keycloak.services.clientregistration.policy.Clie
 
 /// `GET client-policies/policies`.
 pub(crate) async fn policies(cx: Context) -> Result<Reply, Error> {
-    kept(&cx, PolicyList::Policies, "include-global-policies", "globalPolicies")
+    list_stored(&cx, PolicyList::Policies, "include-global-policies", "globalPolicies")
 }
 
 /// `GET client-policies/profiles`.
 pub(crate) async fn profiles(cx: Context) -> Result<Reply, Error> {
-    kept(&cx, PolicyList::Profiles, "include-global-profiles", "globalProfiles")
+    list_stored(&cx, PolicyList::Profiles, "include-global-profiles", "globalProfiles")
 }
 
-fn kept(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Result<Reply, Error> {
+fn list_stored(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Result<Reply, Error> {
     let (member, list) = (kind.field(), kind.name());
-    let stored = cx.realm.realm.stored_policy_list(kind).and_then(|kept| kept.get(list)).cloned();
+    let stored = cx.realm.stored_policy_list(kind).and_then(|kept| kept.get(list)).cloned();
     let mut shown = json!({});
     shown[list] = stored.unwrap_or_else(|| json!([]));
     if cx.query.flag(flag) == Some(true) {
@@ -35,29 +38,29 @@ fn kept(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Result<Repl
     Err(Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "unknown_error", damaged))
 }
 
-fn given<I: Input>(cx: &Context, nothing: &str) -> Result<I, Error> {
-    cx.input().map_err(|error| error.of_nothing(|| Error::message(nothing)))
+fn read_body<I: Input>(cx: &Context, nothing: &str) -> Result<I, Error> {
+    cx.input().map_err(|error| error.on_empty_body(|| Error::message(nothing)))
 }
 
-fn refused(error: CoreError) -> Error {
+fn map_core_error(error: CoreError) -> Error {
     match error {
-        CoreError::Internal(_) => Error::confused(),
+        CoreError::Internal(_) => Error::malformed(),
         other => other.into(),
     }
 }
 
 /// `PUT client-policies/policies`.
 pub(crate) async fn set_policies(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx, "Passing null clientPolicies not allowed")?;
-    cx.core.set_client_policies(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    let representation = read_body(&cx, "Passing null clientPolicies not allowed")?;
+    cx.core.set_client_policies(&cx.actor, &cx.realm, &representation).await.map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// `PUT client-policies/profiles`.
 pub(crate) async fn set_profiles(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx, "Passing null clientProfiles not allowed")?;
-    cx.core.set_client_profiles(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    let representation = read_body(&cx, "Passing null clientProfiles not allowed")?;
+    cx.core.set_client_profiles(&cx.actor, &cx.realm, &representation).await.map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// The client registration policies in Keycloak's order, with their help texts.

@@ -1,6 +1,6 @@
 //! `client-scopes`.
 
-use keyraft_core::{actor::Permission, client_scopes::ClientScopeInput, input::Input};
+use keyraft_core::admin::{actor::Permission, client_scopes::ClientScopeInput, input::Input};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, nulls, reply::Reply, representation};
@@ -16,36 +16,36 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Reads the body, ignoring unknown fields as Keycloak does here.
-fn given(cx: &Context) -> Result<ClientScopeInput, Error> {
-    cx.takes("application/json")?;
-    let mut given = body::lenient_object(&cx.body, ClientScopeInput::CLASS)?;
-    nulls::strip(&mut given);
-    Ok(ClientScopeInput::from_object(given)?)
+fn read_body(cx: &Context) -> Result<ClientScopeInput, Error> {
+    cx.require_media_type("application/json")?;
+    let mut representation = body::lenient_object(&cx.body, ClientScopeInput::CLASS)?;
+    nulls::strip(&mut representation);
+    Ok(ClientScopeInput::from_object(representation)?)
 }
 
 /// `POST client-scopes`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx)?;
-    let scope = cx.core.create_client_scope(&cx.actor, &cx.realm, &given).await?;
+    let representation = read_body(&cx)?;
+    let scope = cx.core.create_client_scope(&cx.actor, &cx.realm, &representation).await?;
     Ok(cx.created(scope.id.as_str()))
 }
 
 /// `GET client-scopes/{client-scope-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(representation::client_scope(cx.scope_named("client-scope-id", UNKNOWN)?)))
+    Ok(Reply::Json(representation::client_scope(cx.scope_from_path("client-scope-id", UNKNOWN)?)))
 }
 
 /// `PUT client-scopes/{client-scope-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let id = cx.scope_named("client-scope-id", UNKNOWN)?.id.clone();
-    let given = given(&cx)?;
-    cx.core.update_client_scope(&cx.actor, &cx.realm, &id, &given).await?;
-    Ok(Reply::Nothing)
+    let id = cx.scope_from_path("client-scope-id", UNKNOWN)?.id.clone();
+    let representation = read_body(&cx)?;
+    cx.core.update_client_scope(&cx.actor, &cx.realm, &id, &representation).await?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE client-scopes/{client-scope-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let id = cx.scope_named("client-scope-id", UNKNOWN)?.id.clone();
+    let id = cx.scope_from_path("client-scope-id", UNKNOWN)?.id.clone();
     cx.core.delete_client_scope(&cx.actor, &cx.realm, &id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

@@ -31,7 +31,7 @@ pub(crate) async fn rotated(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn drop_rotated(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     cx.core.drop_rotated_secret(&cx.actor, &cx.realm, &view).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET …/service-account-user`.
@@ -39,8 +39,8 @@ pub(crate) async fn service_account(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
     if !client.service_accounts_enabled {
-        let sentence = format!("Service account not enabled for the client '{}'", client.client_id);
-        return Err(Error::plain(sentence));
+        let message = format!("Service account not enabled for the client '{}'", client.client_id);
+        return Err(Error::plain(message));
     }
     let gone =
         || Error::plain("The client's service account was deleted: update the client to make a new one");

@@ -9,15 +9,15 @@ use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply, re
 
 /// `GET …/session-count`.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
-    counted(cx, Kind::Online).await
+    count_of_kind(cx, Kind::Online).await
 }
 
 /// `GET …/offline-session-count`.
 pub(crate) async fn offline_count(cx: Context) -> Result<Reply, Error> {
-    counted(cx, Kind::Offline).await
+    count_of_kind(cx, Kind::Offline).await
 }
 
-async fn counted(cx: Context, kind: Kind) -> Result<Reply, Error> {
+async fn count_of_kind(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let count = cx.core.count_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind).await?;
     Ok(Reply::Json(json!({"count": count})))
@@ -25,23 +25,23 @@ async fn counted(cx: Context, kind: Kind) -> Result<Reply, Error> {
 
 /// `GET …/user-sessions`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    listed(cx, Kind::Online).await
+    list_reply(cx, Kind::Online).await
 }
 
 /// `GET …/offline-sessions`.
 pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
-    listed(cx, Kind::Offline).await
+    list_reply(cx, Kind::Offline).await
 }
 
-async fn listed(cx: Context, kind: Kind) -> Result<Reply, Error> {
+async fn list_reply(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let client = cx.client().await?;
     let part = (page.first, page.max.unwrap_or(usize::MAX));
     let sessions = cx.core.list_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind, part).await?;
-    shown(&cx, &sessions).await
+    represent(&cx, &sessions).await
 }
 
-async fn shown(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
+async fn represent(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
     let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     let names = cx.core.client_ids(&cx.realm, ids).await?;
     let mut shown = Vec::with_capacity(sessions.len());

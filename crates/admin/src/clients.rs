@@ -3,8 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    actor::Permission,
-    clients::{ClientPatch, ClientSearch},
+    admin::{
+        actor::Permission,
+        clients::{ClientPatch, ClientSearch},
+    },
 };
 use serde_json::json;
 
@@ -20,8 +22,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let pairs = crate::users::attributes(cx.query.filled("q").unwrap_or_default());
     if !pairs.is_empty() {
         let names = pairs.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
-        let sentence = format!("Attributes [{names}] not allowed for search");
-        return Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_request", sentence));
+        let message = format!("Attributes [{names}] not allowed for search");
+        return Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_request", message));
     }
     let contains = cx.query.flag("search").unwrap_or(false);
     let search = match cx.query.filled("clientId").filter(|text| !text.trim().is_empty()) {
@@ -37,7 +39,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `POST clients`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let client = cx.core.create_client(&cx.actor, &cx.realm, &cx.input()?).await.map_err(refused)?;
+    let client = cx.core.create_client(&cx.actor, &cx.realm, &cx.input()?).await.map_err(map_core_error)?;
     Ok(cx.created(client.id.as_str()))
 }
 
@@ -51,16 +53,16 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT clients/{client-uuid}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    cx.core.update_client(&cx.actor, &cx.realm, &view, &cx.input()?).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    cx.core.update_client(&cx.actor, &cx.realm, &view, &cx.input()?).await.map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// `PATCH clients/{client-uuid}`.
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let patch = ClientPatch(crate::patch::read(&cx, "ClientRepresentation")?);
-    cx.core.patch_client(&cx.actor, &cx.realm, &view, &patch).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    cx.core.patch_client(&cx.actor, &cx.realm, &view, &patch).await.map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE clients/{client-uuid}`.
@@ -70,11 +72,11 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
         CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// Maps a validation error to `invalid_input`.
-fn refused(error: CoreError) -> Error {
+fn map_core_error(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "invalid_input", rule),
         other => other.into(),

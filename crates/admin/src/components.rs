@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error as CoreError,
-    components::{self, ComponentInput},
+    admin::components::{self, ComponentInput},
 };
 use keyraft_model::{Component, ComponentId};
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let found = cx.realm.components.iter().filter(|component| {
         let is_below = match (cx.query.filled("parent"), cx.query.filled("type")) {
             (Some(parent), _) => component.parent_id == parent,
-            (None, Some(_)) => component.parent_id == cx.realm.realm.id.as_str(),
+            (None, Some(_)) => component.parent_id == cx.realm.id.as_str(),
             (None, None) => true,
         };
         is_below
@@ -30,53 +30,54 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             && is("providerId", Some(&component.provider_id))
             && is("name", component.name.as_deref())
     });
-    Ok(Reply::Json(found.map(shown).collect::<Value>()))
+    Ok(Reply::Json(found.map(represent).collect::<Value>()))
 }
 
-fn found(cx: &Context) -> Result<&Component, Error> {
+fn find_component(cx: &Context) -> Result<&Component, Error> {
     let found = cx.realm.components.iter().find(|component| component.id.as_str() == cx.parameter("id"));
     found.ok_or_else(|| Error::not_found("Could not find component"))
 }
 
 /// `GET components/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(shown(found(&cx)?)))
+    Ok(Reply::Json(represent(find_component(&cx)?)))
 }
 
 /// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
-fn given(cx: &Context) -> Result<ComponentInput, Error> {
+fn read_body(cx: &Context) -> Result<ComponentInput, Error> {
     match cx.input() {
-        Err(Error::Body(Fault::Empty)) => Err(Error::confused()),
+        Err(Error::Body(Fault::Empty)) => Err(Error::malformed()),
         read => read,
     }
 }
 
 /// `POST components`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx)?;
-    let component = cx.core.create_component(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
+    let representation = read_body(&cx)?;
+    let component =
+        cx.core.create_component(&cx.actor, &cx.realm, &representation).await.map_err(map_core_error)?;
     Ok(cx.created(component.id.as_str()))
 }
 
 /// `PUT components/{id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let id: ComponentId = found(&cx)?.id.clone();
-    let given = given(&cx)?;
-    if given.provider_id.is_none() || given.provider_type.is_none() {
-        return Err(Error::confused());
+    let id: ComponentId = find_component(&cx)?.id.clone();
+    let representation = read_body(&cx)?;
+    if representation.provider_id.is_none() || representation.provider_type.is_none() {
+        return Err(Error::malformed());
     }
-    cx.core.update_component(&cx.actor, &cx.realm, &id, &given).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    cx.core.update_component(&cx.actor, &cx.realm, &id, &representation).await.map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE components/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let id = found(&cx)?.id.clone();
+    let id = find_component(&cx)?.id.clone();
     cx.core.delete_component(&cx.actor, &cx.realm, &id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
-fn refused(error: CoreError) -> Error {
+fn map_core_error(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { field, rule } if field == "providerId" => Error::plain(rule),
         other => other.into(),
@@ -85,9 +86,9 @@ fn refused(error: CoreError) -> Error {
 
 /// `GET components/{id}/sub-component-types`: the providers that can be created below a component.
 pub(crate) async fn sub_types(cx: Context) -> Result<Reply, Error> {
-    found(&cx).map_err(|_| Error::not_found("Could not find parent component"))?;
+    find_component(&cx).map_err(|_| Error::not_found("Could not find parent component"))?;
     let kind = cx.query.filled("type").ok_or_else(|| Error::plain("must specify a subtype"))?;
-    let providers = components::of_type(kind).ok_or_else(Error::confused)?;
+    let providers = components::of_type(kind).ok_or_else(Error::malformed)?;
     Ok(Reply::Json(described(providers)))
 }
 
@@ -111,6 +112,6 @@ pub(crate) fn property(property: &Object) -> Value {
 }
 
 /// Represents a component with its configuration, without revealing secret values.
-pub(crate) fn shown(component: &Component) -> Value {
+pub(crate) fn represent(component: &Component) -> Value {
     plain(&components::masked(component)).into()
 }

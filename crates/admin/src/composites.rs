@@ -1,11 +1,14 @@
 //! The composites of a role.
 
-use keyraft_core::{RolesOf, role_lists::RoleList, roles::RoleInput};
+use keyraft_core::{
+    RolesOf,
+    admin::{role_lists::RoleList, roles::RoleInput},
+};
 use keyraft_model::{ClientUuid, Role};
 
 use crate::{
     context::Context, error::Error, json, reply::Reply, representation, role_mappings::listed_roles,
-    roles::found,
+    roles::find_role,
 };
 
 fn included<'a>(cx: &'a Context, role: &'a Role) -> impl Iterator<Item = &'a Role> {
@@ -14,7 +17,7 @@ fn included<'a>(cx: &'a Context, role: &'a Role) -> impl Iterator<Item = &'a Rol
 
 /// `GET …/composites`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, false).await?;
+    let role = find_role(&cx, false).await?;
     let search = cx.query.filled("search").map(str::to_lowercase);
     let fits = |role: &&Role| search.as_ref().is_none_or(|search| role.name.to_lowercase().contains(search));
     let mut roles: Vec<&Role> = included(&cx, &role).filter(fits).collect();
@@ -24,16 +27,16 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `GET …/composites/realm`.
 pub(crate) async fn realm(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, false).await?;
+    let role = find_role(&cx, false).await?;
     let roles = included(&cx, &role).filter(|role| role.client.is_none());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 
 /// `GET …/composites/clients/{client}`.
 pub(crate) async fn client(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, false).await?;
+    let role = find_role(&cx, false).await?;
     let variable = if cx.parameters.contains_key("clientUuid") { "clientUuid" } else { "targetClientUuid" };
-    let client: ClientUuid = cx.client_named(variable, "Could not find client").await?.client.id.clone();
+    let client: ClientUuid = cx.client_from_path(variable, "Could not find client").await?.client.id.clone();
     let roles = included(&cx, &role).filter(|role| role.client.as_ref() == Some(&client));
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
@@ -41,19 +44,19 @@ pub(crate) async fn client(cx: Context) -> Result<Reply, Error> {
 /// `POST …/composites`.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
-    let role = found(&cx, true).await?;
+    let role = find_role(&cx, true).await?;
     let list = RoleList { holder: RolesOf::Role(&role.id), client: None };
-    cx.core.give_roles(&cx.actor, &cx.realm, list, &body?).await?;
-    Ok(Reply::Nothing)
+    cx.core.grant_roles(&cx.actor, &cx.realm, list, &body?).await?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/composites`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
-    let role = found(&cx, true).await?;
+    let role = find_role(&cx, true).await?;
     let list = RoleList { holder: RolesOf::Role(&role.id), client: None };
-    cx.core.take_roles(&cx.actor, &cx.realm, list, &body?).await?;
-    Ok(Reply::Nothing)
+    cx.core.revoke_roles(&cx.actor, &cx.realm, list, &body?).await?;
+    Ok(Reply::NoContent)
 }
 
 /// Reads the body. A parse error (outer) is reported before the role is looked up, any other error (inner) afterwards.

@@ -1,7 +1,7 @@
 //! `console/whoami`: information about the signed-in user for the admin console.
 
 use http::StatusCode;
-use keyraft_core::actor::{Actor, AdminRole};
+use keyraft_core::admin::actor::{Actor, AdminRole};
 use keyraft_model::user_attribute;
 use serde_json::{Map, Value, json};
 
@@ -13,13 +13,13 @@ const CONSOLE: &str = "security-admin-console";
 /// `GET /admin/{realm}/console/whoami`: accepts only tokens issued to that realm's admin console.
 pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
     let (user, own) = (&cx.principal.user.user, &cx.principal.realm);
-    if own.realm.realm != cx.parameter("realm") {
+    if own.settings.name != cx.parameter("realm") {
         return Err(Error::unauthorized());
     }
     let client_id = &cx.principal.client.client.client_id;
     if client_id != CONSOLE {
-        let sentence = format!("Token issued for an application that is not the admin console: {client_id}");
-        return Err(Error::Plain(StatusCode::FORBIDDEN, sentence));
+        let message = format!("Token issued for an application that is not the admin console: {client_id}");
+        return Err(Error::Plain(StatusCode::FORBIDDEN, message));
     }
     let (realm, actor) = match cx.query.filled("currentRealm") {
         None => (own.clone(), cx.actor),
@@ -34,10 +34,10 @@ pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
         return Err(Error::Plain(StatusCode::FORBIDDEN, "No realm access".to_owned()));
     }
     let mut access = Map::new();
-    access.insert(realm.realm.realm.clone(), roles.into());
+    access.insert(realm.name.clone(), roles.into());
     Ok(Reply::Json(json!({
         "userId": user.id.as_str(),
-        "realm": own.realm.realm,
+        "realm": own.settings.name,
         "displayName": user.full_name().unwrap_or_else(|| user.username.clone()),
         "locale": user.attribute(user_attribute::LOCALE).unwrap_or("en"),
         "temporary": user.attribute(user_attribute::TEMPORARY_ADMIN) == Some("true"),

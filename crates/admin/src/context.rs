@@ -6,8 +6,10 @@ use axum::body::Bytes;
 use http::{HeaderMap, header};
 use keyraft_core::{
     ClientView, Core, RealmView, UserRecord,
-    actor::{Actor, Permission, Principal},
-    input::Input,
+    admin::{
+        actor::{Actor, Permission, Principal},
+        input::Input,
+    },
 };
 use keyraft_model::{ClientUuid, GroupId, ScopeId, UserId};
 use keyraft_oidc::Oidc;
@@ -70,7 +72,7 @@ impl Context {
     /// # Errors
     /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn object(&self, class: &str) -> Result<Object, Error> {
-        self.takes("application/json")?;
+        self.require_media_type("application/json")?;
         let mut object = json::object(&self.body, class)?;
         nulls::strip(&mut object);
         Ok(object)
@@ -89,7 +91,7 @@ impl Context {
     /// # Errors
     /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn string_map(&self) -> Result<Object, Error> {
-        self.takes("application/json")?;
+        self.require_media_type("application/json")?;
         Ok(json::object(&self.body, "{t}")?)
     }
 
@@ -98,7 +100,7 @@ impl Context {
     /// # Errors
     /// 415 for another media type; 400 for an invalid body.
     pub(crate) fn list(&self, element: &str) -> Result<Vec<Value>, Error> {
-        self.takes("application/json")?;
+        self.require_media_type("application/json")?;
         let mut list = json::list(&self.body, element)?;
         list.iter_mut().for_each(nulls::strip_within);
         Ok(list)
@@ -108,20 +110,20 @@ impl Context {
     ///
     /// # Errors
     /// 415.
-    pub(crate) fn takes(&self, media_type: &str) -> Result<(), Error> {
-        let Some(given) = self.headers.get(header::CONTENT_TYPE) else { return Ok(()) };
-        let given = given.to_str().unwrap_or_default().split(';').next().unwrap_or_default().trim();
-        let fits = given.eq_ignore_ascii_case(media_type) || given == "*/*";
+    pub(crate) fn require_media_type(&self, media_type: &str) -> Result<(), Error> {
+        let Some(input) = self.headers.get(header::CONTENT_TYPE) else { return Ok(()) };
+        let input = input.to_str().unwrap_or_default().split(';').next().unwrap_or_default().trim();
+        let fits = input.eq_ignore_ascii_case(media_type) || input == "*/*";
         if fits { Ok(()) } else { Err(Error::wrong_media_type()) }
     }
 
     /// Returns 201 with the request URL plus `/{id}` as `Location`.
     pub(crate) fn created(&self, id: &str) -> Reply {
-        Reply::Created(self.below(id))
+        Reply::Created(self.child_url(id))
     }
 
     /// Returns the request URL plus `/{id}`.
-    pub(crate) fn below(&self, id: &str) -> String {
+    pub(crate) fn child_url(&self, id: &str) -> String {
         let below = format!("{}/{}", self.url.trim_end_matches('/'), keyraft_web::extract::segment(id));
         below.trim_end_matches('/').to_owned()
     }
@@ -140,7 +142,7 @@ impl Context {
     /// # Errors
     /// 404; 403.
     pub(crate) async fn client(&self) -> Result<Arc<ClientView>, Error> {
-        let client = self.client_named("client-uuid", "Could not find client").await?;
+        let client = self.client_from_path("client-uuid", "Could not find client").await?;
         if self.writes && self.core.is_management(&self.realm, &client.client.id).await? {
             return Err(Error::forbidden());
         }
@@ -151,39 +153,43 @@ impl Context {
     ///
     /// # Errors
     /// 404 with `message`.
-    pub(crate) async fn client_named(
+    pub(crate) async fn client_from_path(
         &self,
         variable: &str,
-        sentence: &str,
+        message: &str,
     ) -> Result<Arc<ClientView>, Error> {
         let id = ClientUuid::from(self.parameter(variable));
-        self.core.client_by_id(&self.realm, &id).await?.ok_or_else(|| Error::not_found(sentence))
+        self.core.client_by_id(&self.realm, &id).await?.ok_or_else(|| Error::not_found(message))
     }
 
     /// Returns the group whose id is in the path parameter `variable`.
     ///
     /// # Errors
     /// 404 with `message`; 400 for an organization's group.
-    pub(crate) fn group_named(&self, variable: &str, sentence: &str) -> Result<&keyraft_model::Group, Error> {
+    pub(crate) fn group_from_path(
+        &self,
+        variable: &str,
+        message: &str,
+    ) -> Result<&keyraft_model::Group, Error> {
         let id = GroupId::from(self.parameter(variable));
         if self.realm.organization_groups.find(&id).is_some() {
             let verb = if variable == "group-id" { "manage" } else { "access" };
-            let sentence = format!("Cannot {verb} organization related group via non Organization API.");
-            return Err(Error::message(sentence));
+            let message = format!("Cannot {verb} organization related group via non Organization API.");
+            return Err(Error::message(message));
         }
-        self.realm.groups.find(&id).ok_or_else(|| Error::not_found(sentence))
+        self.realm.groups.find(&id).ok_or_else(|| Error::not_found(message))
     }
 
     /// Returns the client scope whose id is in the path parameter `variable`.
     ///
     /// # Errors
     /// 404 with `message`.
-    pub(crate) fn scope_named(
+    pub(crate) fn scope_from_path(
         &self,
         variable: &str,
-        sentence: &str,
+        message: &str,
     ) -> Result<&keyraft_model::ClientScope, Error> {
         let id = ScopeId::from(self.parameter(variable));
-        self.realm.scopes.get(&id).ok_or_else(|| Error::not_found(sentence))
+        self.realm.scopes.get(&id).ok_or_else(|| Error::not_found(message))
     }
 }

@@ -3,8 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    credentials::MISSING_LABEL,
-    users::{CredentialInput, NewPassword, SERVICE_ACCOUNT_FIELD},
+    admin::{
+        credentials::MISSING_LABEL,
+        users::{CredentialInput, NewPassword, SERVICE_ACCOUNT_FIELD},
+    },
 };
 use keyraft_crypto::Secret;
 use keyraft_model::CredentialId;
@@ -25,14 +27,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
-    found(cx.core.delete_credential(&cx.actor, &cx.realm, &record.user.id, &id).await)
+    to_reply(cx.core.delete_credential(&cx.actor, &cx.realm, &record.user.id, &id).await)
 }
 
 /// `POST …/credentials/{id}/moveToFirst`.
 pub(crate) async fn move_to_first(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
-    found(cx.core.move_credential(&cx.actor, &cx.realm, &record.user.id, &id, None).await)
+    to_reply(cx.core.move_credential(&cx.actor, &cx.realm, &record.user.id, &id, None).await)
 }
 
 /// `POST …/credentials/{id}/moveAfter/{other}`.
@@ -40,21 +42,21 @@ pub(crate) async fn move_after(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
     let behind = CredentialId::from(cx.parameter("newPreviousCredentialId"));
-    found(cx.core.move_credential(&cx.actor, &cx.realm, &record.user.id, &id, Some(&behind)).await)
+    to_reply(cx.core.move_credential(&cx.actor, &cx.realm, &record.user.id, &id, Some(&behind)).await)
 }
 
 /// `PUT …/credentials/{id}/userLabel`: the body is the label itself.
 pub(crate) async fn label(cx: Context) -> Result<Reply, Error> {
-    cx.takes("text/plain")?;
+    cx.require_media_type("text/plain")?;
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
     let label = std::str::from_utf8(&cx.body).map_err(|_| Error::plain("The label is not UTF-8"))?;
-    found(cx.core.label_credential(&cx.actor, &cx.realm, &record.user.id, &id, label).await)
+    to_reply(cx.core.label_credential(&cx.actor, &cx.realm, &record.user.id, &id, label).await)
 }
 
-fn found(done: Result<(), CoreError>) -> Result<Reply, Error> {
+fn to_reply(done: Result<(), CoreError>) -> Result<Reply, Error> {
     match done {
-        Ok(()) => Ok(Reply::Nothing),
+        Ok(()) => Ok(Reply::NoContent),
         Err(CoreError::NotFound(_)) => Err(Error::not_found("Credential not found")),
         Err(error) => Err(refused(error)),
     }
@@ -64,11 +66,11 @@ fn found(done: Result<(), CoreError>) -> Result<Reply, Error> {
 pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let missing = || Error::plain("No password provided");
-    let input: CredentialInput = cx.input().map_err(|error| error.of_nothing(missing))?;
+    let input: CredentialInput = cx.input().map_err(|error| error.on_empty_body(missing))?;
     let password = Secret::new(input.value.as_deref().ok_or_else(missing)?);
     let new = NewPassword { password, temporary: input.temporary.unwrap_or(false) };
     cx.core.reset_password(&cx.actor, &cx.realm, &record, new).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// Maps the validation errors of credentials to Keycloak's response bodies.
@@ -89,7 +91,7 @@ pub(crate) fn refused(error: CoreError) -> Error {
 pub(crate) async fn disable_types(cx: Context) -> Result<Reply, Error> {
     cx.user().await?;
     cx.list("t")?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET …/configured-user-storage-credential-types`: always empty, because there are no user storage providers.

@@ -5,14 +5,14 @@ use serde_json::Value;
 use crate::{
     context::Context,
     error::Error,
-    groups::gone,
+    groups::map_not_found,
     reply::Reply,
     representation::{self, GroupShape},
 };
 
 /// `GET default-groups`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let groups = cx.realm.realm.default_groups.iter().filter_map(|id| cx.realm.groups.find(id));
+    let groups = cx.realm.default_groups.iter().filter_map(|id| cx.realm.groups.find(id));
     let shape = GroupShape { full: None, counted: false, access: None };
     Ok(Reply::Json(
         groups.map(|group| representation::group(&cx.realm, group, shape, vec![])).collect::<Value>(),
@@ -30,7 +30,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn set(cx: Context, is_default: bool) -> Result<Reply, Error> {
-    let group = cx.group_named("groupId", "Group not found")?;
-    cx.core.set_default_group(&cx.actor, &cx.realm, &group.id, is_default).await.map_err(gone)?;
-    Ok(Reply::Nothing)
+    let group = cx.group_from_path("groupId", "Group not found")?;
+    cx.core.set_default_group(&cx.actor, &cx.realm, &group.id, is_default).await.map_err(map_not_found)?;
+    Ok(Reply::NoContent)
 }

@@ -13,7 +13,7 @@ use axum::{
 use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
-    actor::{Actor, Permission, Principal, RequestInfo},
+    admin::actor::{Actor, Permission, Principal, RequestInfo},
 };
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
 use keyraft_oidc::{
@@ -48,20 +48,20 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
         ))
         .into_response();
     };
-    let foreign = bearer::foreign_origin(&origin, &parts.headers).cloned();
-    let response = match let_in(&oidc, &origin, &parts).await {
+    let cors_origin = bearer::foreign_origin(&origin, &parts.headers).cloned();
+    let response = match authenticate(&oidc, &origin, &parts).await {
         Err(error) => {
             let response = error.into_response();
             // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
-            let foreign = foreign.filter(|_| response.status() == StatusCode::UNAUTHORIZED);
-            return opened(response, foreign);
+            let cors_origin = cors_origin.filter(|_| response.status() == StatusCode::UNAUTHORIZED);
+            return with_cors(response, cors_origin);
         }
-        Ok(bearer) => answer(&oidc, origin, bearer, parts, body).await,
+        Ok(bearer) => dispatch(&oidc, origin, bearer, parts, body).await,
     };
-    opened(response.unwrap_or_else(Error::into_response), foreign)
+    with_cors(response.unwrap_or_else(Error::into_response), cors_origin)
 }
 
-async fn let_in(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
+async fn authenticate(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
     let call = (&parts.method, parts.uri.path());
     bearer::bearer_or_holder(oidc, origin, &parts.headers, call).await.map_err(|error| match error {
         BearerError::Unauthorized => Error::unauthorized(),
@@ -71,7 +71,7 @@ async fn let_in(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Be
 }
 
 /// Adds the CORS headers that let `origin` read the response.
-fn opened(mut response: Response, origin: Option<HeaderValue>) -> Response {
+fn with_cors(mut response: Response, origin: Option<HeaderValue>) -> Response {
     if let Some(origin) = origin {
         let headers = response.headers_mut();
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
@@ -82,7 +82,7 @@ fn opened(mut response: Response, origin: Option<HeaderValue>) -> Response {
     response
 }
 
-async fn answer(
+async fn dispatch(
     oidc: &Oidc,
     origin: RequestOrigin,
     bearer: Bearer,
@@ -100,20 +100,20 @@ async fn answer(
         Principal { realm: bearer.realm, user: bearer.user, client: bearer.client, scopes: bearer.scopes };
     let request = RequestInfo {
         ip: origin.client_ip.to_string(),
-        issuer: Some(origin.issuer(&realm.realm)),
+        issuer: Some(origin.issuer(&realm.settings)),
         resource_path: resource_path(parts.uri.path()),
     };
     let actor = oidc.core.administrator(&principal, &realm).await?.with_request(request);
-    let gone = async || gone(oidc, &realm, &actor, &path).await;
+    let missing_parent = async || missing_parent(oidc, &realm, &actor, &path).await;
     let (route, parameters) = match routes::find(parts.method.as_str(), &path) {
         Match::Row(route, parameters) => (route, parameters),
-        Match::NotFound => return Err(gone().await?.unwrap_or_else(Error::no_path)),
-        Match::WrongMethod => return Err(gone().await?.unwrap_or_else(Error::wrong_method)),
+        Match::NotFound => return Err(missing_parent().await?.unwrap_or_else(Error::no_path)),
+        Match::WrongMethod => return Err(missing_parent().await?.unwrap_or_else(Error::wrong_method)),
     };
     if !actor.has(route.permission) {
         return Err(denied(oidc, &realm, &actor, &parameters).await?);
     }
-    let Some(operation) = route.operation else { return Err(unbuilt::sentence(route)) };
+    let Some(operation) = route.operation else { return Err(unbuilt::not_implemented(route)) };
     let body = read(body, limit(route)).await?;
     let context = Context {
         core: oidc.core.clone(),
@@ -130,7 +130,7 @@ async fn answer(
         origin,
     };
     let mut response = operation(context).await?.into_response();
-    if routes::says_no_cache(route) {
+    if routes::sends_no_cache(route) {
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     }
     Ok(response)
@@ -177,7 +177,7 @@ async fn denied(
 /// Returns Keycloak's 404 for a missing parent resource in a path that matches no route.
 ///
 /// Only callers who may list such resources get it, which prevents id enumeration.
-async fn gone(
+async fn missing_parent(
     oidc: &Oidc,
     realm: &RealmView,
     actor: &Actor,

@@ -2,14 +2,14 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    emails::{EmailContent, EmailContext, EmailLink, LinkAction, LinkOptions},
-    mail::{MailError, Message},
+    admin::emails::{EmailContent, EmailContext, EmailLink, LinkAction, LinkOptions},
+    services::mail::{MailError, Message},
 };
 use keyraft_model::{Attributes, Client, User, user_attribute};
-use keyraft_oidc::authorize::gates;
+use keyraft_oidc::authorize::checks;
 use keyraft_web::{
     Fields, Locales, Messages,
-    mail::{Letter, MailedLink},
+    mail::{MailedLink, RenderedEmail},
 };
 
 use crate::{context::Context, error::Error, json::Fault, reply::Reply};
@@ -43,16 +43,16 @@ pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
     let link = (LinkAction::VerifyEmail, &options);
     let sent = cx.core.send_action_email(&cx.actor, &cx.realm, &record, link, &cx).await?;
-    sent.map(|()| Reply::Nothing).map_err(|_| failed("Failed to send verify email".to_owned()))
+    sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send verify email".to_owned()))
 }
 
 /// `POST testSMTPConnection`: emails the administrator using the SMTP settings in the body.
 pub(crate) async fn test_connection(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("{t}")?;
+    let input = cx.object("{t}")?;
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
-    let settings: Attributes = given.iter().map(|(name, value)| (name.clone(), text(value))).collect();
+    let settings: Attributes = input.iter().map(|(name, value)| (name.clone(), text(value))).collect();
     let sent = cx.core.send_test_email(&cx.actor, &cx.realm, settings, &cx.principal.user.user, &cx).await?;
-    sent.map(|()| Reply::Nothing).map_err(|_| failed("Failed to send email".to_owned()))
+    sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send email".to_owned()))
 }
 
 fn link_options(cx: &Context) -> Result<LinkOptions, Error> {
@@ -64,40 +64,40 @@ fn link_options(cx: &Context) -> Result<LinkOptions, Error> {
 }
 
 fn actions_reply(sent: Result<(), MailError>) -> Result<Reply, Error> {
-    sent.map(|()| Reply::Nothing)
+    sent.map(|()| Reply::NoContent)
         .map_err(|error| failed(format!("Failed to send execute actions email: {error}")))
 }
 
 impl EmailContext for Context {
     fn base_url(&self) -> &str {
-        self.origin.realm_base(&self.realm.realm)
+        self.origin.realm_base(&self.realm.settings)
     }
 
     fn is_redirect_uri(&self, client: &Client, uri: &str) -> bool {
-        gates::is_redirect_uri(client, self.base_url(), uri)
+        checks::is_redirect_uri(client, self.base_url(), uri)
     }
 
-    fn render(&self, to: &str, reader: &User, content: EmailContent<'_>) -> Message {
+    fn render(&self, to: &str, recipient: &User, content: EmailContent<'_>) -> Message {
         let mut locales = Locales::read(&self.headers, &Fields::default());
         locales.cookie = None;
-        locales.user = reader.attribute(user_attribute::LOCALE).map(str::to_owned);
-        let (t, title) = (&Messages::for_locale(&self.realm.realm, &locales), self.realm.realm.title());
+        locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
+        let (t, title) = (&Messages::for_locale(&self.realm.settings, &locales), self.realm.title());
         let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
-        let letter = match content {
-            EmailContent::VerifyEmail(link) => Letter::verify_email(t, title, mailed(link)),
+        let rendered = match content {
+            EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(t, title, mailed(link)),
             EmailContent::ExecuteActions(link, actions) => {
-                Letter::execute_actions(t, title, actions, mailed(link))
+                RenderedEmail::execute_actions(t, title, actions, mailed(link))
             }
             EmailContent::Invitation(link, organization) => {
-                Letter::invitation(t, &organization.name, mailed(link))
+                RenderedEmail::invitation(t, &organization.name, mailed(link))
             }
-            EmailContent::Test => Letter::test(t),
+            EmailContent::Test => RenderedEmail::test(t),
         };
-        Message { to: to.to_owned(), subject: letter.subject, text: letter.text, html: letter.html }
+        Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
     }
 }
 
 /// Returns a 500 with Keycloak's message for an email that was not sent.
-pub(crate) fn failed(sentence: String) -> Error {
-    Error::Message(StatusCode::INTERNAL_SERVER_ERROR, sentence)
+pub(crate) fn failed(message: String) -> Error {
+    Error::Message(StatusCode::INTERNAL_SERVER_ERROR, message)
 }

@@ -5,7 +5,7 @@
 
 use axum::{body::Body, response::Response};
 use http::{HeaderValue, StatusCode, header};
-use keyraft_core::user_profile::Fault as ProfileFault;
+use keyraft_core::realm::user_profile::Fault as ProfileFault;
 use serde_json::{Value, json};
 
 use crate::{json::Fault, reply};
@@ -73,7 +73,7 @@ impl Error {
     }
 
     /// 400 for a malformed request to which Keycloak responds with 500.
-    pub(crate) fn confused() -> Self {
+    pub(crate) fn malformed() -> Self {
         let advice =
             "Something in the request is missing, null, or of a kind that is not known here".to_owned();
         Self::Described(StatusCode::BAD_REQUEST, "unknown_error", advice)
@@ -85,13 +85,13 @@ impl Error {
     }
 
     /// Replaces the error for an empty body with an operation-specific one.
-    pub(crate) fn of_nothing(self, sentence: impl FnOnce() -> Self) -> Self {
+    pub(crate) fn on_empty_body(self, sentence: impl FnOnce() -> Self) -> Self {
         if matches!(self, Self::Body(Fault::Empty)) { sentence() } else { self }
     }
 
     /// Converts to an HTTP response and logs server errors.
     pub(crate) fn into_response(self) -> Response {
-        let (status, body) = self.face();
+        let (status, body) = self.status_and_body();
         if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED {
             log(&self, status);
         }
@@ -103,7 +103,7 @@ impl Error {
         response
     }
 
-    fn face(&self) -> (StatusCode, Value) {
+    fn status_and_body(&self) -> (StatusCode, Value) {
         match self {
             Self::Plain(status, error) => (*status, json!({"error": error})),
             Self::Described(status, error, description) => {
@@ -111,7 +111,7 @@ impl Error {
             }
             Self::Message(status, sentence) => (*status, json!({"errorMessage": sentence})),
             Self::Body(fault) => (StatusCode::BAD_REQUEST, unreadable(fault)),
-            Self::Core(error) => refused(error),
+            Self::Core(error) => map_core_error(error),
         }
     }
 }
@@ -128,7 +128,7 @@ fn unreadable(fault: &Fault) -> Value {
     }
 }
 
-fn refused(error: &keyraft_core::Error) -> (StatusCode, Value) {
+fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
     use keyraft_core::Error as E;
     match error {
         E::NotFound(what) => (StatusCode::NOT_FOUND, json!({"error": format!("Could not find {what}")})),
@@ -214,13 +214,13 @@ fn log(error: &Error, status: StatusCode) {
 mod tests {
     use super::*;
 
-    fn face(error: impl Into<Error>) -> (u16, Value) {
-        let (status, body) = error.into().face();
+    fn status_and_body(error: impl Into<Error>) -> (u16, Value) {
+        let (status, body) = error.into().status_and_body();
         (status.as_u16(), body)
     }
 
     #[test]
-    fn one_fault_of_a_profile_stands_alone_and_several_in_a_list() {
+    fn one_profile_error_is_an_object_and_several_are_a_list() {
         let fault = |field: &str| ProfileFault {
             field: field.to_owned(),
             message: "error-invalid-length".to_owned(),
@@ -228,25 +228,28 @@ mod tests {
         };
         let one = json!({"field": "username", "errorMessage": "error-invalid-length", "params": ["username", 3, 255]});
 
-        let alone = face(keyraft_core::Error::Profile(vec![fault("username")]));
+        let alone = status_and_body(keyraft_core::Error::Profile(vec![fault("username")]));
         assert_eq!(alone, (400, one.clone()));
-        let both = face(keyraft_core::Error::Profile(vec![fault("username"), fault("email")]));
+        let both = status_and_body(keyraft_core::Error::Profile(vec![fault("username"), fault("email")]));
         assert_eq!(both.1["errors"][0], one);
     }
 
     #[test]
-    fn bodies_are_keycloaks() {
-        assert_eq!(face(Fault::Mismatch).1["error"], "unknown_error");
-        assert_eq!(face(Fault::Broken).1["error"], "invalid_request");
+    fn error_bodies_match_keycloak() {
+        assert_eq!(status_and_body(Fault::Mismatch).1["error"], "unknown_error");
+        assert_eq!(status_and_body(Fault::Broken).1["error"], "invalid_request");
         let taken = keyraft_core::Error::Conflict { what: "email", name: "a@b".to_owned() };
-        assert_eq!(face(taken), (409, json!({"errorMessage": "User exists with same email"})));
-        assert_eq!(face(keyraft_core::Error::Denied("x")), (403, json!({"error": "HTTP 403 Forbidden"})));
+        assert_eq!(status_and_body(taken), (409, json!({"errorMessage": "User exists with same email"})));
+        assert_eq!(
+            status_and_body(keyraft_core::Error::Denied("x")),
+            (403, json!({"error": "HTTP 403 Forbidden"}))
+        );
     }
 
     #[test]
-    fn what_is_not_known_is_never_a_no() {
+    fn unavailable_database_is_reported_as_503() {
         let error = keyraft_core::Error::Unavailable("the database is gone".into());
 
-        assert_eq!(face(error).0, 503);
+        assert_eq!(status_and_body(error).0, 503);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use keyraft_core::ClientView;
 use keyraft_model::{ClientUuid, ProtocolMapper, Role, RoleId, UserId};
 use keyraft_oidc::{
-    example::{Case, Example, example},
+    example::{Example, ExampleRequest, example},
     tokens::GrantedScopes,
 };
 use serde_json::{Value, json};
@@ -14,29 +14,29 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 
 /// `GET …/generate-example-access-token`.
 pub(crate) async fn access_token(cx: Context) -> Result<Reply, Error> {
-    shown(&cx, Example::AccessToken).await
+    generate_example(&cx, Example::AccessToken).await
 }
 
 /// `GET …/generate-example-id-token`.
 pub(crate) async fn id_token(cx: Context) -> Result<Reply, Error> {
-    shown(&cx, Example::IdToken).await
+    generate_example(&cx, Example::IdToken).await
 }
 
 /// `GET …/generate-example-userinfo`.
 pub(crate) async fn userinfo(cx: Context) -> Result<Reply, Error> {
-    shown(&cx, Example::UserInfo).await
+    generate_example(&cx, Example::UserInfo).await
 }
 
 /// Generates an example token. It reveals the user's attributes, so the caller must be allowed to view users.
-async fn shown(cx: &Context, kind: Example) -> Result<Reply, Error> {
+async fn generate_example(cx: &Context, kind: Example) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let user = cx.query.filled("userId").ok_or_else(|| Error::not_found("No userId provided"))?;
     let user = cx.core.example_token_user(&cx.actor, &cx.realm, &client.client, &UserId::from(user)).await?;
     let user = user.ok_or_else(|| Error::not_found("No user found"))?;
-    let case = Case {
+    let case = ExampleRequest {
         realm: &cx.realm,
-        issuer: &cx.origin.issuer(&cx.realm.realm),
-        base_url: cx.origin.realm_base(&cx.realm.realm),
+        issuer: &cx.origin.issuer(&cx.realm.settings),
+        base_url: cx.origin.realm_base(&cx.realm.settings),
         client: &client,
         user: &user,
         scope: cx.query.get("scope"),
@@ -112,14 +112,15 @@ pub(crate) async fn not_granted(cx: Context) -> Result<Reply, Error> {
 async fn roles(cx: &Context, wanted: bool) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let container = container(cx).await?;
-    let carried = carried(cx, &client);
-    let is_carried = |role: &Role| carried.as_ref().is_none_or(|carried| carried.contains(&role.id));
+    let roles_in_scope = roles_in_scope(cx, &client);
+    let is_carried =
+        |role: &Role| roles_in_scope.as_ref().is_none_or(|roles_in_scope| roles_in_scope.contains(&role.id));
     let roles = cx.realm.roles.of(container.as_ref()).filter(|role| is_carried(role) == wanted);
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 
 /// Returns the roles that a client's tokens may carry; `None` means all roles.
-fn carried(cx: &Context, client: &Arc<ClientView>) -> Option<Vec<RoleId>> {
+fn roles_in_scope(cx: &Context, client: &Arc<ClientView>) -> Option<Vec<RoleId>> {
     if client.client.full_scope_allowed {
         return None;
     }
@@ -132,10 +133,10 @@ fn carried(cx: &Context, client: &Arc<ClientView>) -> Option<Vec<RoleId>> {
 
 /// Resolves the role container: the realm by name, or a client by id.
 async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
-    if cx.parameter("roleContainerId") == cx.realm.realm.realm {
+    if cx.parameter("roleContainerId") == cx.realm.name {
         return Ok(None);
     }
-    Ok(Some(cx.client_named("roleContainerId", "Role Container not found").await?.client.id.clone()))
+    Ok(Some(cx.client_from_path("roleContainerId", "Role Container not found").await?.client.id.clone()))
 }
 
 #[cfg(test)]
@@ -143,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_narrowed_to_whom_it_is_for() {
+    fn example_token_is_restricted_to_the_audience() {
         let token =
             json!({"aud": ["desk", "account"], "resource_access": {"desk": 1, "account": 2, "shop": 3}});
 

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error as CoreError,
-    events::{AdminFilter, Filter, LONGEST_PAGE},
+    services::events::{AdminFilter, Filter, LONGEST_PAGE},
 };
 use keyraft_model::{EventType, Operation, ResourceType};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use crate::{context::Context, error::Error, query::Query, reply::Reply, represen
 
 /// `GET events/config`.
 pub(crate) async fn config(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(cx.realm.realm.event_settings())))
+    Ok(Reply::Json(json!(cx.realm.event_settings())))
 }
 
 /// `PUT events/config`.
@@ -21,13 +21,13 @@ pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
         CoreError::Invalid { field, rule } if field == "eventsListeners" => Error::plain(rule),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET events`: newest first, at most 100 by default.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(LONGEST_PAGE))?;
-    let named = words(&cx.query, "type", EventType::from_name)?;
+    let named = enum_values(&cx.query, "type", EventType::from_name)?;
     let (from, to) = dates(&cx.query)?;
     let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
     let filter = Filter {
@@ -41,11 +41,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     };
     let max = page.max.unwrap_or(usize::MAX);
     let found = cx.core.list_events(&cx.actor, &cx.realm, filter, &named, (page.first, max)).await?;
-    Ok(Reply::Json(found.iter().map(shown).collect()))
+    Ok(Reply::Json(found.iter().map(represent).collect()))
 }
 
-fn shown(stored: &keyraft_core::events::Stored) -> Value {
-    let mut shown = representation::Members::new();
+fn represent(stored: &keyraft_core::services::events::Stored) -> Value {
+    let mut shown = representation::JsonFields::new();
     representation::put(&mut shown, "id", stored.id.as_str());
     shown.extend(representation::plain(&stored.event));
     if stored.event.details.is_empty() {
@@ -57,7 +57,7 @@ fn shown(stored: &keyraft_core::events::Stored) -> Value {
 /// `DELETE events`.
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_events(&cx.actor, &cx.realm).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET admin-events`.
@@ -66,8 +66,8 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
     let (from, to) = dates(&cx.query)?;
     let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
     let filter = AdminFilter {
-        operations: words(&cx.query, "operationTypes", Operation::from_name)?,
-        resources: words(&cx.query, "resourceTypes", ResourceType::from_name)?,
+        operations: enum_values(&cx.query, "operationTypes", Operation::from_name)?,
+        resources: enum_values(&cx.query, "resourceTypes", ResourceType::from_name)?,
         path: text("resourcePath"),
         realm: text("authRealm"),
         client: text("authClient"),
@@ -85,18 +85,18 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
 /// `DELETE admin-events`.
 pub(crate) async fn clear_admin(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_admin_events(&cx.actor, &cx.realm).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// Parses the values of a repeatable query parameter.
 ///
 /// # Errors
 /// 500 for an unknown value, as in Keycloak.
-fn words<T>(query: &Query, name: &str, parse: fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
+fn enum_values<T>(query: &Query, name: &str, parse: fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
     query
         .all(name)
-        .filter(|word| !word.is_empty())
-        .map(|word| parse(word).ok_or_else(Error::confused))
+        .filter(|value| !value.is_empty())
+        .map(|value| parse(value).ok_or_else(Error::malformed))
         .collect()
 }
 

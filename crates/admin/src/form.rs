@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_are_read_as_they_were_sent() {
+    fn multipart_fields_are_parsed_verbatim() {
         let body = b"--XX\r\nContent-Disposition: form-data; name=\"a\"\r\n\r\none\r\n--XX\r\n\
             content-disposition: form-data; name=\"file\"; filename=\"f\"\r\nContent-Type: x/y\r\n\r\n\x00\r\n\xff\r\n--XX--\r\n";
 
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_forms_have_no_fields() {
+    fn malformed_multipart_has_no_fields() {
         for body in [&b""[..], b"--XX", b"--XX\r\n", b"--XX\r\nnope\r\n", b"--XX--"] {
             assert!(read(Bytes::from_static(body), "XX").is_empty());
         }

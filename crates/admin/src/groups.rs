@@ -3,7 +3,10 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, actor::Permission, groups::GroupInput};
+use keyraft_core::{
+    Error as CoreError,
+    admin::{actor::Permission, groups::GroupInput},
+};
 use keyraft_model::{ClientUuid, Group, GroupId};
 use serde_json::{Value, json};
 
@@ -27,12 +30,12 @@ pub(crate) async fn client_ids(
 }
 
 /// The level of detail that the query requests for listed groups.
-struct Wanted {
+struct ListOptions {
     full: bool,
     counted: bool,
 }
 
-impl Wanted {
+impl ListOptions {
     fn of(cx: &Context, brief: bool) -> Self {
         Self {
             full: !cx.query.flag("briefRepresentation").unwrap_or(brief),
@@ -48,12 +51,12 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     if !cx.actor.has(Permission::ViewGroups) {
         return Ok(Reply::Json(json!([])));
     }
-    let wanted = Wanted::of(&cx, true);
-    let found = searched(&cx, cx.query.flag("exact").unwrap_or(false));
+    let wanted = ListOptions::of(&cx, true);
+    let found = search_groups(&cx, cx.query.flag("exact").unwrap_or(false));
     let hierarchy = cx.query.flag("populateHierarchy").unwrap_or(true);
     match found {
-        None => shown(&cx, &page.of(cx.realm.groups.children(None)), &wanted, &|_| vec![]).await,
-        Some(found) if !hierarchy => shown(&cx, &page.of(found), &wanted, &|_| vec![]).await,
+        None => represent(&cx, &page.of(cx.realm.groups.children(None)), &wanted, &|_| vec![]).await,
+        Some(found) if !hierarchy => represent(&cx, &page.of(found), &wanted, &|_| vec![]).await,
         Some(found) => {
             let found = page.of(found);
             let mut on_the_way: Vec<&GroupId> = Vec::new();
@@ -65,20 +68,20 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
                 let children = cx.realm.groups.children(Some(&group.id)).into_iter();
                 children.filter(|child| on_the_way.contains(&&child.id)).collect()
             };
-            shown(&cx, &top.collect::<Vec<_>>(), &wanted, &inner).await
+            represent(&cx, &top.collect::<Vec<_>>(), &wanted, &inner).await
         }
     }
 }
 
 /// Returns the groups that match `search` or `q`, sorted by name; `None` if the query has neither.
-fn searched(cx: &Context, exact: bool) -> Option<Vec<&Group>> {
+fn search_groups(cx: &Context, exact: bool) -> Option<Vec<&Group>> {
     let (q, search) = (cx.query.filled("q"), cx.query.filled("search").map(str::trim));
     if q.is_none() && search.is_none() {
         return None;
     }
     let pairs = attributes(q.unwrap_or_default());
     let fits = |group: &&Group| {
-        let by_name = search.is_none_or(|text| is_named(group, text, exact));
+        let by_name = search.is_none_or(|text| name_matches(group, text, exact));
         by_name
             && pairs
                 .iter()
@@ -89,10 +92,10 @@ fn searched(cx: &Context, exact: bool) -> Option<Vec<&Group>> {
     Some(found)
 }
 
-async fn shown<'a>(
+async fn represent<'a>(
     cx: &'a Context,
     groups: &[&'a Group],
-    wanted: &Wanted,
+    wanted: &ListOptions,
     inner: &(dyn Fn(&Group) -> Vec<&'a Group> + Send + Sync),
 ) -> Result<Reply, Error> {
     let names = if wanted.full { client_ids(cx, groups).await? } else { HashMap::new() };
@@ -109,12 +112,16 @@ fn tree(cx: &Context, group: &Group, shape: GroupShape<'_>, inner: &dyn Fn(&Grou
 }
 
 /// Whether a group's name equals `text` or, unless `exact`, contains it ignoring case, with `*` as a wildcard.
-pub(crate) fn is_named(group: &Group, text: &str, exact: bool) -> bool {
-    if exact { group.name == text } else { holds(&group.name.to_lowercase(), &text.to_lowercase()) }
+pub(crate) fn name_matches(group: &Group, text: &str, exact: bool) -> bool {
+    if exact {
+        group.name == text
+    } else {
+        contains_pattern(&group.name.to_lowercase(), &text.to_lowercase())
+    }
 }
 
 /// Whether the `*`-separated parts of a pattern occur in a name, in order.
-fn holds(name: &str, pattern: &str) -> bool {
+fn contains_pattern(name: &str, pattern: &str) -> bool {
     let mut rest = Some(name);
     for part in pattern.split('*') {
         rest = rest.and_then(|rest| rest.find(part).map(|at| &rest[at + part.len()..]));
@@ -126,7 +133,7 @@ fn holds(name: &str, pattern: &str) -> bool {
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let count = match cx.query.filled("search") {
         // Keycloak counts substring matches regardless of `exact`.
-        Some(_) => searched(&cx, false).map_or(0, |found| found.len()),
+        Some(_) => search_groups(&cx, false).map_or(0, |found| found.len()),
         None if cx.query.flag("top") == Some(true) => cx.realm.groups.children(None).len(),
         None => cx.realm.groups.iter().count(),
     };
@@ -136,7 +143,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 /// `POST groups`: creates a top-level group or, given an id, moves an existing group to the top level.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input: GroupInput = cx.input()?;
-    if let Some(moved) = moved(&cx, &input, None).await? {
+    if let Some(moved) = move_if_existing(&cx, &input, None).await? {
         return Ok(moved);
     }
     let group = cx.core.create_group(&cx.actor, &cx.realm, None, &input).await?;
@@ -145,24 +152,28 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `POST groups/{group-id}/children`: creates and returns a subgroup or, given an id, moves an existing group here.
 pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
-    let parent = cx.group_named("group-id", "Could not find group by id")?.id.clone();
+    let parent = cx.group_from_path("group-id", "Could not find group by id")?.id.clone();
     let input: GroupInput = cx.input()?;
-    if let Some(moved) = moved(&cx, &input, Some(&parent)).await? {
+    if let Some(moved) = move_if_existing(&cx, &input, Some(&parent)).await? {
         return Ok(moved);
     }
     let group = cx.core.create_group(&cx.actor, &cx.realm, Some(&parent), &input).await?;
-    let realm = cx.core.realm(&cx.realm.realm.realm).await?.ok_or_else(Error::no_path)?;
+    let realm = cx.core.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
     let shape = GroupShape { full: Some(&HashMap::new()), counted: false, access: Some(&cx.actor) };
     let shown = representation::group(&realm, &group, shape, vec![]);
     let address = format!(
         "{}/admin/realms/{}/groups",
         cx.origin.admin(),
-        keyraft_web::extract::segment(&cx.realm.realm.realm)
+        keyraft_web::extract::segment(&cx.realm.name)
     );
     Ok(Reply::CreatedWith(format!("{address}/{}", group.id), shown))
 }
 
-async fn moved(cx: &Context, input: &GroupInput, parent: Option<&GroupId>) -> Result<Option<Reply>, Error> {
+async fn move_if_existing(
+    cx: &Context,
+    input: &GroupInput,
+    parent: Option<&GroupId>,
+) -> Result<Option<Reply>, Error> {
     let Some(id) = input.id.as_deref() else { return Ok(None) };
     let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     name.ok_or_else(|| Error::message("Group name is missing"))?;
@@ -172,12 +183,12 @@ async fn moved(cx: &Context, input: &GroupInput, parent: Option<&GroupId>) -> Re
         .find(&GroupId::from(id))
         .ok_or_else(|| Error::not_found("Could not find child by id"))?;
     cx.core.move_group(&cx.actor, &cx.realm, group, parent, input).await?;
-    Ok(Some(Reply::Nothing))
+    Ok(Some(Reply::NoContent))
 }
 
 /// `GET groups/{group-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let group = cx.group_named("group-id", "Could not find group by id")?;
+    let group = cx.group_from_path("group-id", "Could not find group by id")?;
     let names = client_ids(&cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: true, access: Some(&cx.actor) };
     Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
@@ -185,25 +196,25 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT groups/{group-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let group = cx.group_named("group-id", "Could not find group by id")?;
+    let group = cx.group_from_path("group-id", "Could not find group by id")?;
     let input: GroupInput = cx.input()?;
     if input.id.as_deref().is_some_and(|id| id != group.id.as_str()) {
         return Err(Error::message("Invalid group id"));
     }
     cx.core.update_group(&cx.actor, &cx.realm, group, &input).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE groups/{group-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let group = cx.group_named("group-id", "Could not find group by id")?;
+    let group = cx.group_from_path("group-id", "Could not find group by id")?;
     cx.core.delete_group(&cx.actor, &cx.realm, group).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET groups/{group-id}/children`: full representations unless the query requests brief ones.
 pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
-    let group = cx.group_named("group-id", "Could not find group by id")?;
+    let group = cx.group_from_path("group-id", "Could not find group by id")?;
     let page = cx.query.page(None)?;
     let search = cx.query.get("search").unwrap_or_default();
     let exact = cx.query.flag("exact").unwrap_or(false);
@@ -211,19 +222,21 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     let (first, rest) = search.split_once('*').unwrap_or((search, ""));
     let (first, rest) = (first.to_lowercase(), rest.to_lowercase());
     let fits = |child: &&Group| {
-        let begins = || child.name.to_lowercase().strip_prefix(&first).is_some_and(|name| holds(name, &rest));
+        let begins = || {
+            child.name.to_lowercase().strip_prefix(&first).is_some_and(|name| contains_pattern(name, &rest))
+        };
         if exact { child.name == search } else { begins() }
     };
     let children = page.of(cx.realm.groups.children(Some(&group.id)).into_iter().filter(fits));
-    shown(&cx, &children, &Wanted::of(&cx, false), &|_| vec![]).await
+    represent(&cx, &children, &ListOptions::of(&cx, false), &|_| vec![]).await
 }
 
 /// `GET groups/{group-id}/members`.
 pub(crate) async fn members(cx: Context) -> Result<Reply, Error> {
-    let group = cx.group_named("group-id", "Could not find group by id")?;
+    let group = cx.group_from_path("group-id", "Could not find group by id")?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let members = cx.core.list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
-    users::listed(&cx, &members, false).await
+    users::list_reply(&cx, &members, false).await
 }
 
 /// `GET group-by-path/{path}`. A caller who may not view groups gets 404, which prevents enumeration.
@@ -237,7 +250,7 @@ pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Maps the error for a concurrently deleted group to Keycloak's response.
-pub(crate) fn gone(error: CoreError) -> Error {
+pub(crate) fn map_not_found(error: CoreError) -> Error {
     match error {
         CoreError::NotFound(_) => Error::Plain(StatusCode::NOT_FOUND, "Group not found".to_owned()),
         other => other.into(),

@@ -7,7 +7,7 @@ pub(crate) use configs::{import, upload_certificate};
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    brokers::{self, IdentityProviderInput},
+    admin::identity_providers::{self, IdentityProviderInput},
 };
 use keyraft_model::IdentityProvider;
 pub(crate) use mappers::{
@@ -32,8 +32,9 @@ const TYPES: [&str; 6] = [
 const CAPABILITIES: [&str; 1] = ["USER_LINKING"];
 
 /// Returns the provider whose alias or `internalId` is in the path.
-fn found(cx: &Context) -> Result<IdentityProvider, Error> {
-    brokers::find_by_alias_or_id(&cx.realm.realm, cx.parameter("alias")).ok_or_else(Error::no_path)
+fn find_provider(cx: &Context) -> Result<IdentityProvider, Error> {
+    identity_providers::find_by_alias_or_id(&cx.realm.settings, cx.parameter("alias"))
+        .ok_or_else(Error::no_path)
 }
 
 /// `GET instances`: sorted by alias. `search` is a prefix, a pattern with `*`, or an exact alias in quotes.
@@ -41,31 +42,36 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let known = |name: &str, all: &[&str]| match cx.query.filled(name) {
-        Some(word) if !all.contains(&word) => Err(Error::confused()),
+        Some(word) if !all.contains(&word) => Err(Error::malformed()),
         word => Ok(word.map(str::to_owned)),
     };
     let (of_type, can) = (known("type", &TYPES)?, known("capability", &CAPABILITIES)?);
     let search = cx.query.filled("search").map(str::trim).map(str::to_lowercase);
     let realm_only = cx.query.flag("realmOnly") == Some(true);
-    let fits = |broker: &IdentityProvider| {
-        search.as_ref().is_none_or(|search| is_named(&broker.alias, search))
-            && of_type.as_deref().is_none_or(|wanted| is_of(broker, wanted))
-            && (can.is_none() || is_of(broker, "USER_AUTHENTICATION"))
-            && !(realm_only && broker.organization_id.is_some())
+    let fits = |identity_provider: &IdentityProvider| {
+        search.as_ref().is_none_or(|search| name_matches(&identity_provider.alias, search))
+            && of_type.as_deref().is_none_or(|wanted| has_type(identity_provider, wanted))
+            && (can.is_none() || has_type(identity_provider, "USER_AUTHENTICATION"))
+            && !(realm_only && identity_provider.organization_id.is_some())
     };
-    let found = page.of(brokers::all(&cx.realm.realm).into_iter().filter(fits));
-    Ok(Reply::Json(found.iter().map(|broker| Value::from(brokers::shown(broker, brief))).collect()))
+    let found = page.of(identity_providers::all(&cx.realm.settings).into_iter().filter(fits));
+    Ok(Reply::Json(
+        found
+            .iter()
+            .map(|identity_provider| Value::from(identity_providers::shown(identity_provider, brief)))
+            .collect(),
+    ))
 }
 
 /// Whether a provider has this type. One without declared types is for user authentication.
-fn is_of(broker: &IdentityProvider, wanted: &str) -> bool {
-    let types = brokers::types(broker);
+fn has_type(identity_provider: &IdentityProvider, wanted: &str) -> bool {
+    let types = identity_providers::types(identity_provider);
     wanted == "ANY"
         || types.iter().any(|own| own == wanted)
         || (types.is_empty() && wanted == "USER_AUTHENTICATION")
 }
 
-fn is_named(alias: &str, search: &str) -> bool {
+fn name_matches(alias: &str, search: &str) -> bool {
     let alias = alias.to_lowercase();
     if let Some(whole) = search.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
         return alias == whole;
@@ -81,17 +87,17 @@ fn is_named(alias: &str, search: &str) -> bool {
 }
 
 /// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
-fn given(cx: &Context) -> Result<IdentityProviderInput, Error> {
+fn read_body(cx: &Context) -> Result<IdentityProviderInput, Error> {
     match cx.input() {
-        Err(Error::Body(Fault::Empty)) => Err(Error::confused()),
+        Err(Error::Body(Fault::Empty)) => Err(Error::malformed()),
         read => read,
     }
 }
 
-fn refused(error: CoreError) -> Error {
+fn map_core_error(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { field, rule } if field == "reserved" => Error::plain(rule),
-        CoreError::Internal(_) => Error::confused(),
+        CoreError::Internal(_) => Error::malformed(),
         CoreError::Conflict { name, .. } => {
             Error::Message(StatusCode::CONFLICT, format!("Identity Provider {name} already exists"))
         }
@@ -101,52 +107,55 @@ fn refused(error: CoreError) -> Error {
 
 /// `POST instances`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx)?;
-    cx.core.create_broker(&cx.actor, &cx.realm, &given).await.map_err(refused)?;
-    Ok(cx.created(given.alias.as_deref().unwrap_or_default()))
+    let representation = read_body(&cx)?;
+    cx.core.create_identity_provider(&cx.actor, &cx.realm, &representation).await.map_err(map_core_error)?;
+    Ok(cx.created(representation.alias.as_deref().unwrap_or_default()))
 }
 
 /// `GET instances/{alias}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(brokers::shown(&found(&cx)?, false).into()))
+    Ok(Reply::Json(identity_providers::shown(&find_provider(&cx)?, false).into()))
 }
 
 /// `PUT instances/{alias}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let alias = found(&cx)?.alias;
-    let given = given(&cx)?;
-    cx.core.update_broker(&cx.actor, &cx.realm, &alias, &given).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    let alias = find_provider(&cx)?.alias;
+    let representation = read_body(&cx)?;
+    cx.core
+        .update_identity_provider(&cx.actor, &cx.realm, &alias, &representation)
+        .await
+        .map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE instances/{alias}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.delete_broker(&cx.actor, &cx.realm, &found(&cx)?.alias).await?;
-    Ok(Reply::Nothing)
+    cx.core.delete_identity_provider(&cx.actor, &cx.realm, &find_provider(&cx)?.alias).await?;
+    Ok(Reply::NoContent)
 }
 
 /// `GET instances/{alias}/export`: only SAML providers have an export, and SAML is not implemented.
 pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
-    if found(&cx)?.provider_id == "saml" {
+    if find_provider(&cx)?.provider_id == "saml" {
         let what = "SAML is not part of this release".to_owned();
         return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
     }
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET instances/{alias}/reload-keys`: no keys are cached, so none are reloaded.
 pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
-    match found(&cx)?.provider_id.as_str() {
+    match find_provider(&cx)?.provider_id.as_str() {
         "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" => {
             Ok(Reply::Json(json!(false)))
         }
-        _ => Err(Error::confused()),
+        _ => Err(Error::malformed()),
     }
 }
 
 /// `GET providers/{provider_id}`.
 pub(crate) async fn provider(cx: Context) -> Result<Reply, Error> {
-    let provider = brokers::provider(cx.parameter("provider_id"));
+    let provider = identity_providers::provider(cx.parameter("provider_id"));
     let provider = provider.ok_or_else(|| Error::plain("HTTP 400 Bad Request"))?;
     Ok(Reply::Json(json!({
         "name": provider.name,
@@ -162,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_search_is_a_beginning_or_a_pattern_or_the_whole() {
+    fn provider_search_matches_prefix_wildcard_or_exact_alias() {
         for (alias, search, fits) in [
             ("x-Google", "x-g", true),
             ("x-google", "google", false),
@@ -171,7 +180,7 @@ mod tests {
             ("x-google", "\"x-goo\"", false),
             ("x-google", "x*le", true),
         ] {
-            assert_eq!(is_named(alias, search), fits, "{alias} {search}");
+            assert_eq!(name_matches(alias, search), fits, "{alias} {search}");
         }
     }
 }

@@ -10,13 +10,13 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `POST …`.
 pub(crate) async fn start(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let mut cookies = CookieJar::read(&cx.headers, &cx.origin, &cx.realm.realm);
+    let mut cookies = CookieJar::read(&cx.headers, &cx.origin, &cx.realm.settings);
     let by = (&cx.principal, &cx.actor);
     impersonation::sign_in(&cx.oidc, (&cx.realm, &record), by, &cx.origin, &mut cookies).await?;
     let mut headers = HeaderMap::new();
     cookies.apply(&mut headers);
-    let realm = &cx.realm.realm;
-    let account = format!("{}/realms/{}/account", cx.origin.realm_base(realm), segment(&realm.realm));
-    let same_realm = cx.principal.realm.realm.id == realm.id;
+    let realm = &cx.realm.settings;
+    let account = format!("{}/realms/{}/account", cx.origin.realm_base(realm), segment(&realm.name));
+    let same_realm = cx.principal.realm.id == realm.id;
     Ok(Reply::With(headers, json!({"sameRealm": same_realm, "redirect": account})))
 }

@@ -1,19 +1,19 @@
 //! `clients-initial-access`, and a client's registration access token.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, clients};
+use keyraft_core::{Error as CoreError, admin::clients};
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
 
 /// `GET clients-initial-access`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(cx.realm.realm.initial_access_tokens())))
+    Ok(Reply::Json(json!(cx.realm.initial_access_tokens())))
 }
 
 /// `POST clients-initial-access`: the token is returned only in this response.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let input = cx.input().map_err(|error| error.of_nothing(Error::confused))?;
+    let input = cx.input().map_err(|error| error.on_empty_body(Error::malformed))?;
     let made = cx.core.create_initial_access(&cx.actor, &cx.realm, &input).await;
     let (entry, token) = made.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "count" => {
@@ -26,13 +26,13 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     })?;
     let mut shown = representation::plain(&entry);
     shown.shift_insert(1, "token".to_owned(), json!(token));
-    Ok(Reply::CreatedJson(cx.below(&entry.id), shown.into()))
+    Ok(Reply::CreatedJson(cx.child_url(&entry.id), shown.into()))
 }
 
 /// `DELETE clients-initial-access/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     cx.core.delete_initial_access(&cx.actor, &cx.realm, cx.parameter("id")).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST clients/{id}/registration-access-token`: issues a new token, which is returned only in this response.

@@ -74,18 +74,22 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 }
 
 /// The settings of an OpenID Connect adapter, for a client whose credentials are already masked.
-pub(crate) fn settings(of: &RealmView, origin: &RequestOrigin, client: &Client) -> Map<String, Value> {
-    let realm = &of.realm;
+pub(crate) fn settings(
+    realm_view: &RealmView,
+    origin: &RequestOrigin,
+    client: &Client,
+) -> Map<String, Value> {
+    let realm = &realm_view.settings;
     let mut settings = Map::new();
     let mut put = |name: &str, value: Value| drop(settings.insert(name.to_owned(), value));
-    put("realm", json!(realm.realm));
+    put("realm", json!(realm.name));
     if client.bearer_only {
         put("bearer-only", json!(true));
     }
     put("auth-server-url", json!(format!("{}/", origin.realm_base(realm))));
     put("ssl-required", json!(realm.ssl_required));
     put("resource", json!(client.client_id));
-    let has_roles = of.roles.of(Some(&client.id)).next().is_some();
+    let has_roles = realm_view.roles.of(Some(&client.id)).next().is_some();
     if has_roles {
         put("verify-token-audience", json!(true));
     }
@@ -125,13 +129,13 @@ fn pretty(settings: &Map<String, Value>) -> String {
     text
 }
 
-fn write(text: &mut String, members: &Map<String, Value>, depth: usize) {
-    if members.is_empty() {
+fn write(text: &mut String, fields: &Map<String, Value>, depth: usize) {
+    if fields.is_empty() {
         text.push_str("{ }");
         return;
     }
     text.push('{');
-    for (place, (name, value)) in members.iter().enumerate() {
+    for (place, (name, value)) in fields.iter().enumerate() {
         let comma = if place == 0 { "" } else { "," };
         let _ = write!(text, "{comma}\n{}{} : ", "  ".repeat(depth + 1), Value::from(name.as_str()));
         match value {
@@ -215,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_is_written_as_the_original_writes_it() {
+    fn adapter_json_is_formatted_like_keycloak() {
         let settings = json!({"realm": "lab", "credentials": {"secret": "s\"x"}, "confidential-port": 0});
         let settings = settings.as_object().expect("an object");
 
@@ -227,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_of_a_client_becomes_markup() {
+    fn client_values_are_escaped_in_xml() {
         let settings = json!({"resource": "a<b>&", "ssl-required": "external"});
 
         let text = subsystem(settings.as_object().expect("an object"));

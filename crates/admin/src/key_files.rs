@@ -22,7 +22,7 @@ pub(crate) struct KeyFile {
 
 impl KeyFile {
     /// Converts to Keycloak's `CertificateRepresentation`.
-    pub(crate) fn shown(self) -> Map<String, Value> {
+    pub(crate) fn into_representation(self) -> Map<String, Value> {
         let mut shown = Map::new();
         for (name, value) in
             [("publicKey", self.public_key), ("certificate", self.certificate), ("jwks", self.jwks)]
@@ -43,11 +43,11 @@ pub(crate) fn uploaded(cx: &Context) -> Result<KeyFile, Error> {
     let format = form.as_ref().and_then(|form| form.text("keystoreFormat"));
     let format = format.ok_or_else(|| Error::plain("keystoreFormat cannot be null"))?;
     let file = field("file").ok_or_else(|| Error::plain("file cannot be empty"))?;
-    let text = || std::str::from_utf8(file).map(str::trim).map_err(|_| Error::confused());
+    let text = || std::str::from_utf8(file).map(str::trim).map_err(|_| Error::malformed());
     match format {
         "Certificate PEM" => certificate(text()?),
         "Public Key PEM" => {
-            VerifyingKey::from_public_key(text()?, None).map_err(|_| Error::confused())?;
+            VerifyingKey::from_public_key(text()?, None).map_err(|_| Error::malformed())?;
             Ok(KeyFile { public_key: Some(text()?.to_owned()), ..KeyFile::default() })
         }
         "JSON Web Key Set" => jwks(text()?),
@@ -57,14 +57,14 @@ pub(crate) fn uploaded(cx: &Context) -> Result<KeyFile, Error> {
             );
             Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what))
         }
-        _ => Err(Error::confused()),
+        _ => Err(Error::malformed()),
     }
 }
 
 fn certificate(text: &str) -> Result<KeyFile, Error> {
     let body: String = text.lines().filter(|line| !line.starts_with("-----")).map(str::trim).collect();
-    let der = encoding::from_base64(&body).ok_or_else(Error::confused)?;
-    let key = PublicKey::from_certificate(&der).map_err(|_| Error::confused())?;
+    let der = encoding::from_base64(&body).ok_or_else(Error::malformed)?;
+    let key = PublicKey::from_certificate(&der).map_err(|_| Error::malformed())?;
     Ok(KeyFile {
         certificate: Some(encoding::base64(&der)),
         public_key: Some(encoding::base64(&key.to_spki())),
@@ -73,7 +73,7 @@ fn certificate(text: &str) -> Result<KeyFile, Error> {
 }
 
 fn jwks(text: &str) -> Result<KeyFile, Error> {
-    let set: Value = serde_json::from_str(text).map_err(|_| Error::confused())?;
+    let set: Value = serde_json::from_str(text).map_err(|_| Error::malformed())?;
     let keys = set["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
     if keys.is_empty() {
         let what = "Certificate or key error loding from uploaded file".to_owned();
@@ -81,7 +81,7 @@ fn jwks(text: &str) -> Result<KeyFile, Error> {
     }
     let reads = |key: &Value| key.as_object().is_some_and(|key| VerifyingKey::from_jwk(key).is_ok());
     if !keys.iter().all(reads) {
-        return Err(Error::confused());
+        return Err(Error::malformed());
     }
     Ok(KeyFile { jwks: Some(text.to_owned()), ..KeyFile::default() })
 }

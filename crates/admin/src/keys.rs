@@ -1,6 +1,6 @@
 //! `keys`: a realm's signing and encryption keys, without their private parts.
 
-use keyraft_core::keys::RealmKey;
+use keyraft_core::realm::keys::RealmKey;
 use keyraft_crypto::encoding;
 use serde_json::{Map, Value, json};
 
@@ -8,7 +8,7 @@ use crate::{
     context::Context,
     error::Error,
     reply::Reply,
-    representation::{Members, put, put_some},
+    representation::{JsonFields, put, put_some},
 };
 
 /// `GET keys`.
@@ -17,13 +17,13 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     for key in cx.realm.keys.iter().filter(|key| key.enabled && key.active) {
         active.entry(key.algorithm.clone()).or_insert_with(|| key.kid.clone().into());
     }
-    let keys: Vec<Value> = cx.realm.keys.iter().map(shown).collect();
+    let keys: Vec<Value> = cx.realm.keys.iter().map(represent).collect();
     Ok(Reply::Json(json!({"active": active, "keys": keys})))
 }
 
-fn shown(key: &RealmKey) -> Value {
+fn represent(key: &RealmKey) -> Value {
     let is_secret = key.material.secret().is_some();
-    let mut shown = Members::new();
+    let mut shown = JsonFields::new();
     put(&mut shown, "providerId", key.component.id.as_str());
     put(&mut shown, "providerPriority", key.priority);
     put(&mut shown, "kid", key.kid.as_str());

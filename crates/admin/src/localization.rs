@@ -1,6 +1,6 @@
 //! `localization`: a realm's message overrides.
 
-use keyraft_core::{Error as CoreError, input::AttributesInput};
+use keyraft_core::{Error as CoreError, admin::input::AttributesInput};
 use keyraft_model::Attributes;
 use serde_json::json;
 
@@ -14,13 +14,13 @@ use crate::{
 
 /// `GET localization`.
 pub(crate) async fn locales(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(cx.realm.realm.localized_locales())))
+    Ok(Reply::Json(json!(cx.realm.localized_locales())))
 }
 
 /// `GET localization/{locale}`. With `useRealmDefaultLocaleFallback`, missing texts come from the realm's default
 /// locale.
 pub(crate) async fn texts(cx: Context) -> Result<Reply, Error> {
-    let realm = &cx.realm.realm;
+    let realm = &cx.realm.settings;
     let mut texts = Attributes::default();
     if cx.query.flag("useRealmDefaultLocaleFallback") == Some(true) {
         let default = realm.default_locale.as_deref().unwrap_or_default();
@@ -32,32 +32,35 @@ pub(crate) async fn texts(cx: Context) -> Result<Reply, Error> {
 
 /// `POST localization/{locale}`: accepts an object of texts, or a form whose `file` contains one.
 pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
-    let given = match Form::of(&cx) {
+    let input = match Form::of(&cx) {
         Some(form) => {
             let file = form.get("file").ok_or_else(|| Error::plain("HTTP 400 Bad Request"))?;
             json::object(file, "{t}").map_err(|_| Error::plain("Could not read file."))?
         }
         None => match cx.string_map() {
-            Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
+            Err(Error::Body(Fault::Empty)) => return Err(Error::malformed()),
             read => read?,
         },
     };
     let input = AttributesInput(
-        given.into_iter().map(|(key, text)| (key, text.as_str().map(str::to_owned))).collect(),
+        input.into_iter().map(|(key, text)| (key, text.as_str().map(str::to_owned))).collect(),
     );
-    cx.core.put_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input).await.map_err(too_long)?;
-    Ok(Reply::Nothing)
+    cx.core
+        .put_localization_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input)
+        .await
+        .map_err(too_long)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE localization/{locale}`.
 pub(crate) async fn remove_all(cx: Context) -> Result<Reply, Error> {
     let locale = cx.parameter("locale");
     let gone = || Error::not_found(&format!("No localization texts for locale {locale} found."));
-    cx.core.remove_texts(&cx.actor, &cx.realm, locale).await.map_err(|error| match error {
+    cx.core.remove_localization_texts(&cx.actor, &cx.realm, locale).await.map_err(|error| match error {
         CoreError::NotFound("locale") => gone(),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 fn no_text() -> Error {
@@ -66,28 +69,33 @@ fn no_text() -> Error {
 
 /// `GET localization/{locale}/{key}`: the text itself.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let texts = cx.realm.realm.localization_texts(cx.parameter("locale"));
+    let texts = cx.realm.localization_texts(cx.parameter("locale"));
     let text = texts.and_then(|mut texts| texts.swap_remove(cx.parameter("key")));
     Ok(Reply::Text(text.ok_or_else(no_text)?))
 }
 
 /// `PUT localization/{locale}/{key}`: the body is the text itself.
 pub(crate) async fn put(cx: Context) -> Result<Reply, Error> {
-    cx.takes("text/plain")?;
+    cx.require_media_type("text/plain")?;
     let text = std::str::from_utf8(&cx.body).map_err(|_| Error::plain("The text is not UTF-8"))?;
     let input = AttributesInput([(cx.parameter("key").to_owned(), Some(text.to_owned()))].into());
-    cx.core.put_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input).await.map_err(too_long)?;
-    Ok(Reply::Nothing)
+    cx.core
+        .put_localization_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input)
+        .await
+        .map_err(too_long)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE localization/{locale}/{key}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let (locale, name) = (cx.parameter("locale"), cx.parameter("key"));
-    cx.core.remove_text(&cx.actor, &cx.realm, locale, name).await.map_err(|error| match error {
-        CoreError::NotFound("localization text") => no_text(),
-        other => other.into(),
-    })?;
-    Ok(Reply::Nothing)
+    cx.core.remove_localization_text(&cx.actor, &cx.realm, locale, name).await.map_err(
+        |error| match error {
+            CoreError::NotFound("localization text") => no_text(),
+            other => other.into(),
+        },
+    )?;
+    Ok(Reply::NoContent)
 }
 
 /// Reports a name that is too long as a 400. In Keycloak it causes a database error.

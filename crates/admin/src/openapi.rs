@@ -132,7 +132,7 @@ fn content(body: Body) -> Option<(&'static str, Value)> {
 fn responses(route: &Route, body: Body) -> Value {
     let done: &[&str] = match route.method {
         _ if !route.is_built() => &["501"],
-        _ if route.is_of_later() => &["405"],
+        _ if route.is_in_later_keycloak() => &["405"],
         "POST" => &["200", "201", "204"],
         _ => &["200", "204"],
     };
@@ -142,11 +142,11 @@ fn responses(route: &Route, body: Body) -> Value {
     };
     done.iter()
         .chain(refused)
-        .map(|status| ((*status).to_owned(), json!({ "description": what(status) })))
+        .map(|status| ((*status).to_owned(), json!({ "description": status_description(status) })))
         .collect()
 }
 
-fn what(status: &str) -> &'static str {
+fn status_description(status: &str) -> &'static str {
     match status {
         "200" => "What was asked for.",
         "201" => "It was made; Location says where it is.",
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_is_described_once_and_says_whether_it_is_built() {
+    fn every_route_is_documented_once_with_its_implementation_status() {
         let document = document();
         let operations: Vec<&Value> = document["paths"]
             .as_object()

@@ -1,13 +1,10 @@
 //! `organizations`: a realm's organizations and their sub-resources.
 
-mod brokers;
 mod groups;
+mod identity_providers;
 mod invitations;
 mod members;
 
-pub(crate) use brokers::{
-    add as add_broker, list as list_brokers, read as read_broker, remove as remove_broker,
-};
 pub(crate) use groups::{
     add as add_group, add_child as add_group_child, by_path as group_by_path, children as group_children,
     group, join as join_group, leave as leave_group, list as list_groups, list_members as group_members,
@@ -15,11 +12,17 @@ pub(crate) use groups::{
     update as update_group,
 };
 use http::StatusCode;
+pub(crate) use identity_providers::{
+    add as add_broker, list as list_brokers, read as read_broker, remove as remove_broker,
+};
 pub(crate) use invitations::{
     invite, invite_user, list as list_invitations, read as read_invitation, remove as remove_invitation,
     resend as resend_invitation,
 };
-use keyraft_core::{Error as CoreError, actor::Permission, organizations};
+use keyraft_core::{
+    Error as CoreError,
+    admin::{actor::Permission, organizations},
+};
 use keyraft_model::{Organization, OrganizationId, text};
 pub(crate) use members::{
     add as add_member, count as count_members, list as list_members, of_member, of_user, read as read_member,
@@ -33,17 +36,17 @@ use crate::{context::Context, error::Error, json::Fault, reply::Reply, users::at
 const DEFAULT_MAX: usize = 10;
 
 /// Rejects the request if organizations are disabled in the realm.
-fn switched_on(cx: &Context) -> Result<(), Error> {
-    if organizations::are_on(&cx.realm) {
+fn require_enabled(cx: &Context) -> Result<(), Error> {
+    if organizations::are_enabled(&cx.realm) {
         return Ok(());
     }
-    let sentence = "Organizations not enabled for this realm.".to_owned();
-    Err(Error::Message(StatusCode::NOT_FOUND, sentence))
+    let message = "Organizations not enabled for this realm.".to_owned();
+    Err(Error::Message(StatusCode::NOT_FOUND, message))
 }
 
 /// Returns the organization in the path.
-fn found(cx: &Context) -> Result<&Organization, Error> {
-    switched_on(cx)?;
+fn find_organization(cx: &Context) -> Result<&Organization, Error> {
+    require_enabled(cx)?;
     let id = OrganizationId::from(cx.parameter("org-id"));
     cx.realm
         .organizations
@@ -52,13 +55,13 @@ fn found(cx: &Context) -> Result<&Organization, Error> {
 }
 
 /// Represents a list of organizations, brief unless the query requests the full form.
-fn listed<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organization>) -> Reply {
+fn list_reply<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organization>) -> Reply {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
     Reply::Json(organizations.into_iter().map(|one| organizations::representation(one, brief)).collect())
 }
 
 /// Returns the organizations that match the query by attribute, name or domain; none for a caller who may only query.
-fn searched(cx: &Context) -> Vec<&Organization> {
+fn search_organizations(cx: &Context) -> Vec<&Organization> {
     if !cx.actor.has(Permission::ViewOrganizations) {
         return Vec::new();
     }
@@ -78,17 +81,17 @@ fn searched(cx: &Context) -> Vec<&Organization> {
 /// `GET organizations`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    switched_on(&cx)?;
-    Ok(listed(&cx, page.of(searched(&cx))))
+    require_enabled(&cx)?;
+    Ok(list_reply(&cx, page.of(search_organizations(&cx))))
 }
 
 /// `GET organizations/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
-    switched_on(&cx)?;
-    Ok(Reply::Json(json!(searched(&cx).len())))
+    require_enabled(&cx)?;
+    Ok(Reply::Json(json!(search_organizations(&cx).len())))
 }
 
-fn refused(error: CoreError) -> Error {
+fn map_core_error(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { field, rule } if field == "reserved" => Error::plain(rule),
         other => other.into(),
@@ -97,32 +100,32 @@ fn refused(error: CoreError) -> Error {
 
 /// `POST organizations`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    switched_on(&cx)?;
+    require_enabled(&cx)?;
     let input =
-        cx.input().map_err(|error| error.of_nothing(|| Error::message("Organization cannot be null.")))?;
-    let made = cx.core.create_organization(&cx.actor, &cx.realm, &input).await.map_err(refused)?;
+        cx.input().map_err(|error| error.on_empty_body(|| Error::message("Organization cannot be null.")))?;
+    let made = cx.core.create_organization(&cx.actor, &cx.realm, &input).await.map_err(map_core_error)?;
     Ok(cx.created(made.id.as_str()))
 }
 
 /// `GET organizations/{org-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(organizations::representation(found(&cx)?, false)))
+    Ok(Reply::Json(organizations::representation(find_organization(&cx)?, false)))
 }
 
 /// `PUT organizations/{org-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     let input = match cx.input() {
-        Err(Error::Body(Fault::Empty)) => return Err(Error::confused()),
+        Err(Error::Body(Fault::Empty)) => return Err(Error::malformed()),
         input => input?,
     };
-    cx.core.update_organization(&cx.actor, &cx.realm, organization, &input).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    cx.core.update_organization(&cx.actor, &cx.realm, organization, &input).await.map_err(map_core_error)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE organizations/{org-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     cx.core.delete_organization(&cx.actor, &cx.realm, &organization.id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

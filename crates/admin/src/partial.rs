@@ -3,8 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    export::PartialExport,
-    import::partial::{Action, Done, IfExists, PartialImport},
+    transfer::{
+        export::PartialExport,
+        import::partial::{Action, IfExists, ImportResult, PartialImport},
+    },
 };
 use serde_json::{Value, json};
 
@@ -30,35 +32,36 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
 
 /// `POST partialImport`.
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
-    let given = given(&cx)?;
-    let if_exists = match json::text(&given, "ifResourceExists") {
+    let representation = read_body(&cx)?;
+    let if_exists = match json::text(&representation, "ifResourceExists") {
         None | Some("FAIL") => IfExists::Fail,
         Some("SKIP") => IfExists::Skip,
         Some("OVERWRITE") => IfExists::Overwrite,
         Some(_) => return Err(unreadable("unknown_error")),
     };
-    let imported = cx.core.import_partially(&cx.actor, &cx.realm, &PartialImport(given), if_exists).await;
-    let done = imported.map_err(refused)?;
+    let imported =
+        cx.core.import_partially(&cx.actor, &cx.realm, &PartialImport(representation), if_exists).await;
+    let done = imported.map_err(map_core_error)?;
     let count = |action: Action| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({
         "overwritten": count(Action::Overwritten),
         "added": count(Action::Added),
         "skipped": count(Action::Skipped),
-        "results": done.iter().map(shown).collect::<Value>(),
+        "results": done.iter().map(represent).collect::<Value>(),
     })))
 }
 
 /// Reads the body, ignoring unknown fields at the top level only.
-fn given(cx: &Context) -> Result<Object, Error> {
-    cx.takes("application/json")?;
+fn read_body(cx: &Context) -> Result<Object, Error> {
+    cx.require_media_type("application/json")?;
     let read = json::object(&cx.body, "{*}").map_err(|fault| match fault {
         Fault::Broken => unreadable("invalid_request"),
-        Fault::Empty if cx.body.starts_with(b"null") => Error::confused(),
+        Fault::Empty if cx.body.starts_with(b"null") => Error::malformed(),
         Fault::Empty | Fault::Mismatch | Fault::TooLarge | Fault::Unrecognized { .. } => {
             unreadable("unknown_error")
         }
     })?;
-    let mut given = Object::new();
+    let mut representation = Object::new();
     for (name, class) in [
         ("users", "[UserRepresentation]"),
         ("clients", "[ClientRepresentation]"),
@@ -71,16 +74,16 @@ fn given(cx: &Context) -> Result<Object, Error> {
         let Some(value) = read.get(name).filter(|value| !value.is_null()) else { continue };
         let fits =
             json::value(value.to_string().as_bytes(), class).map_err(|_| unreadable("unknown_error"))?;
-        given.insert(name.to_owned(), fits);
+        representation.insert(name.to_owned(), fits);
     }
-    Ok(given)
+    Ok(representation)
 }
 
 fn unreadable(error: &'static str) -> Error {
     Error::Described(StatusCode::BAD_REQUEST, error, "Cannot parse the JSON".to_owned())
 }
 
-fn refused(error: CoreError) -> Error {
+fn map_core_error(error: CoreError) -> Error {
     match error {
         CoreError::Conflict { what: "partial import", name } => Error::Message(StatusCode::CONFLICT, name),
         CoreError::Invalid { field, rule } if field == "roles.client" => {
@@ -91,7 +94,7 @@ fn refused(error: CoreError) -> Error {
     }
 }
 
-fn shown(done: &Done) -> Value {
+fn represent(done: &ImportResult) -> Value {
     let action = match done.action {
         Action::Added => "ADDED",
         Action::Overwritten => "OVERWRITTEN",

@@ -17,7 +17,7 @@ pub(crate) const MEDIA_TYPE: &str = "application/merge-patch+json";
 /// # Errors
 /// 415 for another media type; 400 for an invalid body.
 pub(crate) fn read(cx: &Context, class: &str) -> Result<Object, Error> {
-    cx.takes(MEDIA_TYPE).or_else(|_| cx.takes("application/json"))?;
+    cx.require_media_type(MEDIA_TYPE).or_else(|_| cx.require_media_type("application/json"))?;
     let mut patch = json::object(&cx.body, class)?;
     let sent = json::object(&cx.body, "{*}")?;
     for (name, value) in &mut patch {

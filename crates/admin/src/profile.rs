@@ -1,6 +1,6 @@
 //! `users/profile`: the realm's user profile configuration.
 
-use keyraft_core::user_profile::Editor;
+use keyraft_core::realm::user_profile::Editor;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};

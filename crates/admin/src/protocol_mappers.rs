@@ -3,8 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    input::Input,
-    mappers::{MapperInput, MapperOwner},
+    admin::{
+        input::Input,
+        mappers::{MapperInput, MapperOwner},
+    },
 };
 use keyraft_model::ProtocolMapper;
 use serde_json::Value;
@@ -15,7 +17,7 @@ async fn owner(cx: &Context) -> Result<MapperOwner, Error> {
     if cx.parameters.contains_key("client-uuid") {
         return Ok(MapperOwner::Client(cx.client().await?.client.id.clone()));
     }
-    Ok(MapperOwner::Scope(cx.scope_named("client-scope-id", "Could not find client scope")?.id.clone()))
+    Ok(MapperOwner::Scope(cx.scope_from_path("client-scope-id", "Could not find client scope")?.id.clone()))
 }
 
 async fn mappers(cx: &Context) -> Result<(MapperOwner, Vec<ProtocolMapper>), Error> {
@@ -70,12 +72,12 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
     cx.core.add_mappers(&cx.actor, &cx.realm, &owner, &inputs).await.map_err(|error| match error {
         CoreError::Conflict { .. } => {
-            let sentence = "Protocol mapper name must be unique per protocol".to_owned();
-            Error::Described(StatusCode::CONFLICT, "conflict", sentence)
+            let message = "Protocol mapper name must be unique per protocol".to_owned();
+            Error::Described(StatusCode::CONFLICT, "conflict", message)
         }
         other => refused(other),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `PUT …/models/{id}`.
@@ -91,7 +93,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
             other => refused(other),
         },
     )?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/models/{id}`.
@@ -102,7 +104,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
         return Err(unknown());
     }
     cx.core.remove_mapper(&cx.actor, &cx.realm, &owner, id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 fn unknown() -> Error {

@@ -58,9 +58,9 @@ impl Query {
         };
         let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
         let at = if is_number { text.parse().ok() } else { of_day() };
-        let sentence =
+        let message =
             format!("Invalid value for '{name}', expected format is yyyy-MM-dd or an Epoch timestamp");
-        at.map(Some).ok_or_else(|| Error::plain(sentence))
+        at.map(Some).ok_or_else(|| Error::plain(message))
     }
 
     /// Returns the first value of a parameter, unless it is empty.
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_days_or_milliseconds() {
+    fn dates_parse_as_days_or_milliseconds() {
         let read = |text: &str, is_end| Query::read(Some(&format!("d={text}"))).date("d", is_end);
 
         assert_eq!(read("1970-01-02", false).ok(), Some(Some(86_400_000)));
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_numbers_or_lead_nowhere() {
+    fn invalid_number_parameter_returns_404() {
         let query = Query::read(Some("first=-5&max=0&search=a%20b+c&exact=TRUE&empty="));
 
         assert_eq!(query.page(Some(100)).ok(), Some(Page { first: 0, max: Some(0) }));

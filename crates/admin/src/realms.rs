@@ -4,8 +4,10 @@ mod list;
 
 use keyraft_core::{
     Error as CoreError,
-    actor::Permission,
-    realms::{Cache, RealmDocument, RealmPatch},
+    admin::{
+        actor::Permission,
+        realms::{Cache, RealmDocument, RealmPatch},
+    },
 };
 use keyraft_model::action_id;
 use serde_json::Value;
@@ -18,15 +20,18 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     if !cx.actor.may_create_realms() {
         return Err(Error::forbidden());
     }
-    cx.takes("application/json")?;
-    let mut given = json::object(&cx.body, "RealmRepresentation")
+    cx.require_media_type("application/json")?;
+    let mut representation = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
-    nulls::strip(&mut given);
-    let name = cx.core.create_realm(&cx.actor, RealmDocument(given)).await.map_err(|error| match error {
-        CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
-        CoreError::Invalid { rule, .. } => Error::message(rule),
-        other => other.into(),
-    })?;
+    nulls::strip(&mut representation);
+    let name =
+        cx.core.create_realm(&cx.actor, RealmDocument(representation)).await.map_err(
+            |error| match error {
+                CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
+                CoreError::Invalid { rule, .. } => Error::message(rule),
+                other => other.into(),
+            },
+        )?;
     Ok(cx.created(&name))
 }
 
@@ -36,7 +41,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(if whole {
         representation::realm(&cx.realm)
     } else {
-        representation::realm_outline(&cx.realm.realm, &cx.actor)
+        representation::realm_outline(&cx.realm.settings, &cx.actor)
     }))
 }
 
@@ -44,44 +49,44 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let input = cx.input()?;
     cx.core.update_realm(&cx.actor, &cx.realm, &input).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `PATCH ~`.
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let patch = RealmPatch(crate::patch::read(&cx, "RealmRepresentation")?);
     cx.core.patch_realm(&cx.actor, &cx.realm, &patch).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE ~`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     cx.core.delete_realm(&cx.actor, &cx.realm).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST clear-realm-cache`.
 pub(crate) async fn clear_realm_cache(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_cache(&cx.actor, &cx.realm, Cache::Realm).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST clear-user-cache`.
 pub(crate) async fn clear_user_cache(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_cache(&cx.actor, &cx.realm, Cache::User).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST clear-keys-cache`.
 pub(crate) async fn clear_keys_cache(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_cache(&cx.actor, &cx.realm, Cache::Keys).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST clear-crl-cache`.
 pub(crate) async fn clear_crl_cache(cx: Context) -> Result<Reply, Error> {
     cx.core.clear_cache(&cx.actor, &cx.realm, Cache::Crl).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// The required actions that register a credential.

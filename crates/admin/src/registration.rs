@@ -6,23 +6,25 @@
 //! replaced after every change.
 
 mod caller;
-mod described;
+mod metadata;
 
 use axum::{
     extract::{Request, State},
     response::Response,
 };
 use caller::Caller;
-use described::Moment;
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{
     Error as CoreError,
-    client_registration::{self, Metadata, RegisteredClient, Registration, RegistrationError},
-    clients::{self, ClientInput},
-    input::Input,
+    admin::{
+        client_registration::{self, Metadata, RegisteredClient, Registration, RegistrationError},
+        clients::{self, ClientInput},
+        input::Input,
+    },
 };
-use keyraft_model::Rest;
-use keyraft_oidc::{Oidc, asked::Asked, bearer, client_auth};
+use keyraft_model::JsonObject;
+use keyraft_oidc::{Oidc, bearer, client_auth, realm_request::RealmRequest};
+use metadata::ResponseExtras;
 use serde_json::{Value, json};
 
 use crate::{
@@ -38,33 +40,37 @@ const MAX_BODY: usize = 256 * 1024;
 
 /// The format of client metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Words {
+enum MetadataFormat {
     OpenIdConnect,
     Keycloak,
 }
 
 /// The context of a registration request.
-struct Desk {
+struct RegistrationContext {
     oidc: Oidc,
-    asked: Asked,
-    words: Words,
+    realm_request: RealmRequest,
+    format: MetadataFormat,
     /// The base URL of registered clients.
-    address: String,
+    base_url: String,
 }
 
 /// Handles a request below `clients-registrations`.
-pub(crate) async fn serve(State(oidc): State<Oidc>, asked: Asked, request: Request) -> Response {
+pub(crate) async fn serve(
+    State(oidc): State<Oidc>,
+    realm_request: RealmRequest,
+    request: Request,
+) -> Response {
     if request.method() == Method::OPTIONS {
         return bearer::preflight(request.headers(), "DELETE, POST, GET, OPTIONS, PUT");
     }
-    let foreign = bearer::foreign_origin(&asked.origin, request.headers()).cloned();
-    match route(oidc, asked, request, foreign.as_ref()).await {
-        Ok(reply) => open(reply.into_response(), foreign),
+    let cors_origin = bearer::foreign_origin(&realm_request.origin, request.headers()).cloned();
+    match route(oidc, realm_request, request, cors_origin.as_ref()).await {
+        Ok(reply) => with_cors(reply.into_response(), cors_origin),
         Err(error) => error.into_response(),
     }
 }
 
-fn open(mut response: Response, origin: Option<HeaderValue>) -> Response {
+fn with_cors(mut response: Response, origin: Option<HeaderValue>) -> Response {
     if let Some(origin) = origin {
         response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     }
@@ -73,23 +79,23 @@ fn open(mut response: Response, origin: Option<HeaderValue>) -> Response {
 
 async fn route(
     oidc: Oidc,
-    asked: Asked,
+    realm_request: RealmRequest,
     request: Request,
-    foreign: Option<&HeaderValue>,
+    cors_origin: Option<&HeaderValue>,
 ) -> Result<Reply, Error> {
-    if !asked.is_secure_enough() {
+    if !realm_request.is_secure_enough() {
         return Err(Error::Described(StatusCode::FORBIDDEN, "invalid_request", "HTTPS required".to_owned()));
     }
-    if keyraft_core::eligibility::check_realm(&asked.realm).is_err() {
+    if keyraft_core::auth::eligibility::check_realm(&realm_request.realm).is_err() {
         return Err(Error::Described(StatusCode::FORBIDDEN, "access_denied", "Realm not enabled".to_owned()));
     }
     let path = crate::dispatch::segments(request.uri().path()).ok_or_else(Error::no_path)?;
     let (provider, id) = (path.get(3).map(String::as_str), path.get(4).map(String::as_str));
     let method = request.method().clone();
-    let words = match provider {
-        Some("openid-connect") => Words::OpenIdConnect,
-        Some("default") => Words::Keycloak,
-        Some("install") => return install(&oidc, &asked, &method, id).await,
+    let format = match provider {
+        Some("openid-connect") => MetadataFormat::OpenIdConnect,
+        Some("default") => MetadataFormat::Keycloak,
+        Some("install") => return install(&oidc, &realm_request, &method, id).await,
         Some("saml2-entity-descriptor") if id.is_none() && method == Method::POST => {
             let what = "SAML is not part of this release".to_owned();
             return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
@@ -97,44 +103,51 @@ async fn route(
         None | Some("saml2-entity-descriptor") => return Err(Error::wrong_method()),
         Some(_) => return Err(Error::not_found("Client registration provider not found")),
     };
-    let address = format!("{}/clients-registrations/{}", asked.issuer, provider.unwrap_or_default());
-    let desk = Desk { oidc, asked, words, address };
+    let base_url = format!("{}/clients-registrations/{}", realm_request.issuer, provider.unwrap_or_default());
+    let cx = RegistrationContext { oidc, realm_request, format, base_url };
     match (method, id) {
         (Method::POST, None) => {
-            let caller = desk.caller(foreign).await?;
-            let given = desk.read(request).await?;
-            desk.create(caller, given).await
+            let caller = cx.caller(cors_origin).await?;
+            let proposal = cx.read(request).await?;
+            cx.create(caller, proposal).await
         }
         (_, None) => Err(Error::no_path()),
-        (Method::GET, Some(id)) => desk.show(id, foreign).await,
+        (Method::GET, Some(id)) => cx.show(id, cors_origin).await,
         (Method::PUT, Some(id)) => {
-            let caller = desk.caller(foreign).await?;
-            let given = desk.read(request).await?;
-            desk.update(caller, id, given).await
+            let caller = cx.caller(cors_origin).await?;
+            let proposal = cx.read(request).await?;
+            cx.update(caller, id, proposal).await
         }
-        (Method::DELETE, Some(id)) => desk.delete(id, foreign).await,
+        (Method::DELETE, Some(id)) => cx.delete(id, cors_origin).await,
         _ => Err(Error::wrong_method()),
     }
 }
 
 /// `install/{clientId}`: the settings of an adapter, for the client itself.
-async fn install(oidc: &Oidc, asked: &Asked, method: &Method, id: Option<&str>) -> Result<Reply, Error> {
+async fn install(
+    oidc: &Oidc,
+    realm_request: &RealmRequest,
+    method: &Method,
+    id: Option<&str>,
+) -> Result<Reply, Error> {
     let Some(id) = id.filter(|_| method == Method::GET) else {
         return Err(if method == Method::GET { Error::no_path() } else { Error::wrong_method() });
     };
-    let caller = Caller::find(oidc, asked).await?;
-    let authenticate = async { Some(client_auth::by_header(oidc, asked).await.ok()?.client.id.clone()) };
-    let client = oidc.core.read_client_for_adapter(&caller.actor, &asked.realm, id, authenticate).await?;
-    let mut settings = installation::settings(&asked.realm, &asked.origin, &client);
+    let caller = Caller::find(oidc, realm_request).await?;
+    let authenticate =
+        async { Some(client_auth::by_header(oidc, realm_request).await.ok()?.client.id.clone()) };
+    let client =
+        oidc.core.read_client_for_adapter(&caller.actor, &realm_request.realm, id, authenticate).await?;
+    let mut settings = installation::settings(&realm_request.realm, &realm_request.origin, &client);
     settings.shift_remove("verify-token-audience");
     Ok(Reply::Json(settings.into()))
 }
 
-impl Desk {
-    async fn caller(&self, foreign: Option<&HeaderValue>) -> Result<Caller, Error> {
-        let caller = Caller::find(&self.oidc, &self.asked).await?;
-        let allowed = client_registration::web_origins(&caller.actor, &self.asked.realm);
-        if let Some(origin) = foreign
+impl RegistrationContext {
+    async fn caller(&self, cors_origin: Option<&HeaderValue>) -> Result<Caller, Error> {
+        let caller = Caller::find(&self.oidc, &self.realm_request).await?;
+        let allowed = client_registration::web_origins(&caller.actor, &self.realm_request.realm);
+        if let Some(origin) = cors_origin
             && !allowed.iter().any(|allowed| allowed == "*" || allowed.as_bytes() == origin.as_bytes())
         {
             return Err(Error::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()));
@@ -143,7 +156,7 @@ impl Desk {
     }
 
     /// Reads the request body and converts it to a `ClientRepresentation` if necessary.
-    async fn read(&self, request: Request) -> Result<Given, Error> {
+    async fn read(&self, request: Request) -> Result<Proposal, Error> {
         let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
         let kind = kind.unwrap_or("application/json").split(';').next().unwrap_or_default().trim();
         if !kind.is_empty() && !kind.eq_ignore_ascii_case("application/json") {
@@ -152,73 +165,80 @@ impl Desk {
         let bytes = keyraft_web::body::read(request, MAX_BODY).await.map_err(|_| {
             Error::Plain(StatusCode::PAYLOAD_TOO_LARGE, "HTTP 413 Request Entity Too Large".to_owned())
         })?;
-        let read = match self.words {
+        let read = match self.format {
             // Unknown metadata must be ignored (RFC 7591 section 2).
-            Words::OpenIdConnect => body::lenient_object(&bytes, "OIDCClientRepresentation"),
-            Words::Keycloak => body::object(&bytes, "ClientRepresentation"),
+            MetadataFormat::OpenIdConnect => body::lenient_object(&bytes, "OIDCClientRepresentation"),
+            MetadataFormat::Keycloak => body::object(&bytes, "ClientRepresentation"),
         };
         let read = match read {
-            Err(Fault::Empty) if !bytes.is_empty() => return Err(Error::confused()),
-            Err(Fault::Empty) => Rest::new(),
+            Err(Fault::Empty) if !bytes.is_empty() => return Err(Error::malformed()),
+            Err(Fault::Empty) => JsonObject::new(),
             read => read?,
         };
-        if self.words == Words::Keycloak {
+        if self.format == MetadataFormat::Keycloak {
             let registration = Registration { client: ClientInput::from_object(read)?, metadata: None };
-            return Ok(Given { registration, openid: false });
+            return Ok(Proposal { registration, openid: false });
         }
-        described::check(&read)?;
+        metadata::check(&read)?;
         let Value::Object(mut client) = client_descriptions::client(&read) else {
-            return Err(Error::confused());
+            return Err(Error::malformed());
         };
-        described::complete(&read, &mut client);
-        let openid = described::take_openid(&self.asked.realm, &mut client);
+        metadata::complete(&read, &mut client);
+        let openid = metadata::take_openid(&self.realm_request.realm, &mut client);
         let metadata = Metadata {
             has_client_id: read.get("client_id").is_some_and(|id| !id.is_null()),
             secret: body::text(&read, "client_secret").filter(|secret| !secret.is_empty()).map(str::to_owned),
             is_pairwise: body::text(&read, "subject_type") == Some("pairwise"),
             sector: body::text(&read, "sector_identifier_uri").map(str::to_owned),
-            attributes: described::attributes(),
+            attributes: metadata::attributes(),
         };
         let registration =
             Registration { client: ClientInput::from_object(client)?, metadata: Some(metadata) };
-        Ok(Given { registration, openid })
+        Ok(Proposal { registration, openid })
     }
 
-    async fn create(&self, caller: Caller, given: Given) -> Result<Reply, Error> {
+    async fn create(&self, caller: Caller, proposal: Proposal) -> Result<Reply, Error> {
         let core = &self.oidc.core;
-        let created = core.register_client(&caller.actor, &self.asked.realm, given.registration).await?;
+        let created =
+            core.register_client(&caller.actor, &self.realm_request.realm, proposal.registration).await?;
         let issued_at = Some(core.sessions.view().await?.now().secs());
-        let moment = Moment { issued_at, token: created.token.as_deref(), openid: given.openid };
-        Ok(Reply::CreatedJson(self.url_of(&created), self.shown(&created, moment)))
+        let extras = ResponseExtras { issued_at, token: created.token.as_deref(), openid: proposal.openid };
+        Ok(Reply::CreatedJson(self.url_of(&created), self.represent(&created, extras)))
     }
 
-    async fn show(&self, id: &str, foreign: Option<&HeaderValue>) -> Result<Reply, Error> {
-        let caller = self.caller(foreign).await?;
-        let found = self.oidc.core.read_registered_client(&caller.actor, &self.asked.realm, id).await?;
-        Ok(Reply::Json(self.shown(&found, Moment { token: caller.token.as_deref(), ..Moment::default() })))
+    async fn show(&self, id: &str, cors_origin: Option<&HeaderValue>) -> Result<Reply, Error> {
+        let caller = self.caller(cors_origin).await?;
+        let found =
+            self.oidc.core.read_registered_client(&caller.actor, &self.realm_request.realm, id).await?;
+        Ok(Reply::Json(self.represent(
+            &found,
+            ResponseExtras { token: caller.token.as_deref(), ..ResponseExtras::default() },
+        )))
     }
 
-    async fn update(&self, caller: Caller, id: &str, given: Given) -> Result<Reply, Error> {
-        let (core, realm) = (&self.oidc.core, &self.asked.realm);
-        let updated = core.update_registered_client(&caller.actor, realm, id, given.registration).await?;
+    async fn update(&self, caller: Caller, id: &str, proposal: Proposal) -> Result<Reply, Error> {
+        let (core, realm) = (&self.oidc.core, &self.realm_request.realm);
+        let updated = core.update_registered_client(&caller.actor, realm, id, proposal.registration).await?;
         let token = updated.token.as_deref().or(caller.token.as_deref());
-        Ok(Reply::Json(self.shown(&updated, Moment { issued_at: None, token, openid: given.openid })))
+        Ok(Reply::Json(
+            self.represent(&updated, ResponseExtras { issued_at: None, token, openid: proposal.openid }),
+        ))
     }
 
-    async fn delete(&self, id: &str, foreign: Option<&HeaderValue>) -> Result<Reply, Error> {
-        let caller = self.caller(foreign).await?;
-        self.oidc.core.delete_registered_client(&caller.actor, &self.asked.realm, id).await?;
-        Ok(Reply::Nothing)
+    async fn delete(&self, id: &str, cors_origin: Option<&HeaderValue>) -> Result<Reply, Error> {
+        let caller = self.caller(cors_origin).await?;
+        self.oidc.core.delete_registered_client(&caller.actor, &self.realm_request.realm, id).await?;
+        Ok(Reply::NoContent)
     }
 
     fn url_of(&self, registered: &RegisteredClient) -> String {
-        format!("{}/{}", self.address, encoded(&registered.client.client_id))
+        format!("{}/{}", self.base_url, encoded(&registered.client.client_id))
     }
 
-    fn shown(&self, registered: &RegisteredClient, moment: Moment<'_>) -> Value {
-        let (realm, client) = (&self.asked.realm, &registered.client);
-        if self.words == Words::OpenIdConnect {
-            let mut shown = described::client(realm, client, &self.url_of(registered), moment);
+    fn represent(&self, registered: &RegisteredClient, extras: ResponseExtras<'_>) -> Value {
+        let (realm, client) = (&self.realm_request.realm, &registered.client);
+        if self.format == MetadataFormat::OpenIdConnect {
+            let mut shown = metadata::client(realm, client, &self.url_of(registered), extras);
             if !registered.shows_secrets {
                 shown.retain(|name, _| !name.starts_with("client_secret"));
             }
@@ -227,13 +247,13 @@ impl Desk {
         let mut shown = clients::representation(realm, client);
         shown.shift_remove("access");
         shown.insert("defaultRoles".to_owned(), json!([]));
-        shown.extend(moment.token.map(|token| ("registrationAccessToken".to_owned(), json!(token))));
+        shown.extend(extras.token.map(|token| ("registrationAccessToken".to_owned(), json!(token))));
         body::ordered(&shown.into(), "ClientRepresentation", &mut |_, _| {})
     }
 }
 
 /// The parsed body of a request that registers or updates a client.
-struct Given {
+struct Proposal {
     registration: Registration,
     /// Whether `scope` named `openid`, which is not stored.
     openid: bool,
@@ -247,8 +267,8 @@ fn encoded(id: &str) -> String {
         .replace("%5F", "_")
 }
 
-fn refused(sentence: &str) -> Error {
-    Error::Described(StatusCode::BAD_REQUEST, "invalid_client_metadata", sentence.to_owned())
+fn invalid_metadata(message: &str) -> Error {
+    Error::Described(StatusCode::BAD_REQUEST, "invalid_client_metadata", message.to_owned())
 }
 
 impl From<RegistrationError> for Error {
@@ -269,8 +289,8 @@ fn invalid(error: CoreError) -> Error {
         CoreError::Invalid { field, rule } if field == "redirectUris" => {
             Error::Described(StatusCode::BAD_REQUEST, "invalid_redirect_uri", rule)
         }
-        CoreError::Invalid { rule, .. } => refused(&rule),
-        CoreError::Conflict { .. } => refused("Client Identifier in use"),
+        CoreError::Invalid { rule, .. } => invalid_metadata(&rule),
+        CoreError::Conflict { .. } => invalid_metadata("Client Identifier in use"),
         other => other.into(),
     }
 }

@@ -28,7 +28,7 @@ pub(crate) enum Reply {
     /// Like `CreatedWith`, with a `charset`.
     CreatedJson(String, Value),
     /// 204.
-    Nothing,
+    NoContent,
 }
 
 impl Reply {
@@ -61,7 +61,7 @@ impl Reply {
                 set(&mut response, header::CONTENT_TYPE, "application/json;charset=UTF-8");
                 response
             }
-            Self::Nothing => status(StatusCode::NO_CONTENT, Body::empty()),
+            Self::NoContent => status(StatusCode::NO_CONTENT, Body::empty()),
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Role mappings of users and groups.
 
 use keyraft_core::{
-    Error as CoreError, RolesOf, authz, input::Input, role_lists::RoleList, roles::RoleInput,
+    Error as CoreError, RolesOf,
+    admin::{input::Input, role_lists::RoleList, roles::RoleInput},
+    realm::authz,
 };
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, UserId};
 use serde_json::{Map, Value, json};
@@ -24,31 +26,31 @@ impl Holder {
 }
 
 /// A holder with its direct and effective roles.
-struct Held {
+struct RoleMappings {
     holder: Holder,
-    given: Vec<RoleId>,
+    direct: Vec<RoleId>,
     effective: Vec<RoleId>,
 }
 
-async fn held(cx: &Context) -> Result<Held, Error> {
+async fn load_mappings(cx: &Context) -> Result<RoleMappings, Error> {
     let ids = |roles: Vec<&Role>| roles.into_iter().map(|role| role.id.clone()).collect();
     if cx.parameters.contains_key("user-id") {
         let record = cx.user().await?;
         let effective = ids(authz::held_roles(&cx.realm, &record));
-        return Ok(Held {
+        return Ok(RoleMappings {
             holder: Holder::User(record.user.id.clone()),
-            given: record.roles.clone(),
+            direct: record.roles.clone(),
             effective,
         });
     }
     let group = if cx.parameters.contains_key("org-id") {
         organizations::group(cx)?
     } else {
-        cx.group_named("group-id", "Could not find group by id")?
+        cx.group_from_path("group-id", "Could not find group by id")?
     };
     let line = cx.realm.tree_of(&group.id).with_ancestors(&group.id);
     let effective = ids(cx.realm.roles.effective(line.into_iter().flat_map(|group| &group.roles)));
-    Ok(Held { holder: Holder::Group(group.id.clone()), given: group.roles.clone(), effective })
+    Ok(RoleMappings { holder: Holder::Group(group.id.clone()), direct: group.roles.clone(), effective })
 }
 
 /// Returns the route's role container: the client in the path, or `None` for the realm.
@@ -56,7 +58,7 @@ async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     if !cx.parameters.contains_key("client-id") {
         return Ok(None);
     }
-    Ok(Some(cx.client_named("client-id", "Client not found").await?.client.id.clone()))
+    Ok(Some(cx.client_from_path("client-id", "Client not found").await?.client.id.clone()))
 }
 
 fn in_container<'a>(cx: &'a Context, ids: &'a [RoleId], container: Option<&ClientUuid>) -> Vec<&'a Role> {
@@ -66,8 +68,8 @@ fn in_container<'a>(cx: &'a Context, ids: &'a [RoleId], container: Option<&Clien
 
 /// `GET …/role-mappings`: the direct roles, by container.
 pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
-    let held = held(&cx).await?;
-    by_container(&cx, &held.given).await
+    let mapped = load_mappings(&cx).await?;
+    by_container(&cx, &mapped.direct).await
 }
 
 /// Roles by container, as Keycloak's `MappingsRepresentation`.
@@ -91,42 +93,42 @@ pub(crate) async fn by_container(cx: &Context, ids: &[RoleId]) -> Result<Reply, 
     Ok(Reply::Json(shown.into()))
 }
 
-pub(crate) async fn given(cx: Context) -> Result<Reply, Error> {
-    let (held, container) = (held(&cx).await?, container(&cx).await?);
-    let roles = in_container(&cx, &held.given, container.as_ref());
+pub(crate) async fn direct(cx: Context) -> Result<Reply, Error> {
+    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let roles = in_container(&cx, &mapped.direct, container.as_ref());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 
 /// Lists the container's roles that are not mapped directly and that the caller may grant.
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
-    let (held, container) = (held(&cx).await?, container(&cx).await?);
-    let free = cx.realm.roles.of(container.as_ref()).filter(|role| !held.given.contains(&role.id));
+    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let free = cx.realm.roles.of(container.as_ref()).filter(|role| !mapped.direct.contains(&role.id));
     let may = free.filter(|role| cx.actor.may_grant(&cx.realm, &role.id));
     Ok(Reply::Json(representation::roles(&cx.realm, may, true)))
 }
 
 pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
-    let (held, container) = (held(&cx).await?, container(&cx).await?);
+    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
-    let roles = in_container(&cx, &held.effective, container.as_ref());
+    let roles = in_container(&cx, &mapped.effective, container.as_ref());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))
 }
 
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
-    let (held, container) = (held(&cx).await?, container(&cx).await?);
-    give(&cx, RoleList { holder: held.holder.list(), client: container.as_ref() }).await
+    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    give(&cx, RoleList { holder: mapped.holder.list(), client: container.as_ref() }).await
 }
 
 /// Removes the listed roles, or all of the container's roles if there is no body.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    let (held, container) = (held(&cx).await?, container(&cx).await?);
-    take(&cx, RoleList { holder: held.holder.list(), client: container.as_ref() }).await
+    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    take(&cx, RoleList { holder: mapped.holder.list(), client: container.as_ref() }).await
 }
 
 /// Adds the roles in the body to a list of role mappings or scope mappings.
 pub(crate) async fn give(cx: &Context, list: RoleList<'_>) -> Result<Reply, Error> {
-    cx.core.give_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
-    Ok(Reply::Nothing)
+    cx.core.grant_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
+    Ok(Reply::NoContent)
 }
 
 /// Removes the roles in the body from such a list, or all roles if there is no body.
@@ -134,9 +136,9 @@ pub(crate) async fn take(cx: &Context, list: RoleList<'_>) -> Result<Reply, Erro
     if cx.body.is_empty() {
         cx.core.take_all_roles(&cx.actor, &cx.realm, list).await?;
     } else {
-        cx.core.take_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
+        cx.core.revoke_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
     }
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// The body as a list of role references.
@@ -146,7 +148,7 @@ pub(crate) async fn take(cx: &Context, list: RoleList<'_>) -> Result<Reply, Erro
 pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleInput>, Error> {
     let listed = cx.list(RoleInput::CLASS)?.into_iter().map(|role| match role {
         Value::Object(role) => Ok(RoleInput::from_object(role)?),
-        _ => Err(Error::confused()),
+        _ => Err(Error::malformed()),
     });
     listed.collect()
 }
@@ -161,6 +163,6 @@ fn refused(error: CoreError) -> Error {
 /// Realm and client roles share their handlers; the path selects the container.
 pub(crate) use self::{
     add as add_client, add as add_realm, available as client_available, available as realm_available,
-    composite as client_composite, composite as realm_composite, given as client, given as realm,
+    composite as client_composite, composite as realm_composite, direct as client, direct as realm,
     remove as remove_client, remove as remove_realm,
 };

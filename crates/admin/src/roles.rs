@@ -1,7 +1,7 @@
 //! Roles of a realm or a client, by name, and any role by id.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, actor::Permission};
+use keyraft_core::{Error as CoreError, admin::actor::Permission};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
 
 /// Returns the role in the path, by name within its container or by id. A lookup by id checks the container's
 /// permission here.
-pub(crate) async fn found(cx: &Context, write: bool) -> Result<Role, Error> {
+pub(crate) async fn find_role(cx: &Context, write: bool) -> Result<Role, Error> {
     if cx.parameters.contains_key("role-id") {
         let role = cx.realm.roles.find(&RoleId::from(cx.parameter("role-id")));
         let role = role.ok_or_else(|| Error::not_found("Could not find role with id"))?;
@@ -68,8 +68,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `POST roles`: `Location` ends in the name.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let container = container(&cx).await?;
-    let given = cx.input()?;
-    let made = cx.core.create_role(&cx.actor, &cx.realm, container.as_ref(), &given).await;
+    let representation = cx.input()?;
+    let made = cx.core.create_role(&cx.actor, &cx.realm, container.as_ref(), &representation).await;
     let role = made.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" && rule == "role has no name" => {
             Error::plain(rule)
@@ -84,43 +84,43 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `GET roles/{role-name}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, false).await?;
+    let role = find_role(&cx, false).await?;
     Ok(Reply::Json(representation::role(&cx.realm, &role, false)))
 }
 
 /// `PUT roles/{role-name}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let given = cx.input()?;
-    let role = found(&cx, true).await?;
-    cx.core.update_role(&cx.actor, &cx.realm, &role, &given).await.map_err(|error| match error {
+    let representation = cx.input()?;
+    let role = find_role(&cx, true).await?;
+    cx.core.update_role(&cx.actor, &cx.realm, &role, &representation).await.map_err(|error| match error {
         CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE roles/{role-name}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, true).await?;
+    let role = find_role(&cx, true).await?;
     if cx.parameters.contains_key("role-id") {
         cx.core.delete_role_by_id(&cx.actor, &cx.realm, &role).await?;
     } else {
         cx.core.delete_role(&cx.actor, &cx.realm, &role).await?;
     }
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET roles/{role-name}/users`: users who have the role directly.
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, false).await?;
+    let role = find_role(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let holders = cx.core.list_role_members(&cx.actor, &cx.realm, &role, page.offset(), page.limit()).await?;
-    users::listed(&cx, &holders, true).await
+    users::list_reply(&cx, &holders, true).await
 }
 
 /// `GET roles/{role-name}/groups`: groups that have the role directly.
 pub(crate) async fn groups(cx: Context) -> Result<Reply, Error> {
-    let role = found(&cx, false).await?;
+    let role = find_role(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let mut holders: Vec<_> = cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id)).collect();
     holders.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));

@@ -19,7 +19,7 @@ mod users;
 
 use std::{collections::HashMap, future::Future, pin::Pin, sync::LazyLock};
 
-use keyraft_core::actor::Permission;
+use keyraft_core::admin::actor::Permission;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
@@ -43,11 +43,11 @@ pub(crate) struct Route {
 impl Route {
     /// Whether the operation is implemented. Others always return 501.
     pub(crate) fn is_built(&self) -> bool {
-        self.operation.is_some() && self.module != "unbuilt" && !REFUSING.contains(&self.path)
+        self.operation.is_some() && self.module != "unbuilt" && !VALIDATE_ONLY.contains(&self.path)
     }
 
     /// Whether Keycloak does not have the operation yet either, so that it always returns 405.
-    pub(crate) fn is_of_later(&self) -> bool {
+    pub(crate) fn is_in_later_keycloak(&self) -> bool {
         self.module == "later"
     }
 
@@ -58,7 +58,7 @@ impl Route {
 }
 
 /// Paths that reject invalid requests as Keycloak does and return 501 for valid ones.
-const REFUSING: [&str; 3] =
+const VALIDATE_ONLY: [&str; 3] =
     ["~/testLDAPConnection", "~/user-storage/{id}/sync", "~/user-storage/{parentId}/mappers/{id}/sync"];
 
 /// Writes rows: `METHOD "path" Permission => module::function;`, without the arrow for one that is not built.
@@ -67,7 +67,7 @@ macro_rules! routes {
         pub(super) static ROUTES: &[Route] = &[$(Route {
             method: stringify!($method),
             path: $path,
-            permission: keyraft_core::actor::Permission::$permission,
+            permission: keyraft_core::admin::actor::Permission::$permission,
             operation: routes!(@ $($module $function)?),
             module: concat!($(stringify!($module))?),
         }),*];
@@ -218,7 +218,7 @@ const AUTHENTICATION: &str = "~/authentication/";
 const REQUIRED_ACTION: &str = "~/authentication/required-actions/{alias}";
 
 /// Whether a route's responses have `Cache-Control: no-cache`.
-pub(crate) fn says_no_cache(route: &Route) -> bool {
+pub(crate) fn sends_no_cache(route: &Route) -> bool {
     match route.method {
         "GET" => !CACHED.contains(&route.path),
         _ if route.path.starts_with(AUTHENTICATION) => route.path != REQUIRED_ACTION,

@@ -1,6 +1,6 @@
 //! The default and optional client scopes of a client, and the realm's defaults for new clients.
 
-use keyraft_core::client_scopes::ScopeList;
+use keyraft_core::admin::client_scopes::ScopeList;
 use keyraft_model::ScopeId;
 use serde_json::Value;
 
@@ -8,20 +8,20 @@ use crate::{context::Context, error::Error, reply::Reply, representation::scope_
 
 const UNKNOWN: &str = "Client scope not found";
 
-fn shown(cx: &Context, ids: &[ScopeId], protocol: bool) -> Reply {
+fn represent(cx: &Context, ids: &[ScopeId], protocol: bool) -> Reply {
     Reply::Json(cx.realm.scopes_of(ids).map(|scope| scope_reference(scope, protocol)).collect::<Value>())
 }
 
 /// `GET clients/{id}/default-client-scopes`.
 pub(crate) async fn client_default(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    Ok(shown(&cx, &client.client.default_client_scopes, false))
+    Ok(represent(&cx, &client.client.default_client_scopes, false))
 }
 
 /// `GET clients/{id}/optional-client-scopes`.
 pub(crate) async fn client_optional(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    Ok(shown(&cx, &client.client.optional_client_scopes, false))
+    Ok(represent(&cx, &client.client.optional_client_scopes, false))
 }
 
 /// `PUT clients/{id}/default-client-scopes/{scope}`.
@@ -36,9 +36,9 @@ pub(crate) async fn add_client_optional(cx: Context) -> Result<Reply, Error> {
 
 async fn add_to_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
+    let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
     cx.core.add_client_scope(&cx.actor, &cx.realm, &client.client.id, &scope.id, list).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE clients/{id}/default-client-scopes/{scope}`: removes the scope from either list, as in Keycloak.
@@ -53,19 +53,19 @@ pub(crate) async fn remove_client_optional(cx: Context) -> Result<Reply, Error> 
 
 async fn remove_from_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
+    let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
     cx.core.remove_client_scope(&cx.actor, &cx.realm, &client.client.id, &scope.id, list).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET default-default-client-scopes`.
 pub(crate) async fn realm_default(cx: Context) -> Result<Reply, Error> {
-    Ok(shown(&cx, &cx.realm.default_scopes, true))
+    Ok(represent(&cx, &cx.realm.default_scopes, true))
 }
 
 /// `GET default-optional-client-scopes`.
 pub(crate) async fn realm_optional(cx: Context) -> Result<Reply, Error> {
-    Ok(shown(&cx, &cx.realm.optional_scopes, true))
+    Ok(represent(&cx, &cx.realm.optional_scopes, true))
 }
 
 /// `PUT default-default-client-scopes/{scope}`.
@@ -79,9 +79,9 @@ pub(crate) async fn add_realm_optional(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn add_to_realm(cx: Context, list: ScopeList) -> Result<Reply, Error> {
-    let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
+    let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
     cx.core.add_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE default-default-client-scopes/{scope}`.
@@ -95,7 +95,7 @@ pub(crate) async fn remove_realm_optional(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn remove_from_realm(cx: Context, list: ScopeList) -> Result<Reply, Error> {
-    let scope = cx.scope_named("clientScopeId", UNKNOWN)?;
+    let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
     cx.core.remove_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

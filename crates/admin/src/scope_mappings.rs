@@ -1,6 +1,6 @@
 //! Scope mappings of clients and client scopes: roles that tokens may carry.
 
-use keyraft_core::{RolesOf, role_lists::RoleList};
+use keyraft_core::{RolesOf, admin::role_lists::RoleList};
 use keyraft_model::{ClientUuid, Role, RoleId, ScopeId};
 
 use crate::{
@@ -46,7 +46,7 @@ async fn mapped(cx: &Context) -> Result<Mapped, Error> {
         let (owner, full) = (Owner::Client(view.client.id.clone()), view.client.full_scope_allowed);
         return Ok(Mapped { owner, roles: view.scope_mappings.clone(), full });
     }
-    let scope = cx.scope_named("client-scope-id", "Could not find client scope")?;
+    let scope = cx.scope_from_path("client-scope-id", "Could not find client scope")?;
     Ok(Mapped { owner: Owner::Scope(scope.id.clone()), roles: scope.scope_mappings.clone(), full: false })
 }
 
@@ -54,7 +54,7 @@ async fn container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     if !cx.parameters.contains_key("client") {
         return Ok(None);
     }
-    Ok(Some(cx.client_named("client", "Could not find client").await?.client.id.clone()))
+    Ok(Some(cx.client_from_path("client", "Could not find client").await?.client.id.clone()))
 }
 
 fn in_container<'a>(
@@ -70,7 +70,7 @@ pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
     by_container(&cx, &mapped.roles).await
 }
 
-pub(crate) async fn given(cx: Context) -> Result<Reply, Error> {
+pub(crate) async fn mapped_roles(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
     let roles = mapped.roles.iter().filter_map(|id| cx.realm.roles.find(id));
     Ok(Reply::Json(representation::roles(&cx.realm, in_container(roles, container.as_ref()), true)))
@@ -96,8 +96,8 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
             Owner::Client(client) => Some(cx.realm.roles.of(Some(client))),
             Owner::Scope(_) => None,
         };
-        let given = mapped.roles.iter().chain(own.into_iter().flatten().map(|role| &role.id));
-        in_container(cx.realm.roles.effective(given).into_iter(), container.as_ref()).collect()
+        let mapped_roles = mapped.roles.iter().chain(own.into_iter().flatten().map(|role| &role.id));
+        in_container(cx.realm.roles.effective(mapped_roles).into_iter(), container.as_ref()).collect()
     };
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))
 }
@@ -115,6 +115,6 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 /// Realm and client roles share their handlers; the path selects the container.
 pub(crate) use self::{
     add as add_client, add as add_realm, available as client_available, available as realm_available,
-    composite as client_composite, composite as realm_composite, given as client, given as realm,
-    remove as remove_client, remove as remove_realm,
+    composite as client_composite, composite as realm_composite, mapped_roles as client,
+    mapped_roles as realm, remove as remove_client, remove as remove_realm,
 };

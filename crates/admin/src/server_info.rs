@@ -3,7 +3,10 @@
 mod features;
 mod providers;
 
-use keyraft_core::{actor::Permission, mappers::TYPES, policies::password};
+use keyraft_core::{
+    admin::{actor::Permission, mappers::TYPES},
+    realm::policies::password,
+};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{EventType, ResourceType};
 use serde_json::{Map, Value, json};
@@ -11,11 +14,11 @@ use serde_json::{Map, Value, json};
 use crate::{context::Context, error::Error, installation, reply::Reply};
 
 /// The Keycloak release whose API is implemented.
-const SPEAKS: &str = "26.7.3";
+const KEYCLOAK_VERSION: &str = "26.7.3";
 
 /// `GET /admin/serverinfo`: for any administrator. System information requires permission to manage the realm.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let (is_admin, manages) = reach(&cx).await?;
+    let (is_admin, manages) = caller_access(&cx).await?;
     if !is_admin {
         return Err(Error::forbidden());
     }
@@ -58,7 +61,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Returns whether the caller administers any realm, and whether they manage their own.
-async fn reach(cx: &Context) -> Result<(bool, bool), Error> {
+async fn caller_access(cx: &Context) -> Result<(bool, bool), Error> {
     let manages = cx.actor.has(Permission::ManageRealm);
     if cx.actor.has(Permission::AnyAdmin) || cx.actor.may_create_realms() {
         return Ok((true, manages));
@@ -69,7 +72,7 @@ async fn reach(cx: &Context) -> Result<(bool, bool), Error> {
 fn system(now_ms: i64) -> Value {
     let at = jiff::Timestamp::from_millisecond(now_ms).map(|at| at.to_string()).unwrap_or_default();
     json!({
-        "version": SPEAKS,
+        "version": KEYCLOAK_VERSION,
         "serverTime": at,
         "osName": std::env::consts::OS,
         "osArchitecture": std::env::consts::ARCH,

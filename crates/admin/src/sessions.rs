@@ -5,7 +5,7 @@ use keyraft_core::Error as CoreError;
 use keyraft_model::Client;
 
 use crate::{
-    admin_urls::{Word, tell},
+    admin_urls::{AdminAction, notify_clients},
     context::Context,
     error::Error,
     reply::Reply,
@@ -19,33 +19,35 @@ pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
         CoreError::NotFound(_) => Error::not_found("Sesssion not found"),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST logout-all`: ends all sessions of the realm, including offline ones as in Keycloak, and revokes issued tokens.
 pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
     let cx = &cx;
-    let push = |clients: Vec<Client>, at| async move { tell(cx, &clients, |_| Word::Logout(at)).await };
+    let push = |clients: Vec<Client>, at| async move {
+        notify_clients(cx, &clients, |_| AdminAction::Logout(at)).await
+    };
     Ok(Reply::Json(cx.core.log_out_realm(&cx.actor, &cx.realm, push).await?))
 }
 
 /// `POST push-revocation`: sends the realm's not-before time to its clients.
 pub(crate) async fn push_revocation(cx: Context) -> Result<Reply, Error> {
-    let (cx, word) = (&cx, Word::NotBefore(cx.realm.realm.not_before));
-    let push = |clients: Vec<Client>| async move { tell(cx, &clients, |_| word).await };
+    let (cx, word) = (&cx, AdminAction::NotBefore(cx.realm.not_before));
+    let push = |clients: Vec<Client>| async move { notify_clients(cx, &clients, |_| word).await };
     Ok(Reply::Json(cx.core.push_realm_revocation(&cx.actor, &cx.realm, push).await?))
 }
 
 /// `POST clients/{id}/push-revocation`: sends a client its own not-before time.
 pub(crate) async fn push_client_revocation(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let push = tell(&cx, [&view.client], |client| Word::NotBefore(client.not_before));
+    let push = notify_clients(&cx, [&view.client], |client| AdminAction::NotBefore(client.not_before));
     Ok(Reply::Json(cx.core.push_client_revocation(&cx.actor, &cx.realm, &view.client, push).await?))
 }
 
 /// `GET clients/{id}/test-nodes-available`.
 pub(crate) async fn test_nodes(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let push = tell(&cx, [&view.client], |_| Word::Test);
+    let push = notify_clients(&cx, [&view.client], |_| AdminAction::Test);
     Ok(Reply::Json(cx.core.test_client_nodes(&cx.actor, &cx.realm, &view.client, push).await?))
 }

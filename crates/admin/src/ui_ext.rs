@@ -3,7 +3,7 @@
 mod roles;
 mod sessions;
 
-use keyraft_core::{attempts, events::LISTENERS};
+use keyraft_core::{auth::attempts, services::events::LISTENERS};
 use keyraft_model::{Client, Flow};
 pub(crate) use roles::{available, delete, effective, mappings};
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub(crate) async fn flows(cx: Context) -> Result<Reply, Error> {
 
 /// Returns the users of a flow: a realm binding, or else identity providers, or else clients.
 fn used_by(cx: &Context, flow: &Flow, clients: &[Client]) -> Option<Value> {
-    if cx.realm.realm.bound_flows().contains(&flow.alias.as_str()) {
+    if cx.realm.bound_flows().contains(&flow.alias.as_str()) {
         return Some(json!({"type": "DEFAULT", "values": [flow.alias]}));
     }
     let brokers = brokers_of(cx, flow);
@@ -71,8 +71,10 @@ fn used_by(cx: &Context, flow: &Flow, clients: &[Client]) -> Option<Value> {
 }
 
 fn brokers_of(cx: &Context, flow: &Flow) -> Vec<String> {
-    let all = keyraft_core::brokers::all(&cx.realm.realm).into_iter();
-    all.filter(|broker| broker.uses_flow(&flow.alias)).map(|broker| broker.alias).collect()
+    let all = keyraft_core::admin::identity_providers::all(&cx.realm.settings).into_iter();
+    all.filter(|identity_provider| identity_provider.uses_flow(&flow.alias))
+        .map(|identity_provider| identity_provider.alias)
+        .collect()
 }
 
 fn clients_of<'a>(flow: &Flow, clients: &'a [Client]) -> Vec<&'a str> {
@@ -86,12 +88,12 @@ fn clients_of<'a>(flow: &Flow, clients: &'a [Client]) -> Vec<&'a str> {
 pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let flow = cx.realm.flows.iter().find(|flow| flow.id.as_str() == cx.parameter("id"));
-    let flow = flow.ok_or_else(Error::confused)?;
+    let flow = flow.ok_or_else(Error::malformed)?;
     let clients = cx.core.list_clients(&cx.realm, None, 0, None).await?;
     let names = match cx.parameter("type") {
         "clients" => clients_of(flow, &clients).into_iter().map(str::to_owned).collect(),
         "idp" => brokers_of(&cx, flow),
-        _ => return Err(Error::confused()),
+        _ => return Err(Error::malformed()),
     };
     let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
     let fitting = names.into_iter().filter(|name| name.to_lowercase().contains(&search));
@@ -110,12 +112,12 @@ pub(crate) async fn required_actions(cx: Context) -> Result<Reply, Error> {
 
 /// `GET brute-force-user`: users with their login failures.
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
-    let found = users::found(&cx, cx.query.page(Some(DEFAULT_MAX))?).await?;
+    let found = users::search_users(&cx, cx.query.page(Some(DEFAULT_MAX))?).await?;
     let ids: Vec<_> = found.iter().map(|user| user.id.clone()).collect();
     let statuses = cx.core.brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
-    let is_protected = attempts::policy(&cx.realm.realm).is_some();
-    let Reply::Json(Value::Array(mut shown)) = users::listed(&cx, &found, true).await? else {
-        return Err(Error::confused());
+    let is_protected = attempts::policy(&cx.realm.settings).is_some();
+    let Reply::Json(Value::Array(mut shown)) = users::list_reply(&cx, &found, true).await? else {
+        return Err(Error::malformed());
     };
     for (row, status) in shown.iter_mut().zip(statuses) {
         let failures = status.failures;

@@ -5,7 +5,7 @@ use http::StatusCode;
 use crate::{context::Context, error::Error, reply::Reply, routes::Route};
 
 /// Returns the error for a route without a handler.
-pub(crate) fn sentence(route: &Route) -> Error {
+pub(crate) fn not_implemented(route: &Route) -> Error {
     let what = format!("{} {} is not part of this release", route.method, route.path);
     Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what)
 }
@@ -17,7 +17,7 @@ pub(crate) async fn feature_off(cx: Context) -> Result<Reply, Error> {
         cx.client().await?;
     }
     if !cx.parameter("group-id").is_empty() {
-        cx.group_named("group-id", "Could not find group by id")?;
+        cx.group_from_path("group-id", "Could not find group by id")?;
     }
     let log = "For more on this error consult the server log.".to_owned();
     Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Feature not enabled", log))
@@ -25,7 +25,7 @@ pub(crate) async fn feature_off(cx: Context) -> Result<Reply, Error> {
 
 /// Handles a client's authorization settings: 404 if they are disabled, 501 if they are enabled.
 pub(crate) async fn authorization(context: Context) -> Result<Reply, Error> {
-    let right = keyraft_core::actor::Permission::ViewAuthorization;
+    let right = keyraft_core::admin::actor::Permission::ViewAuthorization;
     let client = context.client().await?;
     if client.client.authorization_services_enabled != Some(true) {
         return Err(Error::no_path());

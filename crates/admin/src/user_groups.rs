@@ -28,10 +28,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let all = record.groups.iter().filter_map(|id| cx.realm.tree_of(id).find(id));
-    Ok(Reply::Json(json!({"count": all.filter(|group| is_searched(&cx, group)).count()})))
+    Ok(Reply::Json(json!({"count": all.filter(|group| matches_search(&cx, group)).count()})))
 }
 
-fn is_searched(cx: &Context, group: &Group) -> bool {
+fn matches_search(cx: &Context, group: &Group) -> bool {
     let search = cx.query.filled("search").map(str::to_lowercase);
     search.is_none_or(|text| group.name.to_lowercase().contains(&text))
 }
@@ -39,7 +39,7 @@ fn is_searched(cx: &Context, group: &Group) -> bool {
 /// Returns the user's groups that match `search`, sorted by name.
 fn groups<'a>(cx: &'a Context, ids: &[GroupId]) -> Vec<&'a Group> {
     let found = ids.iter().filter_map(|id| cx.realm.groups.find(id));
-    let mut found: Vec<_> = found.filter(|group| is_searched(cx, group)).collect();
+    let mut found: Vec<_> = found.filter(|group| matches_search(cx, group)).collect();
     found.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     found
 }
@@ -47,15 +47,15 @@ fn groups<'a>(cx: &'a Context, ids: &[GroupId]) -> Vec<&'a Group> {
 /// `PUT …/groups/{id}`.
 pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let group = cx.group_named("groupId", "Group not found")?;
+    let group = cx.group_from_path("groupId", "Group not found")?;
     cx.core.join_group(&cx.actor, &cx.realm, &record, group).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/groups/{id}`; does nothing if the user is not a member.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let group = cx.group_named("groupId", "Group not found")?;
+    let group = cx.group_from_path("groupId", "Group not found")?;
     cx.core.leave_group(&cx.actor, &cx.realm, &record, group).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

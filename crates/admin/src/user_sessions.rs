@@ -13,20 +13,20 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let sessions = cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Online]).await?;
-    shown(&cx, &record, &sessions).await
+    represent(&cx, &record, &sessions).await
 }
 
 /// `GET …/offline-sessions/{clientUuid}`.
 pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let client = cx.client_named("clientUuid", "Client not found").await?;
+    let client = cx.client_from_path("clientUuid", "Client not found").await?;
     let mut sessions =
         cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Offline]).await?;
     sessions.retain(|session| session.clients.contains_key(&client.client.id));
-    shown(&cx, &record, &sessions).await
+    represent(&cx, &record, &sessions).await
 }
 
-async fn shown(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
+async fn represent(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
     let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     let names = cx.core.client_ids(&cx.realm, ids).await?;
     let shown =
@@ -59,20 +59,20 @@ pub(crate) async fn with_last_sign_in(cx: &Context, mut shown: Value) -> Result<
 pub(crate) async fn logout(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     cx.core.log_out_user(&cx.actor, &cx.realm, &record.user.id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET …/consents`: the user's consents, and the clients that hold offline tokens for the user.
 pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let given = cx.core.list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
+    let granted = cx.core.list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
     let offline = cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Offline]).await?;
     let mut with_tokens: Vec<_> =
         offline.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     with_tokens.sort();
     with_tokens.dedup();
     let mut shown = Vec::new();
-    for consent in &given {
+    for consent in &granted {
         let Some(client) = cx.core.client_by_id(&cx.realm, &consent.client).await? else { continue };
         let holds_token = with_tokens.contains(&consent.client);
         with_tokens.retain(|other| *other != consent.client);
@@ -118,5 +118,5 @@ pub(crate) async fn revoke_consent(cx: Context) -> Result<Reply, Error> {
         CoreError::NotFound(_) => Error::not_found("Consent nor offline token not found"),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

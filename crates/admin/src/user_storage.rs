@@ -1,7 +1,7 @@
 //! `user-storage` and LDAP operations. This release has no user federation, so they respond as Keycloak does for a
 //! missing or unreachable directory.
 
-use keyraft_core::federation::USER_STORAGE;
+use keyraft_core::realm::federation::USER_STORAGE;
 use keyraft_model::Component;
 use serde_json::json;
 
@@ -43,14 +43,14 @@ pub(crate) async fn sync(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove_imported(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
     cx.core.remove_linked_users(&cx.actor, &cx.realm, &provider.id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST user-storage/{id}/unlink-users`: the provider's users become local users.
 pub(crate) async fn unlink(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
     cx.core.unlink_users(&cx.actor, &cx.realm, &provider.id).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST user-storage/{parentId}/mappers/{id}/sync`.
@@ -61,8 +61,8 @@ pub(crate) async fn sync_mapper(cx: Context) -> Result<Reply, Error> {
 
 /// `POST testLDAPConnection`: validates the request but never connects.
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
-    let given = cx.object("TestLdapConnectionRepresentation")?;
-    let text = |name: &str| body::text(&given, name).filter(|text| !text.is_empty());
+    let representation = cx.object("TestLdapConnectionRepresentation")?;
+    let text = |name: &str| body::text(&representation, name).filter(|text| !text.is_empty());
     if !matches!(text("action"), Some("testConnection" | "testAuthentication")) {
         return Err(Error::message("NamingError"));
     }

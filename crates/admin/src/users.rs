@@ -1,15 +1,16 @@
 //! `users`: searching, creating, reading, changing and deleting.
 
 use keyraft_core::{
-    actor::Permission,
-    brokers,
-    input::Input,
-    links,
-    user_profile::Editor,
-    users::{
-        UserInput, UserPatch, UserQuery,
-        search::{self, LinkQuery},
+    admin::{
+        actor::Permission,
+        federated_identities, identity_providers,
+        input::Input,
+        users::{
+            UserInput, UserPatch, UserQuery,
+            search::{self, LinkQuery},
+        },
     },
+    realm::user_profile::Editor,
 };
 use keyraft_model::User;
 use serde_json::{Value, json};
@@ -31,11 +32,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         return Ok(Reply::Json(json!([])));
     };
     let users = matching(&cx, &query, page).await?;
-    listed(&cx, &users, true).await
+    list_reply(&cx, &users, true).await
 }
 
 /// Returns the users that match the request's query.
-pub(crate) async fn found(cx: &Context, page: Page) -> Result<Vec<User>, Error> {
+pub(crate) async fn search_users(cx: &Context, page: Page) -> Result<Vec<User>, Error> {
     match query(&cx.query)? {
         Some(query) => matching(cx, &query, page).await,
         None => Ok(vec![]),
@@ -63,7 +64,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Represents a list of users, brief if the query requests it, and with `access` where Keycloak has it.
-pub(crate) async fn listed(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
+pub(crate) async fn list_reply(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, users).await?) };
     let shown = users.iter().map(|user| {
@@ -197,14 +198,14 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let profile = cx.realm.profile();
     let totp = has_otp(&cx, &record.user).await?;
     let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
-    if !brokers::all(&cx.realm.realm).is_empty() {
-        let links = links::of_user(&cx.realm, &record.user);
+    if !identity_providers::all(&cx.realm.settings).is_empty() {
+        let links = federated_identities::of_user(&cx.realm, &record.user);
         let not_before = shown.shift_remove("notBefore");
         representation::put(&mut shown, "federatedIdentities", json!(links));
         representation::put_some(&mut shown, "notBefore", not_before);
     }
     if cx.query.flag("userProfileMetadata") == Some(true) {
-        let editable = cx.realm.realm.edit_username_allowed;
+        let editable = cx.realm.edit_username_allowed;
         representation::put(&mut shown, "userProfileMetadata", profile.metadata(Editor::Admin, editable));
     }
     representation::put(&mut shown, "access", representation::access(&cx.actor));
@@ -214,9 +215,10 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT users/{user-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let input = cx.input().map_err(|error| error.of_nothing(|| Error::message("Could not update user!")))?;
+    let input =
+        cx.input().map_err(|error| error.on_empty_body(|| Error::message("Could not update user!")))?;
     cx.core.update_user(&cx.actor, &cx.realm, &record, &input).await.map_err(credentials::refused)?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `PATCH users/{user-id}`.
@@ -224,14 +226,14 @@ pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let patch = UserPatch(crate::patch::read(&cx, UserInput::CLASS)?);
     cx.core.patch_user(&cx.actor, &cx.realm, &record, &patch).await.map_err(credentials::refused)?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE users/{user-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     cx.core.delete_user(&cx.actor, &cx.realm, &record.user).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// Whether a user has an OTP credential.
@@ -244,7 +246,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn attribute_queries_read_pairs_and_pass_over_the_rest() {
+    fn attribute_query_parses_pairs_and_ignores_other_text() {
         let pair = |k: &str, v: &str| (k.to_owned(), v.to_owned());
 
         assert_eq!(attributes("foo:1 dept:aa"), [pair("foo", "1"), pair("dept", "aa")]);

@@ -8,8 +8,8 @@ use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::{
-    http::{Answer, Ask, Http},
-    setup::{CALLBACK, Client, PERSON, Target},
+    http::{Http, HttpRequest, HttpResponse},
+    setup::{CALLBACK, Client, Target, USER},
 };
 
 /// The PKCE code verifier (RFC 7636), the same for every request.
@@ -24,8 +24,8 @@ pub(crate) struct Browser {
 }
 
 /// The end of a chain of redirects.
-enum Arrival {
-    Page(Url, Answer),
+enum Destination {
+    Page(Url, HttpResponse),
     Code(String),
 }
 
@@ -37,10 +37,10 @@ impl Browser {
         target: &Target,
         client: Client,
     ) -> Result<(Url, String)> {
-        let answer = http.get(&request(target, client), Ask::plain()).await?;
-        match self.follow(http, request(target, client), answer).await? {
-            Arrival::Page(url, answer) => Ok((url, answer.ok()?.text()?.to_owned())),
-            Arrival::Code(_) => anyhow::bail!("a browser without a session received a code"),
+        let response = http.get(&request(target, client), HttpRequest::plain()).await?;
+        match self.follow(http, request(target, client), response).await? {
+            Destination::Page(url, response) => Ok((url, response.ok()?.text()?.to_owned())),
+            Destination::Code(_) => anyhow::bail!("a browser without a session received a code"),
         }
     }
 
@@ -55,43 +55,48 @@ impl Browser {
         let (url, page) = self.open_page(http, target, client).await?;
         let url = url.join(&form_action(&page).context("no form")?)?;
         // Providers use different names for the username field, and ignore unknown fields.
-        let form = [("username", name), ("login", name), ("password", PERSON.1), ("credentialId", "")];
-        let answer = http.post(&url, Ask::form(&form).with_cookies(&self.cookies)).await?;
-        match self.follow(http, url, answer).await? {
-            Arrival::Code(code) => redeem(http, target, client, &code).await,
-            Arrival::Page(_, answer) => anyhow::bail!("login failed with status {}", answer.status),
+        let form = [("username", name), ("login", name), ("password", USER.1), ("credentialId", "")];
+        let response = http.post(&url, HttpRequest::form(&form).with_cookies(&self.cookies)).await?;
+        match self.follow(http, url, response).await? {
+            Destination::Code(code) => redeem(http, target, client, &code).await,
+            Destination::Page(_, response) => anyhow::bail!("login failed with status {}", response.status),
         }
     }
 
     /// Opens another application; a signed-in user gets a code without a prompt.
     pub(crate) async fn visit(&mut self, http: &mut Http, target: &Target, client: Client) -> Result<Value> {
         let url = request(target, client);
-        let answer = http.get(&url, Ask::plain().with_cookies(&self.cookies)).await?;
-        match self.follow(http, url, answer).await? {
-            Arrival::Code(code) => redeem(http, target, client, &code).await,
-            Arrival::Page(_, answer) => anyhow::bail!("no single sign-on: {}", answer.status),
+        let response = http.get(&url, HttpRequest::plain().with_cookies(&self.cookies)).await?;
+        match self.follow(http, url, response).await? {
+            Destination::Code(code) => redeem(http, target, client, &code).await,
+            Destination::Page(_, response) => anyhow::bail!("no single sign-on: {}", response.status),
         }
     }
 
-    async fn follow(&mut self, http: &mut Http, mut url: Url, mut answer: Answer) -> Result<Arrival> {
+    async fn follow(
+        &mut self,
+        http: &mut Http,
+        mut url: Url,
+        mut response: HttpResponse,
+    ) -> Result<Destination> {
         for _ in 0..MAX_REDIRECTS {
-            self.take_cookies(&answer);
-            if !answer.status.is_redirection() {
-                return Ok(Arrival::Page(url, answer));
+            self.take_cookies(&response);
+            if !response.status.is_redirection() {
+                return Ok(Destination::Page(url, response));
             }
-            url = url.join(answer.headers.get(header::LOCATION).context("no location")?.to_str()?)?;
+            url = url.join(response.headers.get(header::LOCATION).context("no location")?.to_str()?)?;
             if url.as_str().starts_with(CALLBACK) {
                 let code = url.query_pairs().find(|(name, _)| name == "code");
                 let code = code.with_context(|| format!("the redirect to {url} has no code"))?;
-                return Ok(Arrival::Code(code.1.into_owned()));
+                return Ok(Destination::Code(code.1.into_owned()));
             }
-            answer = http.get(&url, Ask::plain().with_cookies(&self.cookies)).await?;
+            response = http.get(&url, HttpRequest::plain().with_cookies(&self.cookies)).await?;
         }
         anyhow::bail!("too many redirects")
     }
 
-    fn take_cookies(&mut self, answer: &Answer) {
-        let lines = answer.headers.get_all(header::SET_COOKIE).iter();
+    fn take_cookies(&mut self, response: &HttpResponse) {
+        let lines = response.headers.get_all(header::SET_COOKIE).iter();
         for line in lines.filter_map(|line| line.to_str().ok()) {
             let pair = line.split(';').next().unwrap_or_default().trim();
             let name = pair.split('=').next().unwrap_or_default();
@@ -127,7 +132,7 @@ async fn redeem(http: &mut Http, target: &Target, client: Client, code: &str) ->
         ("code_verifier", VERIFIER),
     ];
     let tokens =
-        http.post(&target.token, Ask::form(&form).authorized(&client.basic())).await?.ok()?.json()?;
+        http.post(&target.token, HttpRequest::form(&form).authorized(&client.basic())).await?.ok()?.json()?;
     ensure!(tokens["id_token"].is_string(), "no ID token");
     Ok(tokens)
 }
@@ -145,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_form_says_where_it_goes() {
+    fn form_action_is_read_from_the_first_form() {
         let page =
             r#"<p>x</p><form id="a" action="/x?a=1&amp;b=2&#38;c=3" method="post"></form><form action="/y">"#;
         assert_eq!(form_action(page).as_deref(), Some("/x?a=1&b=2&c=3"));

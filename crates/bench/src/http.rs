@@ -23,7 +23,7 @@ pub(crate) struct Http {
 
 /// The headers and body of a request.
 #[derive(Debug, Default)]
-pub(crate) struct Ask<'a> {
+pub(crate) struct HttpRequest<'a> {
     /// `Authorization`.
     pub(crate) authorization: Option<&'a str>,
     /// `Cookie`.
@@ -34,13 +34,13 @@ pub(crate) struct Ask<'a> {
 
 /// A response with its complete body.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
 }
 
-impl<'a> Ask<'a> {
+impl<'a> HttpRequest<'a> {
     /// Creates a request without headers or body.
     pub(crate) fn plain() -> Self {
         Self::default()
@@ -67,35 +67,40 @@ impl<'a> Ask<'a> {
 }
 
 impl Http {
-    pub(crate) async fn get(&mut self, url: &Url, ask: Ask<'_>) -> Result<Answer> {
-        self.send(Method::GET, url, ask).await
+    pub(crate) async fn get(&mut self, url: &Url, content: HttpRequest<'_>) -> Result<HttpResponse> {
+        self.send(Method::GET, url, content).await
     }
 
-    pub(crate) async fn post(&mut self, url: &Url, ask: Ask<'_>) -> Result<Answer> {
-        self.send(Method::POST, url, ask).await
+    pub(crate) async fn post(&mut self, url: &Url, content: HttpRequest<'_>) -> Result<HttpResponse> {
+        self.send(Method::POST, url, content).await
     }
 
-    pub(crate) async fn send(&mut self, method: Method, url: &Url, ask: Ask<'_>) -> Result<Answer> {
+    pub(crate) async fn send(
+        &mut self,
+        method: Method,
+        url: &Url,
+        content: HttpRequest<'_>,
+    ) -> Result<HttpResponse> {
         let authority = authority(url)?;
         let path = &url[url::Position::BeforePath..url::Position::AfterQuery];
         let mut request = Request::builder().method(method).uri(path).header(header::HOST, &authority);
-        if let Some(authorization) = ask.authorization {
+        if let Some(authorization) = content.authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
-        if let Some(cookies) = ask.cookies {
+        if let Some(cookies) = content.cookies {
             request = request.header(header::COOKIE, cookies);
         }
-        let body = match ask.body {
+        let body = match content.body {
             Some((kind, body)) => {
                 request = request.header(header::CONTENT_TYPE, kind);
                 Bytes::from(body)
             }
             None => Bytes::new(),
         };
-        let answer = self.connection(authority).await?.send_request(request.body(Full::new(body))?).await?;
-        let (parts, body) = answer.into_parts();
+        let response = self.connection(authority).await?.send_request(request.body(Full::new(body))?).await?;
+        let (parts, body) = response.into_parts();
         let body = body.collect().await?.to_bytes();
-        Ok(Answer { status: parts.status, headers: parts.headers, body })
+        Ok(HttpResponse { status: parts.status, headers: parts.headers, body })
     }
 
     async fn connection(&mut self, authority: String) -> Result<&mut SendRequest<Full<Bytes>>> {
@@ -123,11 +128,11 @@ fn authority(url: &Url) -> Result<String> {
     Ok(format!("{host}:{port}"))
 }
 
-impl Answer {
+impl HttpResponse {
     /// Returns the response if its status is a success.
     pub(crate) fn ok(self) -> Result<Self> {
-        let told = String::from_utf8_lossy(&self.body[..self.body.len().min(300)]);
-        ensure!(self.status.is_success(), "status {}: {told}", self.status);
+        let excerpt = String::from_utf8_lossy(&self.body[..self.body.len().min(300)]);
+        ensure!(self.status.is_success(), "status {}: {excerpt}", self.status);
         Ok(self)
     }
 

@@ -18,13 +18,13 @@ use clap::Args;
 use keyraft_crypto::{encoding, random};
 use serde_json::{Value, json};
 
-use crate::{people, process, say, server::Server};
+use crate::{print_line, process, server::Server, user_search};
 
 /// The admin credentials.
 const ADMIN: (&str, &str) = ("admin", "a long walk for a benchmark");
 
 /// The number of new users whose rows PostgreSQL vacuums and analyzes per second.
-const USERS_TIDIED: u64 = 8_000;
+const USERS_VACUUMED_PER_SEC: u64 = 8_000;
 
 #[derive(Args, Debug)]
 pub(crate) struct Options {
@@ -55,7 +55,7 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
 }
 
 async fn measure(options: &Options, folder: &Path) -> Result<()> {
-    say(&format!("{}; load {}", process::machine(), process::load()));
+    print_line(&format!("{}; load {}", process::machine(), process::load()));
     let file = folder.join("crowd.json");
     write(&file, options.users)?;
     let key = encoding::base64(&random::bytes::<32>());
@@ -72,7 +72,7 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
         ensure!(keyraft(&["db", "migrate"]).status()?.success(), "failed to create the schema");
 
         if options.memory {
-            say(database.map_or("SQLite", |_| "PostgreSQL"));
+            print_line(database.map_or("SQLite", |_| "PostgreSQL"));
             memory::measure(&keyraft, folder, &file, options.users)?;
             continue;
         }
@@ -90,7 +90,7 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
         let report = String::from_utf8_lossy(&done.stdout);
         let whole = format!("{} users", options.users);
         ensure!(done.status.success() && report.contains(&whole), "not imported: {report}");
-        say(&format!(
+        print_line(&format!(
             "{}: {} users in {:.1} s, {:.0}/s{}",
             database.map_or("SQLite", |_| "PostgreSQL"),
             options.users,
@@ -104,10 +104,10 @@ async fn measure(options: &Options, folder: &Path) -> Result<()> {
         ensure!(made.success(), "failed to create the admin user");
         let url = database.map(|url| ("KEYRAFT_DB_URL", url));
         let variables: Vec<_> = url.into_iter().chain([("KEYRAFT_MASTER_KEY", key.as_str())]).collect();
-        let server = Server::over(&options.server, folder.join("data"), &variables, ADMIN).await?;
+        let server = Server::start_in(&options.server, folder.join("data"), &variables, ADMIN).await?;
         // Databases vacuum and analyze after this many new rows; wait, so that queries do not compete with that.
-        tokio::time::sleep(Duration::from_secs(options.users as u64 / USERS_TIDIED)).await;
-        people::ask(&server.peer(), ADMIN, options.users).await?;
+        tokio::time::sleep(Duration::from_secs(options.users as u64 / USERS_VACUUMED_PER_SEC)).await;
+        user_search::measure(&server.peer(), ADMIN, options.users).await?;
     }
     Ok(())
 }
@@ -121,21 +121,21 @@ fn write(path: &Path, users: usize) -> Result<()> {
         if number > 0 {
             file.write_all(b",")?;
         }
-        serde_json::to_writer(&mut file, &person(number))?;
+        serde_json::to_writer(&mut file, &user_representation(number))?;
     }
     file.write_all(br#"],"realm":"crowd","enabled":true,"groups":[{"name":"people"}]}"#)?;
     Ok(file.flush()?)
 }
 
-fn person(number: usize) -> Value {
+fn user_representation(number: usize) -> Value {
     let parameters = json!({"type": ["id"], "version": ["1.3"], "memory": ["7168"], "parallelism": ["1"],
                             "hashLength": ["32"]});
     let data = json!({"hashIterations": 5, "algorithm": "argon2", "additionalParameters": parameters});
     let secret = json!({
         "value": encoding::base64(&random::bytes::<32>()), "salt": encoding::base64(&random::bytes::<16>()),
     });
-    let (first, last) = people::names(number);
-    let username = people::username(number);
+    let (first, last) = user_search::names(number);
+    let username = user_search::username(number);
     json!({
         "username": username, "email": format!("{username}@example.com"),
         "firstName": first, "lastName": last, "enabled": true,

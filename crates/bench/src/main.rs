@@ -6,21 +6,21 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts of a few seconds are far below 2^52")]
 
-mod bare;
+mod baseline;
 mod browser;
 mod cluster;
-mod crowd;
 mod http;
 mod import;
 mod measure;
 mod peer;
-mod people;
 mod process;
 mod realms;
 mod scenario;
 mod server;
+mod session_memory;
 mod setup;
 mod table;
+mod user_search;
 mod worker;
 
 use std::{path::PathBuf, time::Duration};
@@ -29,13 +29,13 @@ use anyhow::{Result, ensure};
 use clap::{Args, Parser, Subcommand};
 
 use crate::{
-    bare::Work,
-    crowd::Growth,
-    measure::{Contender, Measured, Pace},
+    baseline::Workload,
+    measure::{Contender, Measurement, RunSettings},
     peer::Peer,
     scenario::Scenario,
     server::Server,
-    table::{Findings, Provider, count},
+    session_memory::Growth,
+    table::{Provider, Results, count},
 };
 
 /// `bench --server target/dist/keyraft --peer other=http://127.0.0.1:8480/realms/bench,4712`
@@ -43,14 +43,14 @@ use crate::{
 #[command(args_conflicts_with_subcommands = true)]
 struct Cli {
     #[command(subcommand)]
-    verb: Option<Verb>,
+    verb: Option<Benchmark>,
     #[command(flatten)]
     options: Options,
 }
 
 /// The other benchmarks.
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Benchmark {
     /// Measure a cluster of three nodes.
     Cluster(cluster::Options),
     /// Measure the import of a large realm, then user searches in it.
@@ -59,7 +59,7 @@ enum Verb {
     Realms(realms::Options),
     /// Run one node of the cluster benchmark.
     #[command(hide = true)]
-    Node(cluster::log::Place),
+    Node(cluster::log::NodeOptions),
 }
 
 #[derive(Args, Debug)]
@@ -115,40 +115,40 @@ fn main() -> Result<()> {
     let cli = Cli::parse();
     // The load generator shares the machine with the server, so it gets one thread. A node is itself being measured.
     let mut runtime = match cli.verb {
-        Some(Verb::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
-        Some(Verb::Cluster(_) | Verb::Import(_) | Verb::Realms(_)) | None => {
+        Some(Benchmark::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
+        Some(Benchmark::Cluster(_) | Benchmark::Import(_) | Benchmark::Realms(_)) | None => {
             tokio::runtime::Builder::new_current_thread()
         }
     };
     let runtime = runtime.enable_all().build()?;
     match cli.verb {
-        Some(Verb::Node(place)) => {
+        Some(Benchmark::Node(node)) => {
             let mut log = tokio::runtime::Builder::new_multi_thread();
             let log = log.worker_threads(1).enable_all().build()?;
-            runtime.block_on(cluster::log::serve(place, log.handle().clone()))
+            runtime.block_on(cluster::log::serve(node, log.handle().clone()))
         }
-        Some(Verb::Import(options)) => runtime.block_on(import::run(&options)),
-        Some(Verb::Realms(options)) => runtime.block_on(realms::run(&options)),
-        Some(Verb::Cluster(options)) => runtime.block_on(cluster::run(options)),
+        Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
+        Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
+        Some(Benchmark::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(run(cli.options)),
     }
 }
 
 async fn run(options: Options) -> Result<()> {
     let admin = (options.admin.as_str(), options.password.as_str());
-    let bare = Work::new()?.measure();
-    say(&format!("{}; CPU time of single operations:", process::machine()));
-    for (name, micros) in bare.rows() {
-        say(&format!("  {name:<48} {micros:>9.1} µs  {:>8.0}/s", 1e6 / micros));
+    let baseline = Workload::new()?.measure();
+    print_line(&format!("{}; CPU time of single operations:", process::machine()));
+    for (name, micros) in baseline.rows() {
+        print_line(&format!("  {name:<48} {micros:>9.1} µs  {:>8.0}/s", 1e6 / micros));
     }
     let mut peers = options.peers.clone();
     let (mut server, mut start_up) = (None, None);
     if let Some(binary) = &options.server {
         let (started, took) = Server::start(binary, admin).await?;
-        say(&format!(
+        print_line(&format!(
             "start to first token: {} ms on the first start, {} ms on a restart",
             took.first.as_millis(),
-            took.again.as_millis()
+            took.restart.as_millis()
         ));
         peers.insert(0, started.peer());
         (server, start_up) = (Some(started), Some(took));
@@ -162,8 +162,8 @@ async fn run(options: Options) -> Result<()> {
         _ => None,
     };
     drop(server);
-    let text = Findings { bare, start_up, scenarios, providers, growth }.markdown()?;
-    say(&format!("\n{text}"));
+    let text = Results { baseline, start_up, scenarios, providers, growth }.markdown()?;
+    print_line(&format!("\n{text}"));
     if let Some(path) = options.markdown {
         tokio::fs::write(path, text).await?;
     }
@@ -179,7 +179,7 @@ async fn providers(peers: &[Peer], scenarios: &[Scenario], options: &Options) ->
         let target = setup::target(peer, (&options.admin, &options.password)).await?;
         contenders.push(Contender { targets: vec![target], pids: vec![peer.pid] });
     }
-    let pace = Pace {
+    let settings = RunSettings {
         connections: options.connections.max(1),
         warm_up: Duration::from_secs_f64(options.warm_up),
         round: Duration::from_secs_f64(options.seconds),
@@ -187,12 +187,13 @@ async fn providers(peers: &[Peer], scenarios: &[Scenario], options: &Options) ->
     };
     let mut rates = vec![Vec::new(); peers.len()];
     for scenario in scenarios {
-        say(&format!("\n{}", scenario.name));
-        let came = measure::run(*scenario, &contenders, pace).await;
+        print_line(&format!("\n{}", scenario.name));
+        let came = measure::run(*scenario, &contenders, settings).await;
         for ((peer, measured), rates) in peers.iter().zip(came).zip(&mut rates) {
-            let told =
-                measured.as_ref().map_or_else(|error| format!("not measured: {error:#}"), Measured::told);
-            say(&format!("  {:<28} {told}", peer.name));
+            let summary = measured
+                .as_ref()
+                .map_or_else(|error| format!("not measured: {error:#}"), Measurement::summary);
+            print_line(&format!("  {:<28} {summary}", peer.name));
             rates.push(measured.ok());
         }
     }
@@ -204,16 +205,16 @@ async fn providers(peers: &[Peer], scenarios: &[Scenario], options: &Options) ->
 }
 
 async fn grow(peer: &Peer, admin: (&str, &str), options: &Options) -> Result<Growth> {
-    let growth = crowd::growth(peer, admin, options.sessions, options.connections).await?;
+    let growth = session_memory::growth(peer, admin, options.sessions, options.connections).await?;
     for (sessions, bytes) in [(0.0, growth.before)].iter().chain(&growth.points) {
-        say(&format!("  {:>9} sessions: {:>7.1} MiB resident", count(*sessions), bytes / 1_048_576.0));
+        print_line(&format!("  {:>9} sessions: {:>7.1} MiB resident", count(*sessions), bytes / 1_048_576.0));
     }
-    say(&format!("  {:.0} bytes per session with two clients", growth.slope()));
+    print_line(&format!("  {:.0} bytes per session with two clients", growth.slope()));
     Ok(growth)
 }
 
 #[expect(clippy::print_stdout, reason = "printing is what this program is for")]
-fn say(line: &str) {
+fn print_line(line: &str) {
     println!("{line}");
 }
 
@@ -224,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_well_made() {
+    fn cli_definition_is_valid() {
         Cli::command().debug_assert();
     }
 }

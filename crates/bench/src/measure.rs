@@ -12,7 +12,7 @@ use crate::{process, scenario::Scenario, setup::Target, table::count, worker::Wo
 
 /// The settings for running a scenario.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pace {
+pub(crate) struct RunSettings {
     /// Requests in flight.
     pub(crate) connections: usize,
     /// The warm-up time before measuring.
@@ -32,7 +32,7 @@ pub(crate) struct Contender {
 
 /// The result of a scenario.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Measured {
+pub(crate) struct Measurement {
     /// Operations per CPU-second of the provider, in the best round.
     pub(crate) per_cpu_second: f64,
     /// The same in the worst round.
@@ -41,9 +41,9 @@ pub(crate) struct Measured {
     pub(crate) per_second: f64,
 }
 
-impl Measured {
+impl Measurement {
     /// Formats the measurement as one line.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let Self { per_cpu_second: rate, worst, per_second } = self;
         format!(
             "{:>8} per CPU-second ({} at worst) {:>9.1} µs  {per_second:>7.0}/s wall",
@@ -58,15 +58,19 @@ impl Measured {
 /// equally.
 ///
 /// A contender's result is its first failed operation, if any, because a rate that includes failures is meaningless.
-pub(crate) async fn run(scenario: Scenario, contenders: &[Contender], pace: Pace) -> Vec<Result<Measured>> {
+pub(crate) async fn run(
+    scenario: Scenario,
+    contenders: &[Contender],
+    settings: RunSettings,
+) -> Vec<Result<Measurement>> {
     let mut all = Vec::new();
     for contender in contenders {
-        all.push(Runner::start(scenario, contender, pace).await);
+        all.push(Runner::start(scenario, contender, settings).await);
     }
-    for _ in 0..pace.rounds {
+    for _ in 0..settings.rounds {
         for runner in &mut all {
             if let Ok(running) = runner
-                && let Err(error) = running.round(pace.round).await
+                && let Err(error) = running.round(settings.round).await
             {
                 *runner = Err(error);
             }
@@ -79,18 +83,20 @@ pub(crate) async fn run(scenario: Scenario, contenders: &[Contender], pace: Pace
 struct Runner {
     pids: Vec<u32>,
     workers: Vec<Arc<Mutex<Worker>>>,
-    best: Measured,
+    best: Measurement,
 }
 
 impl Runner {
     /// Signs the workers in and warms the provider up.
-    async fn start(scenario: Scenario, contender: &Contender, pace: Pace) -> Result<Self> {
+    async fn start(scenario: Scenario, contender: &Contender, settings: RunSettings) -> Result<Self> {
         let mut workers = Vec::new();
-        for target in contender.targets.iter().cycle().take(scenario.operation.at_once(pace.connections)) {
+        for target in
+            contender.targets.iter().cycle().take(scenario.operation.concurrency(settings.connections))
+        {
             workers.push(Arc::new(Mutex::new(Worker::start(scenario, target.clone()).await?)));
         }
-        round(&workers, pace.warm_up).await?;
-        let best = Measured { worst: f64::INFINITY, ..Measured::default() };
+        round(&workers, settings.warm_up).await?;
+        let best = Measurement { worst: f64::INFINITY, ..Measurement::default() };
         Ok(Self { pids: contender.pids.clone(), workers, best })
     }
 
@@ -106,7 +112,7 @@ impl Runner {
         );
         let rate = done / cpu;
         if rate > self.best.per_cpu_second {
-            self.best = Measured { per_cpu_second: rate, per_second: done / wall, ..self.best };
+            self.best = Measurement { per_cpu_second: rate, per_second: done / wall, ..self.best };
         }
         self.best.worst = self.best.worst.min(rate);
         Ok(())

@@ -13,14 +13,14 @@ use anyhow::Context as _;
 const TICKS: f64 = 100.0;
 
 /// The time that a process has to exit before it is killed.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Stops a process with SIGTERM, as an operator would, so that it writes its files on exit.
 pub(crate) fn end(process: &mut Child) {
     // The standard library can send only SIGKILL. `kill` is a builtin of every shell, but not always a program.
     let _ = Command::new("sh").args(["-c", &format!("kill {}", process.id())]).status();
     let began = Instant::now();
-    while began.elapsed() < PATIENCE && matches!(process.try_wait(), Ok(None)) {
+    while began.elapsed() < TIMEOUT && matches!(process.try_wait(), Ok(None)) {
         std::thread::sleep(Duration::from_millis(5));
     }
     let _ = process.kill();

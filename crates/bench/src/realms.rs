@@ -19,8 +19,8 @@ use serde_json::{Map, Value, json};
 use url::Url;
 
 use crate::{
-    http::{Ask, Http},
-    process, say,
+    http::{Http, HttpRequest},
+    print_line, process,
     server::Server,
     setup,
 };
@@ -49,14 +49,14 @@ pub(crate) struct Options {
 
 /// Measures with `master` alone, imports the other realms, and measures again.
 pub(crate) async fn run(options: &Options) -> Result<()> {
-    say(&format!("{}; load {}", process::machine(), process::load()));
+    print_line(&format!("{}; load {}", process::machine(), process::load()));
     let folder = std::env::temp_dir().join(format!("keyraft-realms-{}", std::process::id()));
     let (data, files) = (folder.join("data"), folder.join("realms"));
     std::fs::create_dir_all(&data)?;
     let key = encoding::base64(&random::bytes::<32>());
     let url = options.database.as_deref().map(|url| ("KEYRAFT_DB_URL", url));
     let variables: Vec<_> = url.into_iter().chain([("KEYRAFT_MASTER_KEY", key.as_str())]).collect();
-    let mut server = Server::over(&options.server, data.clone(), &variables, ADMIN).await?;
+    let mut server = Server::start_in(&options.server, data.clone(), &variables, ADMIN).await?;
     let one = measure(options, &mut server, &variables, 1).await?;
 
     server.stop();
@@ -72,9 +72,9 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
     server.restart(&options.server, &variables, ADMIN).await?;
     let many = measure(options, &mut server, &variables, options.realms).await?;
 
-    say(&format!("\n| | 1 realm | {} realms |\n|---|---:|---:|", options.realms));
+    print_line(&format!("\n| | 1 realm | {} realms |\n|---|---:|---:|", options.realms));
     for ((name, one), (_, many)) in one.iter().zip(&many) {
-        say(&format!("| {name} | {one} | {many} |"));
+        print_line(&format!("| {name} | {one} | {many} |"));
     }
     drop(server);
     Ok(std::fs::remove_dir_all(folder)?)
@@ -104,9 +104,9 @@ async fn measure(
             let mut http = Http::default();
             let token = format!("Bearer {}", setup::admin_token(&mut http, &peer.url, ADMIN).await?);
             let began = Instant::now();
-            let answer = http.get(&url, Ask::plain().authorized(&token)).await?.ok()?;
+            let response = http.get(&url, HttpRequest::plain().authorized(&token)).await?.ok()?;
             best = best.min(began.elapsed());
-            let listed = answer.json()?.as_array().map_or(0, Vec::len);
+            let listed = response.json()?.as_array().map_or(0, Vec::len);
             ensure!(listed == usize::try_from(realms)?, "{listed} of {realms} realms are listed");
         }
         rows.push((name, format!("{} ms", best.as_millis())));

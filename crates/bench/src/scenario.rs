@@ -50,7 +50,7 @@ impl Scenario {
 impl Operation {
     /// Returns the maximum concurrency. One password hash saturates a core, and servers reject logins that would wait
     /// too long for one.
-    pub(crate) fn at_once(self, connections: usize) -> usize {
+    pub(crate) fn concurrency(self, connections: usize) -> usize {
         if self == Self::BrowserLogin { connections.min(4) } else { connections }
     }
 }

@@ -10,13 +10,13 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 
 use crate::{
-    http::{Ask, Http},
+    http::{Http, HttpRequest},
     peer::Peer,
     process, setup,
 };
 
 /// The time allowed for a start.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running server with an embedded database. It is stopped on drop.
 pub(crate) struct Server {
@@ -31,7 +31,7 @@ pub(crate) struct StartUp {
     /// With an empty folder, including the creation of the database and keys.
     pub(crate) first: Duration,
     /// With existing data.
-    pub(crate) again: Duration,
+    pub(crate) restart: Duration,
 }
 
 /// The times from the start of the process.
@@ -58,12 +58,12 @@ impl Server {
         let began = Instant::now();
         server.process = launch()?;
         server.first_token(admin).await?;
-        Ok((server, StartUp { first, again: began.elapsed() }))
+        Ok((server, StartUp { first, restart: began.elapsed() }))
     }
 
     /// Starts the binary on an existing folder with the given environment variables, and waits until it serves
     /// requests.
-    pub(crate) async fn over(
+    pub(crate) async fn start_in(
         binary: &Path,
         folder: PathBuf,
         variables: &[(&str, &str)],
@@ -92,7 +92,7 @@ impl Server {
         self.stop();
         let (began, url) = (Instant::now(), url::Url::parse(&format!("{}/robots.txt", self.peer().url))?);
         self.process = launch(binary, &self.folder, self.port, admin, variables)?;
-        while Http::default().get(&url, Ask::plain()).await.is_err() && began.elapsed() < PATIENCE {
+        while Http::default().get(&url, HttpRequest::plain()).await.is_err() && began.elapsed() < TIMEOUT {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
         let listening = began.elapsed();
@@ -112,7 +112,7 @@ impl Server {
             if let Some(status) = self.process.try_wait()? {
                 bail!("the server exited: {status}; see {}", self.folder.join("log").display());
             }
-            if began.elapsed() > PATIENCE {
+            if began.elapsed() > TIMEOUT {
                 return Err(error.context("the server does not respond"));
             }
             tokio::time::sleep(Duration::from_millis(2)).await;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
-    http::{Ask, Http},
+    http::{Http, HttpRequest},
     peer::Peer,
 };
 
@@ -26,18 +26,18 @@ pub(crate) struct Target {
 
 impl Target {
     /// Returns the same endpoints at one of several servers that share a public URL.
-    pub(crate) fn moved(&self, public: &str, to: &str) -> Result<Self> {
-        let moved = |url: &Url| -> Result<Url> {
+    pub(crate) fn with_base_url(&self, public: &str, to: &str) -> Result<Self> {
+        let with_base_url = |url: &Url| -> Result<Url> {
             let path =
                 url.as_str().strip_prefix(public).with_context(|| format!("{url} is not at {public}"))?;
             Ok(Url::parse(&format!("{to}{path}"))?)
         };
         Ok(Self {
-            authorization: moved(&self.authorization)?,
-            token: moved(&self.token)?,
-            introspection: self.introspection.as_ref().map(moved).transpose()?,
-            userinfo: self.userinfo.as_ref().map(moved).transpose()?,
-            jwks: moved(&self.jwks)?,
+            authorization: with_base_url(&self.authorization)?,
+            token: with_base_url(&self.token)?,
+            introspection: self.introspection.as_ref().map(with_base_url).transpose()?,
+            userinfo: self.userinfo.as_ref().map(with_base_url).transpose()?,
+            jwks: with_base_url(&self.jwks)?,
             discovery: self.discovery.clone(),
             has_password_grant: self.has_password_grant,
         })
@@ -62,7 +62,7 @@ pub(crate) const EDDSA: Client = Client { id: "bench-eddsa", alg: "EdDSA" };
 const CLIENTS: [Client; 4] = [BENCH, RS256, ES256, EDDSA];
 
 /// The user that exists at every provider.
-pub(crate) const PERSON: (&str, &str) = ("bench", "bench-password");
+pub(crate) const USER: (&str, &str) = ("bench", "bench-password");
 /// The redirect URI.
 pub(crate) const CALLBACK: &str = "http://127.0.0.1:9/cb";
 
@@ -75,7 +75,7 @@ impl Client {
 
 /// Reads the discovery document. If the URL has none, treats it as a server with realms and creates a realm there.
 pub(crate) async fn target(peer: &Peer, admin: (&str, &str)) -> Result<Target> {
-    if Http::default().get(&discovery(&peer.url)?, Ask::plain()).await?.status.is_success() {
+    if Http::default().get(&discovery(&peer.url)?, HttpRequest::plain()).await?.status.is_success() {
         return discover(&peer.url).await;
     }
     let bench = json!({
@@ -87,32 +87,34 @@ pub(crate) async fn target(peer: &Peer, admin: (&str, &str)) -> Result<Target> {
 /// Creates a realm with these settings, the clients and the user.
 pub(crate) async fn realm(peer: &Peer, admin: (&str, &str), settings: Value) -> Result<Target> {
     let name = settings["realm"].as_str().context("the settings have no realm name")?.to_owned();
-    let mut desk = Desk::open(&peer.url, admin).await?;
-    desk.make_realm(&name, settings).await?;
-    desk.post(&format!("realms/{name}/users"), person(PERSON.0)).await?;
+    let mut admin_client = AdminClient::open(&peer.url, admin).await?;
+    admin_client.create_realm(&name, settings).await?;
+    admin_client.post(&format!("realms/{name}/users"), user_representation(USER.0)).await?;
     discover(&format!("{}/realms/{name}", peer.url)).await
 }
 
 /// Creates a realm for tens of thousands of sessions: many users, with the cheapest password hash that a policy allows.
-pub(crate) async fn crowd(peer: &Peer, admin: (&str, &str), people: u64) -> Result<Target> {
+pub(crate) async fn large_realm(peer: &Peer, admin: (&str, &str), users: u64) -> Result<Target> {
     let realm = json!({
         "realm": "bench-crowd", "enabled": true, "ssoSessionIdleTimeout": 36000, "accessTokenLifespan": 3600,
         "passwordPolicy": "hashAlgorithm(pbkdf2-sha256) and hashIterations(1)",
     });
-    let mut desk = Desk::open(&peer.url, admin).await?;
-    desk.make_realm("bench-crowd", realm).await?;
-    for number in 0..people {
+    let mut admin_client = AdminClient::open(&peer.url, admin).await?;
+    admin_client.create_realm("bench-crowd", realm).await?;
+    for number in 0..users {
         // The admin token expires after a minute, which a busy machine may need for a few hundred users.
         if number % 50 == 0 {
-            desk = Desk::open(&peer.url, admin).await?;
+            admin_client = AdminClient::open(&peer.url, admin).await?;
         }
-        desk.post("realms/bench-crowd/users", person(&crowd_name(number))).await?;
+        admin_client
+            .post("realms/bench-crowd/users", user_representation(&numbered_username(number)))
+            .await?;
     }
     discover(&format!("{}/realms/bench-crowd", peer.url)).await
 }
 
 /// Returns the username of a user of the large realm.
-pub(crate) fn crowd_name(number: u64) -> String {
+pub(crate) fn numbered_username(number: u64) -> String {
     format!("person-{number}")
 }
 
@@ -123,7 +125,7 @@ fn discovery(issuer: &str) -> Result<Url> {
 
 async fn discover(issuer: &str) -> Result<Target> {
     let discovery = discovery(issuer)?;
-    let document = Http::default().get(&discovery, Ask::plain()).await?.ok()?.json()?;
+    let document = Http::default().get(&discovery, HttpRequest::plain()).await?.ok()?.json()?;
     let endpoint = |name: &str| {
         document
             .get(name)
@@ -144,13 +146,13 @@ async fn discover(issuer: &str) -> Result<Target> {
 }
 
 /// A client of Keycloak's admin API.
-struct Desk {
+struct AdminClient {
     http: Http,
     base: String,
     token: String,
 }
 
-impl Desk {
+impl AdminClient {
     async fn open(base: &str, (username, password): (&str, &str)) -> Result<Self> {
         let mut http = Http::default();
         let token = admin_token(&mut http, base, (username, password)).await?;
@@ -158,7 +160,7 @@ impl Desk {
     }
 
     /// Creates the realm with the clients, replacing any realm of that name.
-    async fn make_realm(&mut self, name: &str, realm: Value) -> Result<()> {
+    async fn create_realm(&mut self, name: &str, realm: Value) -> Result<()> {
         let old = self.send(Method::DELETE, &format!("realms/{name}"), None).await?;
         ensure!(old.is_success() || old == 404, "cannot delete the old realm {name}: {old}");
         self.post("realms", realm).await?;
@@ -179,12 +181,13 @@ impl Desk {
         document: Option<Value>,
     ) -> Result<hyper::StatusCode> {
         let url = Url::parse(&format!("{}/admin/{path}", self.base))?;
-        let ask = document.as_ref().map_or_else(Ask::plain, Ask::json).authorized(&self.token);
-        let answer = self.http.send(method, &url, ask).await?;
+        let ask =
+            document.as_ref().map_or_else(HttpRequest::plain, HttpRequest::json).authorized(&self.token);
+        let response = self.http.send(method, &url, ask).await?;
         if document.is_some() {
-            return Ok(answer.ok().with_context(|| path.to_owned())?.status);
+            return Ok(response.ok().with_context(|| path.to_owned())?.status);
         }
-        Ok(answer.status)
+        Ok(response.status)
     }
 }
 
@@ -197,8 +200,9 @@ pub(crate) async fn admin_token(http: &mut Http, base: &str, admin: (&str, &str)
         ("username", admin.0),
         ("password", admin.1),
     ];
-    let answer = http.post(&url, Ask::form(&form)).await?.ok().context("the administrator cannot sign in")?;
-    Ok(answer.json()?["access_token"].as_str().context("no access token")?.to_owned())
+    let response =
+        http.post(&url, HttpRequest::form(&form)).await?.ok().context("the administrator cannot sign in")?;
+    Ok(response.json()?["access_token"].as_str().context("no access token")?.to_owned())
 }
 
 fn client_document(client: Client) -> Value {
@@ -213,10 +217,10 @@ fn client_document(client: Client) -> Value {
     })
 }
 
-fn person(name: &str) -> Value {
+fn user_representation(name: &str) -> Value {
     json!({
         "username": name, "enabled": true, "email": format!("{name}@example.com"), "emailVerified": true,
         "firstName": "Ben", "lastName": "Bench",
-        "credentials": [{ "type": "password", "value": PERSON.1 }],
+        "credentials": [{ "type": "password", "value": USER.1 }],
     })
 }

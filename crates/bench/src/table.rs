@@ -3,12 +3,15 @@
 
 use std::fmt::{self, Write as _};
 
-use crate::{bare::Bare, crowd::Growth, measure::Measured, process, scenario::Scenario, server::StartUp};
+use crate::{
+    baseline::Baseline, measure::Measurement, process, scenario::Scenario, server::StartUp,
+    session_memory::Growth,
+};
 
 /// The results of one run.
 #[derive(Debug)]
-pub(crate) struct Findings {
-    pub(crate) bare: Bare,
+pub(crate) struct Results {
+    pub(crate) baseline: Baseline,
     pub(crate) start_up: Option<StartUp>,
     pub(crate) scenarios: Vec<Scenario>,
     /// The first is the one that the others are compared with.
@@ -22,12 +25,12 @@ pub(crate) struct Findings {
 pub(crate) struct Provider {
     pub(crate) name: String,
     /// The result of each scenario; `None` for an unsupported one.
-    pub(crate) rates: Vec<Option<Measured>>,
+    pub(crate) rates: Vec<Option<Measurement>>,
     /// Resident bytes before the scenarios and after them.
     pub(crate) resident: (f64, f64),
 }
 
-impl Findings {
+impl Results {
     /// Formats the results as Markdown.
     ///
     /// # Errors
@@ -44,8 +47,9 @@ impl Findings {
             let mut rates = self.providers.iter().map(|provider| provider.rates[row]);
             let first = rates.next().flatten();
             let ours = first.map(|measured| measured.per_cpu_second);
-            let theirs: String =
-                rates.map(|other| against(ours, other.map(|measured| measured.per_cpu_second))).collect();
+            let theirs: String = rates
+                .map(|other| comparison_cell(ours, other.map(|measured| measured.per_cpu_second)))
+                .collect();
             writeln!(text, "| {} | {} |{theirs}", scenario.name, ours.map_or_else(|| "–".into(), count))?;
         }
         let cells = |bytes: fn(&Provider) -> f64| -> String {
@@ -64,16 +68,16 @@ impl Findings {
             );
             writeln!(text, "| {name} | {} |{rest}", count(growth.slope()))?;
         }
-        if let Some(StartUp { first, again }) = self.start_up {
+        if let Some(StartUp { first, restart }) = self.start_up {
             writeln!(
                 text,
                 "| first start to first token (creates keys and tables) | {} ms |{rest}",
                 first.as_millis()
             )?;
-            writeln!(text, "| restart to first token | {} ms |{rest}", again.as_millis())?;
+            writeln!(text, "| restart to first token | {} ms |{rest}", restart.as_millis())?;
         }
         writeln!(text, "\nHardware: {}. CPU time of single operations on it:\n", process::machine())?;
-        for (name, micros) in self.bare.rows() {
+        for (name, micros) in self.baseline.rows() {
             writeln!(text, "- {name}: {}", duration(micros))?;
         }
         Ok(text)
@@ -81,7 +85,7 @@ impl Findings {
 }
 
 /// Formats another provider's rate, and the ratio of the first provider's rate to it.
-fn against(ours: Option<f64>, theirs: Option<f64>) -> String {
+fn comparison_cell(ours: Option<f64>, theirs: Option<f64>) -> String {
     match (ours, theirs) {
         (Some(ours), Some(theirs)) => format!(" {} ({:.1}×) |", count(theirs), ours / theirs),
         (None, Some(theirs)) => format!(" {} |", count(theirs)),
@@ -115,29 +119,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_read_at_a_glance() {
+    fn numbers_are_formatted_for_readability() {
         assert_eq!([count(7.4), count(999.6), count(1_234_567.0)], ["7", "1,000", "1,234,567"]);
         assert_eq!([duration(641.2), duration(12_345.0)], ["641 µs", "12.3 ms"]);
-        assert_eq!(against(Some(100.0), Some(40.0)), " 40 (2.5×) |");
-        assert_eq!(against(Some(100.0), None), " – |");
+        assert_eq!(comparison_cell(Some(100.0), Some(40.0)), " 40 (2.5×) |");
+        assert_eq!(comparison_cell(Some(100.0), None), " – |");
     }
 
     #[test]
     fn every_row_has_one_cell_per_provider() {
         let provider = |name: &str, per_cpu_second| Provider {
             name: name.to_owned(),
-            rates: vec![Some(Measured { per_cpu_second, ..Measured::default() })],
+            rates: vec![Some(Measurement { per_cpu_second, ..Measurement::default() })],
             resident: (1_048_576.0, 2_097_152.0),
         };
-        let findings = Findings {
-            bare: Bare::default(),
+        let results = Results {
+            baseline: Baseline::default(),
             start_up: None,
             scenarios: vec![Scenario::ALL[0]],
             providers: vec![provider("one", 100.0), provider("two", 40.0)],
             growth: None,
         };
 
-        let text = findings.markdown().expect("text");
+        let text = results.markdown().expect("text");
 
         assert_eq!(
             text.lines().take_while(|line| !line.is_empty()).collect::<Vec<_>>(),

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use crate::{
     browser::Browser,
-    http::{Ask, Http},
+    http::{Http, HttpRequest},
     scenario::{Operation, Scenario},
-    setup::{PERSON, Target},
+    setup::{Target, USER},
 };
 
 /// A worker with its own session and tokens.
@@ -42,7 +42,7 @@ impl Worker {
 
     async fn sign_in(&mut self) -> Result<()> {
         let tokens = if self.target.has_password_grant {
-            let (username, password) = PERSON;
+            let (username, password) = USER;
             let form = [
                 ("grant_type", "password"),
                 ("scope", "openid"),
@@ -52,7 +52,7 @@ impl Worker {
             self.token(&form).await?
         } else {
             let Self { http, target, scenario, .. } = self;
-            Browser::default().sign_in(http, target, scenario.client, PERSON.0).await?
+            Browser::default().sign_in(http, target, scenario.client, USER.0).await?
         };
         self.access_token = text(&tokens, "access_token")?;
         self.bearer = format!("Bearer {}", self.access_token);
@@ -77,15 +77,16 @@ impl Worker {
             }
             Operation::Introspection => {
                 let url = self.target.introspection.as_ref().context("no introspection endpoint")?;
-                let ask = Ask::form(&[("token", &self.access_token)]).authorized(&self.basic);
-                let answer = self.http.post(url, ask).await?.ok()?.json()?;
-                ensure!(answer["active"] == true, "not active");
+                let ask = HttpRequest::form(&[("token", &self.access_token)]).authorized(&self.basic);
+                let response = self.http.post(url, ask).await?.ok()?.json()?;
+                ensure!(response["active"] == true, "not active");
                 Ok(())
             }
             Operation::Userinfo => {
                 let url = self.target.userinfo.as_ref().context("no userinfo endpoint")?;
-                let answer = self.http.get(url, Ask::plain().authorized(&self.bearer)).await?.ok()?;
-                ensure!(answer.text()?.contains("\"sub\""), "nobody");
+                let response =
+                    self.http.get(url, HttpRequest::plain().authorized(&self.bearer)).await?.ok()?;
+                ensure!(response.text()?.contains("\"sub\""), "nobody");
                 Ok(())
             }
             Operation::LoginPage => {
@@ -96,18 +97,18 @@ impl Worker {
             }
             Operation::BrowserLogin => {
                 let Self { http, target, scenario, .. } = self;
-                Browser::default().sign_in(http, target, scenario.client, PERSON.0).await?;
+                Browser::default().sign_in(http, target, scenario.client, USER.0).await?;
                 Ok(())
             }
-            Operation::Jwks => self.http.get(&self.target.jwks, Ask::plain()).await?.ok().map(|_| ()),
+            Operation::Jwks => self.http.get(&self.target.jwks, HttpRequest::plain()).await?.ok().map(|_| ()),
             Operation::Discovery => {
-                self.http.get(&self.target.discovery, Ask::plain()).await?.ok().map(|_| ())
+                self.http.get(&self.target.discovery, HttpRequest::plain()).await?.ok().map(|_| ())
             }
         }
     }
 
     async fn token(&mut self, form: &[(&str, &str)]) -> Result<Value> {
-        let ask = Ask::form(form).authorized(&self.basic);
+        let ask = HttpRequest::form(form).authorized(&self.basic);
         self.http.post(&self.target.token, ask).await?.ok()?.json()
     }
 

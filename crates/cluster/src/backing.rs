@@ -17,7 +17,7 @@ use crate::{
 pub enum BackingError {
     /// The database is unreachable or did not respond, so the result is unknown.
     #[error("the database is unavailable")]
-    Away(#[source] Box<dyn std::error::Error + Send + Sync>),
+    Unavailable(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The database rejected the operation and would reject a retry as well.
     #[error("the database rejected the operation")]
     Refused(#[source] Box<dyn std::error::Error + Send + Sync>),
@@ -45,7 +45,7 @@ pub enum Flushed {
 
 /// Session rows read from the database.
 #[derive(Clone, Debug, Default)]
-pub struct Answer {
+pub struct FoundRows {
     /// The rows found, including those of ended sessions.
     pub rows: Vec<LoadRow>,
     /// The value of the position row before the rows were read.
@@ -54,7 +54,7 @@ pub struct Answer {
 
 /// The realm, user or client whose sessions are listed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Whose {
+pub enum SessionOwner {
     /// All sessions of a realm.
     Realm(RealmId),
     /// The sessions of a user.
@@ -72,19 +72,23 @@ pub trait Backing: Send + Sync + fmt::Debug + 'static {
     fn position(&self) -> BoxFuture<'_, Result<Option<Version>, BackingError>>;
 
     /// Reads the rows of sessions, and then the fences of their realms and users.
-    fn find(&self, sessions: Vec<(String, Kind)>) -> BoxFuture<'_, Result<Answer, BackingError>>;
+    fn find(&self, sessions: Vec<(String, Kind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>>;
 
     /// Lists at most `limit` of the owner's sessions that are live at `now`, ordered by user and session ID, starting
     /// after `after`.
     fn list(
         &self,
-        whose: Whose,
+        owner: SessionOwner,
         kind: Kind,
         now: UnixMs,
         page: (Option<(UserId, String)>, usize),
-    ) -> BoxFuture<'_, Result<Answer, BackingError>>;
+    ) -> BoxFuture<'_, Result<FoundRows, BackingError>>;
 
     /// Reads at most `limit` rows of unsettled logout notifications, ordered by ID, starting after `after`. See
     /// [`Row::of_stored_notification`].
-    fn notices(&self, after: Option<u64>, limit: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>>;
+    fn notifications(
+        &self,
+        after: Option<u64>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Vec<Row>, BackingError>>;
 }

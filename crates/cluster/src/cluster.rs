@@ -149,7 +149,7 @@ impl Cluster {
             };
             let persist = match backing {
                 Some(backing) => {
-                    engine.serve_rows(Arc::clone(&backing));
+                    engine.serve_database_check(Arc::clone(&backing));
                     let started = Persist::start(engine.proposer(), &shared, &backing, is_alone).await;
                     Some(Arc::new(started?))
                 }
@@ -170,7 +170,7 @@ impl Cluster {
         check(&command)?;
         let Some(persist) = &self.persist else { return self.engine.write(command).await };
         self.check_begun()?;
-        for _ in 0..LOADS {
+        for _ in 0..MAX_LOAD_ATTEMPTS {
             match self.engine.write(command.clone()).await? {
                 Outcome::NotLoaded { key: RowKey::Session { sid, kind } } => {
                     persist.loader.load(&[(sid, kind)], None).await?;
@@ -178,12 +178,12 @@ impl Cluster {
                 outcome => return Ok(outcome),
             }
         }
-        Err(Error::unsettled())
+        Err(Error::evicted_repeatedly())
     }
 
     /// Fails until it is known whether a lost log left rows in the database.
     fn check_begun(&self) -> Result<(), Error> {
-        if self.has_begun() { Ok(()) } else { Err(Error::unasked()) }
+        if self.has_begun() { Ok(()) } else { Err(Error::database_not_checked()) }
     }
 
     /// Whether it is known which sessions the database may hold.
@@ -193,7 +193,7 @@ impl Cluster {
 
     /// Returns the row loader.
     pub(crate) fn loader(&self) -> Result<&Loader, Error> {
-        self.persist.as_ref().map(|persist| &persist.loader).ok_or_else(Error::unsettled)
+        self.persist.as_ref().map(|persist| &persist.loader).ok_or_else(Error::evicted_repeatedly)
     }
 
     pub(crate) fn shared(&self) -> &Arc<Shared> {
@@ -227,14 +227,14 @@ impl Cluster {
     /// applied what was committed by then.
     ///
     /// If this is false, nothing may be served that depends on sessions or on changes by administrators.
-    pub fn is_informed(&self) -> bool {
-        self.engine.is_informed()
+    pub fn has_recent_leader_contact(&self) -> bool {
+        self.engine.has_recent_leader_contact()
     }
 
     /// Like [`Self::has_recent_leader_contact`], but waits until the entries known to be committed are applied. Returns
     /// `false` within 1.5 s if the contact expires first.
-    pub async fn informed(&self) -> bool {
-        self.engine.informed().await
+    pub async fn wait_until_current(&self) -> bool {
+        self.engine.wait_until_current().await
     }
 
     /// Transfers leadership if this node is the leader, and waits at most 2 s for the new leader.
@@ -272,7 +272,7 @@ impl Cluster {
 }
 
 /// The maximum number of attempts for a command whose session has to be loaded first.
-const LOADS: u32 = 3;
+const MAX_LOAD_ATTEMPTS: u32 = 3;
 
 /// The maximum encoded size of a command. Endpoints enforce lower limits; this one protects readers of the log.
 const COMMAND_BYTES_MAX: usize = 64 << 10;

@@ -37,7 +37,7 @@ pub enum Error {
     Refused(String),
     /// Data that only the database holds cannot be read now.
     #[error("sessions that are not in memory cannot be read")]
-    Away(#[source] BackingError),
+    Unavailable(#[source] BackingError),
     /// The data folder cannot be read or written.
     #[error("cluster storage failed")]
     Storage(#[source] std::io::Error),
@@ -53,12 +53,14 @@ pub enum Error {
 
 impl Error {
     /// Creates the error for a new cluster that has not checked its database yet.
-    pub(crate) fn unasked() -> Self {
-        Self::Away(BackingError::Away("the database has not been checked for sessions yet".into()))
+    pub(crate) fn database_not_checked() -> Self {
+        Self::Unavailable(BackingError::Unavailable(
+            "the database has not been checked for sessions yet".into(),
+        ))
     }
 
     /// Creates the error for a session that was loaded repeatedly and was gone each time.
-    pub(crate) fn unsettled() -> Self {
-        Self::Away(BackingError::Away("sessions do not stay in memory".into()))
+    pub(crate) fn evicted_repeatedly() -> Self {
+        Self::Unavailable(BackingError::Unavailable("sessions do not stay in memory".into()))
     }
 }

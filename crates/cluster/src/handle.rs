@@ -97,7 +97,7 @@ pub fn slot_of_user(realm: &RealmId, user: &UserId) -> u16 {
 }
 
 /// Returns a user's slot and the tag that indexes the user within it.
-pub(crate) fn place_of_user(realm: &RealmId, user: &UserId) -> (u16, [u8; 4]) {
+pub(crate) fn slot_and_tag_of_user(realm: &RealmId, user: &UserId) -> (u16, [u8; 4]) {
     let hash = digest([realm.as_str().as_bytes(), user.as_str().as_bytes()]);
     (first_ten_bits(&hash), [hash[2], hash[3], hash[4], hash[5]])
 }
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_handle_carries_the_slot_of_its_user() {
+    fn session_id_encodes_the_slot_of_its_user() {
         let (realm, user) = (RealmId::from("lab"), UserId::from("alice"));
 
         let sid = new_sid(&realm, &user);
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_handle_has_no_slot() {
+    fn malformed_session_id_has_no_slot() {
         for text in
             ["", "short", "AAAAAAAAAAAAAAAAAAAAAAA=", "AAAAAAAAAAAAAAAAAAAAAAAAA", "ÄAAAAAAAAAAAAAAAAAAAAAA"]
         {

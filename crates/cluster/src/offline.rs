@@ -47,7 +47,7 @@ pub async fn recover(
 ) -> Result<Recovered, Error> {
     let opened = rewrite(folder.to_owned()).await?;
     let identity = opened.identity().clone();
-    let Some(seat) = identity.seat.clone().filter(|_| identity.is_formed) else {
+    let Some(member_identity) = identity.member_identity.clone().filter(|_| identity.is_formed) else {
         return Err(Error::Refused("the data folder does not belong to a cluster".to_owned()));
     };
     let away = |error| Error::Storage(io::Error::other(error));
@@ -55,7 +55,7 @@ pub async fn recover(
     let is_mine =
         |row: &ClusterRow| matches!(row.founders.as_slice(), [one] if one.incarnation == incarnation);
     let newest = registry.read().await.map_err(away)?;
-    let begun = newest.as_ref().filter(|row| row.epoch > seat.epoch);
+    let begun = newest.as_ref().filter(|row| row.epoch > member_identity.epoch);
     let epoch = match begun {
         // An earlier attempt came this far.
         Some(row) if is_mine(row) => row.epoch,
@@ -63,7 +63,7 @@ pub async fn recover(
             let names = row.members.join(", ");
             return Err(Error::Refused(format!("epoch {} was begun already, by {names}", row.epoch)));
         }
-        None => newest.map_or(0, |row| row.epoch).max(seat.epoch) + 1,
+        None => newest.map_or(0, |row| row.epoch).max(member_identity.epoch) + 1,
     };
     let id = founder_id(epoch, 0);
     let founder = Founder {
@@ -83,7 +83,7 @@ pub async fn recover(
         return Err(Error::Refused(format!("epoch {} was begun by another node just now", won.epoch)));
     }
     let member = Member::new(survivor.name.clone(), survivor.addr.clone());
-    let Rewritten { entries } = opened.sole(&survivor.cluster, epoch, id, member).await?;
+    let Rewritten { entries } = opened.make_sole_member(&survivor.cluster, epoch, id, member).await?;
     Ok(Recovered { epoch, entries })
 }
 
@@ -110,10 +110,10 @@ pub fn set_aside(folder: &Path) -> Result<Option<PathBuf>, Error> {
     let lock = crate::engine::offline::lock(folder).map_err(Error::Storage)?;
     let name = folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let free = (1..u32::MAX).map(|number| folder.with_file_name(format!("{name}.aside-{number}")));
-    let place = free.into_iter().find(|place| !place.exists());
-    let place =
-        place.ok_or_else(|| Error::Refused("there is no free name to move the data to".to_owned()))?;
-    fs::rename(folder, &place).map_err(Error::Storage)?;
+    let destination = free.into_iter().find(|destination| !destination.exists());
+    let destination =
+        destination.ok_or_else(|| Error::Refused("there is no free name to move the data to".to_owned()))?;
+    fs::rename(folder, &destination).map_err(Error::Storage)?;
     drop(lock);
-    Ok(Some(place))
+    Ok(Some(destination))
 }

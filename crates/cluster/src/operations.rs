@@ -25,11 +25,11 @@ pub enum Operation {
 
 /// The handle for operator commands, passed to a node in its settings. Clones refer to the same node.
 #[derive(Clone, Debug, Default)]
-pub struct Operators(Arc<OnceLock<Weak<Members>>>);
+pub struct OperatorHandle(Arc<OnceLock<Weak<Members>>>);
 
-impl Operators {
+impl OperatorHandle {
     /// Binds the handle to a node.
-    pub(crate) fn lead_to(&self, members: &Arc<Members>) {
+    pub(crate) fn bind_to(&self, members: &Arc<Members>) {
         // Only one node opens with these settings; a second would have its own.
         drop(self.0.set(Arc::downgrade(members)));
     }
@@ -43,7 +43,7 @@ impl Operators {
     /// # Errors
     /// [`Error::Stopped`] before the node has begun to open, and after it was closed.
     pub fn status(&self) -> BoxFuture<'_, Result<Status, Error>> {
-        Box::pin(async move { Ok(self.members()?.overall().await) })
+        Box::pin(async move { Ok(self.members()?.cluster_status().await) })
     }
 
     /// Returns the reason this node is not ready; `None` if it is ready. Reads only this node's memory.
@@ -80,7 +80,7 @@ impl Cluster {
     /// Returns the cluster's status; see [`OperatorHandle::status`]. `None` on a standalone node.
     pub async fn status(&self) -> Option<Status> {
         match self.members() {
-            Some(members) => Some(members.overall().await),
+            Some(members) => Some(members.cluster_status().await),
             None => None,
         }
     }

@@ -6,8 +6,8 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use crate::{
-    Applied, Cluster, CopySource, Error, View,
-    backing::Whose,
+    Applied, CacheSource, Cluster, Error, View,
+    backing::SessionOwner,
     command::{ChangeRecord, Used},
     session::{Kind, UserSession},
     view::Found,
@@ -52,7 +52,7 @@ impl Cluster {
             }
             self.loader()?.load(&[(sid.to_owned(), kind)], used).await?;
         }
-        Err(Error::unsettled())
+        Err(Error::evicted_repeatedly())
     }
 
     /// Like [`Cluster::view`], but loads the user's sessions first.
@@ -76,21 +76,21 @@ impl Cluster {
     /// As [`Cluster::view_of`].
     pub async fn page(
         &self,
-        whose: &Whose,
+        owner: &SessionOwner,
         kind: Kind,
         (first, max): (usize, usize),
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         let view = self.view().await?;
-        let (realm, (mut found, known)) = match whose {
-            Whose::Realm(realm) => {
+        let (realm, (mut found, known)) = match owner {
+            SessionOwner::Realm(realm) => {
                 let count = view.count_of_realm(realm, kind);
                 (realm, (view.page_of_realm(realm, kind, (first, max)), count))
             }
-            Whose::Client(realm, client) => {
+            SessionOwner::Client(realm, client) => {
                 let count = view.count_of_client(realm, client, kind);
                 (realm, (view.page_of_client(realm, client, kind, (first, max)), count))
             }
-            Whose::User(realm, user) => {
+            SessionOwner::User(realm, user) => {
                 let all = view.sessions_of_user(realm, user, kind);
                 let count = all.len() as u64;
                 (realm, (all.into_iter().skip(first).take(max).collect(), count))
@@ -100,7 +100,7 @@ impl Cluster {
             return Ok(found);
         }
         let mut skipped = usize::try_from(known).unwrap_or(usize::MAX);
-        let stored = self.loader()?.visit(whose, kind, &view, |session| {
+        let stored = self.loader()?.visit(owner, kind, &view, |session| {
             if skipped < first {
                 skipped += 1;
             } else {
@@ -125,8 +125,8 @@ impl Cluster {
         let view = self.view().await?;
         let mut count = view.count_of_client(realm, client, kind);
         if view.may_be_stored_of_realm(realm) {
-            let whose = Whose::Client(realm.clone(), client.clone());
-            let stored = self.loader()?.visit(&whose, kind, &view, |_| {
+            let owner = SessionOwner::Client(realm.clone(), client.clone());
+            let stored = self.loader()?.visit(&owner, kind, &view, |_| {
                 count += 1;
                 ControlFlow::Continue(())
             });
@@ -148,9 +148,9 @@ impl Cluster {
         }
         let known = known.into_iter().map(|(client, online, offline)| (client, (online, offline)));
         let mut counts: BTreeMap<ClientUuid, (u64, u64)> = known.collect();
-        let whose = Whose::Realm(realm.clone());
+        let owner = SessionOwner::Realm(realm.clone());
         for kind in [Kind::Online, Kind::Offline] {
-            let stored = self.loader()?.visit(&whose, kind, &view, |session| {
+            let stored = self.loader()?.visit(&owner, kind, &view, |session| {
                 for client in session.clients.keys().cloned() {
                     let (online, offline) = counts.entry(client).or_default();
                     *(if kind == Kind::Online { online } else { offline }) += 1;
@@ -195,13 +195,13 @@ impl Cluster {
     }
 
     /// Returns the documents that other members have cached under this key, in their stored form.
-    pub fn ask_copies(&self, key: Vec<u8>) -> BoxFuture<'_, Vec<Vec<u8>>> {
-        Box::pin(self.engine().ask_copies(key))
+    pub fn fetch_from_peer_caches(&self, key: Vec<u8>) -> BoxFuture<'_, Vec<Vec<u8>>> {
+        Box::pin(self.engine().fetch_from_peer_caches(key))
     }
 
     /// Serves this node's cache to the other members, which query it while the database is unavailable.
-    pub fn serve_copies(&self, source: Arc<dyn CopySource>) {
-        self.engine().serve_copies(source);
+    pub fn serve_cache(&self, source: Arc<dyn CacheSource>) {
+        self.engine().serve_cache(source);
     }
 
     /// Waits until every member has applied the writes acknowledged before this call. Members that are unresponsive for

@@ -11,7 +11,7 @@ use std::{
 use crate::{
     command::Outcome,
     machine::{Entry, State, skips::Skips, usage::Map},
-    time::{Begin, LeaderTime},
+    time::{LeaderTime, LeadershipStart},
 };
 
 /// The applied state and the leader's time.
@@ -94,7 +94,7 @@ impl Shared {
     /// If this node's clock disagrees with its peers', `members` makes it give up leadership; until then it uses their
     /// time.
     pub(crate) fn begin_leadership(&self, is_first: bool) {
-        let begin = if is_first { Begin::AfterFullStop } else { Begin::Among };
+        let begin = if is_first { LeadershipStart::AfterFullStop } else { LeadershipStart::AfterFailover };
         if let Err(error) = self.time.take_over(self.read().clock, begin) {
             tracing::error!(%error, "this node is the leader but its clock disagrees with its peers'; using their time");
         }

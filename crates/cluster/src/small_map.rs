@@ -12,7 +12,7 @@ use serde::{
 };
 
 /// The maximum number of entries preallocated from an untrusted size hint. More are allocated as they arrive.
-const HANDFUL: usize = 32;
+const MAX_PREALLOCATED: usize = 32;
 
 /// A sorted map in a single exactly sized allocation.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -66,7 +66,7 @@ impl<K: Ord, V> SmallMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.place(key).ok().map(|place| &self.0[place].1)
+        self.position(key).ok().map(|position| &self.0[position].1)
     }
 
     /// Returns the value of a key mutably.
@@ -74,7 +74,7 @@ impl<K: Ord, V> SmallMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.place(key).ok().map(|place| &mut self.0[place].1)
+        self.position(key).ok().map(|position| &mut self.0[position].1)
     }
 
     /// Whether the key is present.
@@ -82,7 +82,7 @@ impl<K: Ord, V> SmallMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.place(key).is_ok()
+        self.position(key).is_ok()
     }
 
     /// Inserts a value and returns the one it replaces.
@@ -93,11 +93,11 @@ impl<K: Ord, V> SmallMap<K, V> {
             self.0.push((key, value));
             return None;
         }
-        match self.place(&key) {
-            Ok(place) => Some(std::mem::replace(&mut self.0[place].1, value)),
-            Err(place) => {
+        match self.position(&key) {
+            Ok(position) => Some(std::mem::replace(&mut self.0[position].1, value)),
+            Err(position) => {
                 self.0.reserve_exact(1);
-                self.0.insert(place, (key, value));
+                self.0.insert(position, (key, value));
                 None
             }
         }
@@ -108,10 +108,10 @@ impl<K: Ord, V> SmallMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.place(key).ok().map(|place| self.0.remove(place).1)
+        self.position(key).ok().map(|position| self.0.remove(position).1)
     }
 
-    fn place<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
+    fn position<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
     {
@@ -151,7 +151,7 @@ impl<K: Ord, V> Extend<(K, V)> for SmallMap<K, V> {
 impl<K: Ord, V> FromIterator<(K, V)> for SmallMap<K, V> {
     fn from_iter<I: IntoIterator<Item = (K, V)>>(entries: I) -> Self {
         let entries = entries.into_iter();
-        let mut map = Self(Vec::with_capacity(entries.size_hint().0.min(HANDFUL)));
+        let mut map = Self(Vec::with_capacity(entries.size_hint().0.min(MAX_PREALLOCATED)));
         map.extend(entries);
         map
     }
@@ -203,7 +203,7 @@ impl<'de, K: Ord + Deserialize<'de>, V: Deserialize<'de>> Visitor<'de> for Entri
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
-        let mut map = SmallMap(Vec::with_capacity(entries.size_hint().unwrap_or(0).min(HANDFUL)));
+        let mut map = SmallMap(Vec::with_capacity(entries.size_hint().unwrap_or(0).min(MAX_PREALLOCATED)));
         while let Some((key, value)) = entries.next_entry()? {
             map.insert(key, value);
         }
@@ -221,7 +221,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_does_what_the_standard_map_does(steps in prop::collection::vec((0_u8..12, any::<bool>(), 0_u8..9), 0..60)) {
+        fn small_map_matches_btreemap(steps in prop::collection::vec((0_u8..12, any::<bool>(), 0_u8..9), 0..60)) {
             let (mut small, mut standard) = (SmallMap::new(), BTreeMap::new());
 
             for (key, is_insert, value) in steps {

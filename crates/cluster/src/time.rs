@@ -15,7 +15,7 @@ use std::{
 use keyraft_model::UnixMs;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::lab;
+use crate::test_hooks;
 
 /// A source of the leader's time.
 #[derive(Debug)]
@@ -28,12 +28,12 @@ pub(crate) struct LeaderTime<C = System> {
 
 /// The wall clocks of peers, as reported in handshakes and status heartbeats.
 #[derive(Debug, Default)]
-pub(crate) struct PeerClocks(Mutex<BTreeMap<u64, Told>>);
+pub(crate) struct PeerClocks(Mutex<BTreeMap<u64, ClockSample>>);
 
 /// A peer's clock reading and this node's boot time when it arrived, in microseconds. This makes it independent of this
 /// node's wall clock.
 #[derive(Clone, Copy, Debug)]
-struct Told {
+struct ClockSample {
     clock: i64,
     at: i64,
 }
@@ -45,15 +45,15 @@ impl PeerClocks {
     }
 
     fn note_at(&self, peer: u64, clock: UnixMs, at: i64) {
-        let told = Told { clock: micros_of(clock), at };
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, told);
+        let samples = ClockSample { clock: micros_of(clock), at };
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, samples);
     }
 
     /// Returns the peers' clocks extrapolated to this boot time, omitting those without a recent sample.
     fn at(&self, boot: i64) -> Vec<UnixMs> {
-        let told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let ages = told.values().map(|told| (told.clock, boot.saturating_sub(told.at)));
-        let fresh = ages.filter(|(_, age)| *age < FRESH);
+        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let ages = samples.values().map(|sample| (sample.clock, boot.saturating_sub(sample.at)));
+        let fresh = ages.filter(|(_, age)| *age < SAMPLE_MAX_AGE);
         fresh.map(|(clock, age)| UnixMs(clock.saturating_add(age) / 1_000)).collect()
     }
 }
@@ -64,9 +64,9 @@ struct Inner {
     /// The leader's time at the last read.
     now: i64,
     /// The boot time of that read.
-    asked: i64,
+    read_at: i64,
     /// Elapsed time that has not yet been used for slewing.
-    undrawn: i64,
+    unslewed: i64,
     /// Whether it is a leader's time, not merely this node's wall clock.
     is_heard: bool,
 }
@@ -90,12 +90,12 @@ pub(crate) struct System {
 
 /// The circumstances in which a leadership starts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Begin {
+pub(crate) enum LeadershipStart {
     /// There has been no leader since all nodes started. Time jumps to the wall clock, or to the time on which the
     /// peers' clocks agree.
     AfterFullStop,
     /// There was an earlier leader.
-    Among,
+    AfterFailover,
 }
 
 /// The error for a wall clock that disagrees with its peers'. Its node must not be leader.
@@ -109,9 +109,9 @@ pub(crate) struct ClockOff {
 /// The maximum slew rate is one part in this many.
 const SLEW: i64 = 1_000;
 /// The maximum allowed skew between clocks.
-const APART: i64 = 2_000_000;
+const MAX_SKEW: i64 = 2_000_000;
 /// The time for which a peer's clock sample stays valid, which spans several status heartbeats.
-const FRESH: i64 = 10_000_000;
+const SAMPLE_MAX_AGE: i64 = 10_000_000;
 
 impl LeaderTime {
     /// Starts at this node's wall clock, or at the state's clock if that is ahead, until the node hears from a leader
@@ -124,7 +124,7 @@ impl LeaderTime {
 impl<C: Clocks> LeaderTime<C> {
     /// As [`LeaderTime::new`], on other clocks.
     pub(crate) fn with(clocks: C, clock: UnixMs) -> Self {
-        let inner = Inner { now: 0, asked: 0, undrawn: 0, is_heard: false };
+        let inner = Inner { now: 0, read_at: 0, unslewed: 0, is_heard: false };
         let time = Self { clocks, inner: Mutex::new(inner), peers: OnceLock::new() };
         time.set(time.clocks.wall_us().max(micros_of(clock)), false);
         time
@@ -135,11 +135,11 @@ impl<C: Clocks> LeaderTime<C> {
     }
 
     fn set(&self, now: i64, is_heard: bool) {
-        *self.lock() = Inner { now, asked: self.clocks.boot_us(), undrawn: 0, is_heard };
+        *self.lock() = Inner { now, read_at: self.clocks.boot_us(), unslewed: 0, is_heard };
     }
 
     /// Takes these peers' clocks into account.
-    pub(crate) fn heed(&self, peers: Arc<PeerClocks>) {
+    pub(crate) fn set_peer_clocks(&self, peers: Arc<PeerClocks>) {
         // Set once, during assembly.
         drop(self.peers.set(peers));
     }
@@ -152,11 +152,11 @@ impl<C: Clocks> LeaderTime<C> {
     ///
     /// # Errors
     /// [`ClockOff`] if this node must not be leader. The time then follows its peers.
-    pub(crate) fn take_over(&self, clock: UnixMs, begin: Begin) -> Result<(), ClockOff> {
+    pub(crate) fn take_over(&self, clock: UnixMs, begin: LeadershipStart) -> Result<(), ClockOff> {
         let (wall, peers) = (self.clocks.wall_us(), self.peers());
         let is_off = check(wall, &peers);
         let heard = self.now();
-        let goes_on = matches!(begin, Begin::Among) && self.lock().is_heard;
+        let goes_on = matches!(begin, LeadershipStart::AfterFailover) && self.lock().is_heard;
         match (goes_on, &is_off) {
             // Continue the leader's time. A node that never heard it uses the clock on which its peers agree.
             (true, Ok(())) => self.set(micros_of(heard.max(clock)), true),
@@ -172,7 +172,7 @@ impl<C: Clocks> LeaderTime<C> {
         let own = micros_of(self.now());
         let entry = micros_of(entry);
         let mut inner = self.lock();
-        if own.saturating_sub(entry).abs() <= APART {
+        if own.saturating_sub(entry).abs() <= MAX_SKEW {
             inner.now = inner.now.max(entry);
             inner.is_heard = true;
         }
@@ -182,15 +182,15 @@ impl<C: Clocks> LeaderTime<C> {
     /// clock, or its peers' if they agree that it is wrong.
     pub(crate) fn now(&self) -> UnixMs {
         let mut inner = self.lock();
-        let asked = self.clocks.boot_us();
-        let elapsed = asked.saturating_sub(inner.asked).max(0);
-        inner.asked = asked;
-        let undrawn = inner.undrawn.saturating_add(elapsed);
-        inner.undrawn = undrawn % SLEW;
-        inner.now = drawn(inner.now.saturating_add(elapsed), undrawn, self.clocks.wall_us());
+        let read_at = self.clocks.boot_us();
+        let elapsed = read_at.saturating_sub(inner.read_at).max(0);
+        inner.read_at = read_at;
+        let unslewed = inner.unslewed.saturating_add(elapsed);
+        inner.unslewed = unslewed % SLEW;
+        inner.now = slewed(inner.now.saturating_add(elapsed), unslewed, self.clocks.wall_us());
         if !inner.is_heard && self.peers.get().is_some() {
             let agreed = agreed(self.clocks.wall_us(), &self.peers());
-            if inner.now.saturating_sub(agreed).abs() > APART {
+            if inner.now.saturating_sub(agreed).abs() > MAX_SKEW {
                 inner.now = agreed;
             }
         }
@@ -199,7 +199,7 @@ impl<C: Clocks> LeaderTime<C> {
 }
 
 /// Slews a time in microseconds towards the wall clock, by at most the allowed fraction of the elapsed time.
-fn drawn(now: i64, elapsed: i64, wall: i64) -> i64 {
+fn slewed(now: i64, elapsed: i64, wall: i64) -> i64 {
     let most = elapsed / SLEW;
     now.saturating_add((wall.saturating_sub(now)).clamp(-most, most))
 }
@@ -227,7 +227,7 @@ fn check(wall: i64, peers: &[UnixMs]) -> Result<(), ClockOff> {
         }
     };
     let off = wall.saturating_sub(median);
-    if off.abs() <= APART { Ok(()) } else { Err(ClockOff { millis: off / 1_000 }) }
+    if off.abs() <= MAX_SKEW { Ok(()) } else { Err(ClockOff { millis: off / 1_000 }) }
 }
 
 fn micros_of(time: UnixMs) -> i64 {
@@ -250,7 +250,7 @@ pub(crate) fn wall_us() -> i64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .map_or(0, micros)
-        .saturating_add(lab::clock_off_us(boot_us()))
+        .saturating_add(test_hooks::clock_off_us(boot_us()))
 }
 
 /// Returns the elapsed time, including time in which the machine slept.

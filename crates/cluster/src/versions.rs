@@ -7,9 +7,9 @@
 //! version is rejected at the handshake.
 
 use crate::{
-    lab,
     machine::Body,
-    net::wire::{Hello, PROTOCOL, PROTOCOL_MIN, Refusal},
+    net::wire::{Hello, PROTOCOL, PROTOCOL_MIN, Rejection},
+    test_hooks,
 };
 
 /// The highest version of the replicated state that this build supports; raised by one when commands are added
@@ -21,12 +21,12 @@ pub(crate) const FIRST: u32 = 1;
 
 /// Returns the highest cluster version that this build supports.
 pub(crate) fn supported() -> u32 {
-    CLUSTER_VERSION + u32::from(lab::ahead())
+    CLUSTER_VERSION + u32::from(test_hooks::ahead())
 }
 
 /// Returns the oldest and newest protocol that this build supports: the previous release's and its own.
 pub(crate) fn protocols() -> (u16, u16) {
-    (PROTOCOL_MIN + lab::ahead().saturating_sub(1), PROTOCOL + lab::ahead())
+    (PROTOCOL_MIN + test_hooks::ahead().saturating_sub(1), PROTOCOL + test_hooks::ahead())
 }
 
 /// Returns the cluster version that introduced an entry's operation.
@@ -50,18 +50,18 @@ pub(crate) fn next(now: u32, members: &[Option<u32>]) -> Option<u32> {
 ///
 /// # Errors
 /// The incompatibility and how to resolve it.
-pub(crate) fn check(peer: &Hello, own: &Hello) -> Result<(), Refusal> {
-    let stranger = |why: String| Err(Refusal::Stranger(why));
+pub(crate) fn check(peer: &Hello, own: &Hello) -> Result<(), Rejection> {
+    let reject = |reason: String| Err(Rejection::NotAdmitted(reason));
     let ((oldest, newest), (from, to)) = (own.protocol, peer.protocol);
     if to < oldest || from > newest {
-        return stranger(format!(
+        return reject(format!(
             "{} ({}) speaks protocols {from} to {to}, {} ({}) speaks {oldest} to {newest}: upgrade one release at a time",
             peer.name, peer.version, own.name, own.version
         ));
     }
     for (one, other) in [(peer, own), (own, peer)] {
         if one.cluster_version.supports < other.cluster_version.has {
-            return stranger(format!(
+            return reject(format!(
                 "the cluster has version {}, {} ({}) supports {} at most: start the release there that the other nodes run",
                 other.cluster_version.has, one.name, one.version, one.cluster_version.supports
             ));
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn who_speaks_nothing_in_common_or_cannot_apply_what_there_is_is_refused_and_told_why() {
+    fn incompatible_protocol_or_cluster_version_is_rejected_with_a_reason() {
         let own = hello((1, 1), 1, 1);
         assert_eq!(check(&hello((1, 2), 1, 2), &own), Ok(()));
         assert_eq!(check(&hello((1, 2), 0, 2), &own), Ok(()), "one that has no state yet");
@@ -115,9 +115,11 @@ mod tests {
             (hello((1, 1), 1, 0), "supports 0 at most"),
         ] {
             for (one, other) in [(&peer, &own), (&own, &peer)] {
-                let Err(Refusal::Stranger(why)) = check(one, other) else { panic!("{peer:?} was let in") };
-                let has_part = why.contains(part) || part.starts_with("speaks");
-                assert!(has_part && why.contains("9.9.9"), "{why}");
+                let Err(Rejection::NotAdmitted(reason)) = check(one, other) else {
+                    panic!("{peer:?} was let in")
+                };
+                let has_part = reason.contains(part) || part.starts_with("speaks");
+                assert!(has_part && reason.contains("9.9.9"), "{reason}");
             }
         }
     }

@@ -13,7 +13,8 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        DeviceRequest, Hash, LeaseState, LoginFailures, Notice, OnceKey, Outcome, PendingKind, Polled,
+        DeviceRequest, Hash, LeaseState, LoginFailures, LogoutNotification, OnceKey, Outcome, PendingKind,
+        Polled,
     },
     handle::Sid,
     maps::{
@@ -88,8 +89,8 @@ impl View {
 
     /// Whether a login in progress whose first credential was verified at this time has been ended, for example by a
     /// logout of all the user's sessions.
-    pub fn is_proof_void(&self, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
-        user_sessions::is_proof_void(&self.shared.read(), realm, user, proven)
+    pub fn is_authentication_void(&self, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
+        user_sessions::is_authentication_void(&self.shared.read(), realm, user, proven)
     }
 
     /// Whether a single-use value was consumed.
@@ -130,7 +131,7 @@ impl View {
     }
 
     /// Returns at most `max` logout notifications that are due, oldest first.
-    pub fn notices_due(&self, max: usize) -> Vec<Notice> {
-        outbox::due(&self.shared.read(), self.now).take(max).map(|entry| entry.notice.clone()).collect()
+    pub fn notifications_due(&self, max: usize) -> Vec<LogoutNotification> {
+        outbox::due(&self.shared.read(), self.now).take(max).map(|entry| entry.notification.clone()).collect()
     }
 }

@@ -5,8 +5,8 @@
 //! page. Forms carry a CSRF token derived from that cookie. The ids of other sessions are not revealed; a device is
 //! identified by a digest.
 
+mod authenticate;
 mod devices;
-mod door;
 mod pages;
 mod profile;
 mod rest;
@@ -19,19 +19,19 @@ use axum::routing::{any, get};
 use http::{HeaderMap, Method, StatusCode, Uri, header};
 use keyraft_cluster::session::Kind;
 use keyraft_core::RealmView;
-use keyraft_core::actor::{Actor, RequestInfo};
+use keyraft_core::admin::actor::{Actor, RequestInfo};
 use keyraft_model::UserId;
 use keyraft_oidc::Oidc;
 use keyraft_web::{Query, RequestOrigin, accept, page};
 
-pub(crate) use door::password_address;
-pub use pages::{Bar, Device, DevicesPage, Fact, ProfilePage, State as FactState, Tab, WelcomePage};
+pub(crate) use authenticate::change_password_url;
+pub use pages::{Device, DevicesPage, FieldStatus, NavBar, NavTab, ProfileField, ProfilePage, WelcomePage};
 
 /// The client whose roles define a user's permissions on their own account.
 const ACCOUNT: &str = "account";
 
 /// The error message while that client is disabled.
-const SWITCHED_OFF: &str = "account management not enabled";
+const DISABLED_MESSAGE: &str = "account management not enabled";
 
 /// The path of the devices page, relative to the account page.
 const DEVICES: &str = "/devices";
@@ -41,18 +41,18 @@ const ALL_KINDS: &[Kind] = &[Kind::Online, Kind::Offline];
 
 /// Returns the routes below `/realms/{realm}/account`: pages for browsers, and the REST API for JSON requests.
 pub fn router(oidc: Oidc) -> Router {
-    let whole = || get(profile::show).fallback(ask_whole);
+    let whole = || get(profile::show).fallback(serve_api_root);
     Router::new()
         .route("/realms/{realm}/account", whole())
         .route("/realms/{realm}/account/", whole())
         .route("/realms/{realm}/account/devices", get(devices::show).post(devices::sign_out))
-        .route("/realms/{realm}/account/{*rest}", any(ask))
+        .route("/realms/{realm}/account/{*rest}", any(serve_api))
         .with_state(oidc)
 }
 
 /// Handles a request for the root of the account API.
 #[expect(clippy::too_many_arguments, reason = "each is an extractor")]
-async fn ask_whole(
+async fn serve_api_root(
     oidc: State<Oidc>,
     Path(realm): Path<String>,
     target: (Method, Uri),
@@ -61,12 +61,12 @@ async fn ask_whole(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    ask(oidc, Path((realm, String::new())), target, query, origin, headers, body).await
+    serve_api(oidc, Path((realm, String::new())), target, query, origin, headers, body).await
 }
 
 /// Handles a request for a sub-resource of the account API.
 #[expect(clippy::too_many_arguments, reason = "each is an extractor")]
-async fn ask(
+async fn serve_api(
     State(oidc): State<Oidc>,
     Path((realm, rest)): Path<(String, String)>,
     (method, uri): (Method, Uri),
@@ -82,14 +82,14 @@ async fn ask(
         let here = if rest == "account-security/device-activity" { DEVICES } else { "/" };
         return page::redirect(
             StatusCode::FOUND,
-            &format!("{}/account{here}", origin.realm_path(&realm.realm)),
+            &format!("{}/account{here}", origin.realm_path(&realm.settings)),
         );
     }
-    rest::serve(&oidc, rest::Ask { realm, rest, method, uri, query, origin, headers, body }).await
+    rest::serve(&oidc, rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body }).await
 }
 
 /// The actor for a user who manages their own account.
 fn self_service(realm: &RealmView, user: &UserId, origin: &RequestOrigin) -> Actor {
-    let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.realm)));
-    Actor::user(&realm.realm.id, user).with_request(RequestInfo { ip, issuer, ..RequestInfo::default() })
+    let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.settings)));
+    Actor::user(&realm.id, user).with_request(RequestInfo { ip, issuer, ..RequestInfo::default() })
 }

@@ -14,7 +14,7 @@ use keyraft_core::{Core, Error, RealmView};
 use keyraft_web::extract::Locales;
 use keyraft_web::{Fields, Frame, Messages, Page, RequestId, RequestOrigin, failure, page};
 
-use crate::account::{WelcomePage, password_address};
+use crate::account::{WelcomePage, change_password_url};
 
 /// The realm of the server's own administrators.
 const MASTER: &str = "master";
@@ -47,13 +47,13 @@ async fn show(
             return failure::internal(&headers, Some(id));
         }
     };
-    let account = format!("{}/account", origin.realm_path(&realm.realm));
+    let account = format!("{}/account", origin.realm_path(&realm.settings));
     if !welcome.is_development {
         return page::redirect(StatusCode::FOUND, &account);
     }
     let t = Messages::without_realm(&Locales::read(&headers, &Fields::default()));
-    let frame = Frame::new(&t, &realm.realm.realm, &origin.root);
-    let issuer = origin.issuer(&realm.realm);
+    let frame = Frame::new(&t, &realm.name, &origin.root);
+    let issuer = origin.issuer(&realm.settings);
     Page::new(&WelcomePage { t: &t, frame: &frame, issuer: &issuer, account: &account }, &t).into_response()
 }
 
@@ -67,7 +67,7 @@ async fn change_password(
 ) -> Response {
     match only_realm(&welcome.core).await {
         Ok(Some(realm)) => {
-            page::redirect(StatusCode::FOUND, &password_address(&origin.issuer(&realm.realm), ""))
+            page::redirect(StatusCode::FOUND, &change_password_url(&origin.issuer(&realm.settings), ""))
         }
         Ok(None) => failure::no_page(&headers, Some(id), "Realm does not exist"),
         Err(error) => {

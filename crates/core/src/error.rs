@@ -1,6 +1,6 @@
 //! The error type of `core` operations.
 
-use crate::{policies::password::Violation, user_profile::Fault};
+use crate::realm::{policies::password::Violation, user_profile::Fault};
 
 /// The reason why an operation failed. Each caller maps it to its own status, body or page.
 #[derive(Debug, thiserror::Error)]
@@ -35,12 +35,12 @@ pub enum Error {
     Profile(Vec<Fault>),
     /// A client policy refuses the operation on a client.
     #[error("a client policy refuses: {0}")]
-    ClientPolicy(#[from] crate::client_policies::Violation),
+    ClientPolicy(#[from] crate::realm::client_policies::Violation),
     /// An OTP was correct, but another request consumed it first.
     #[error("the OTP was consumed by another request")]
     CodeUsed,
     /// An abuse limit is reached (429). The text is also the `error` of the event.
-    #[error("{}", crate::abuse_limits::EVENT_ERROR)]
+    #[error("{}", crate::auth::abuse_limits::EVENT_ERROR)]
     RateLimited,
     /// A work queue is full; the caller should retry later (503).
     #[error("the server is overloaded")]

@@ -5,107 +5,27 @@
 //! changes are then published to the log. This crate is independent of HTTP and of any protocol: each caller maps
 //! [`Error`] to its own response.
 
-pub mod abuse_limits;
-pub mod action_tokens;
-pub mod actor;
-pub mod attempts;
-mod audit;
-pub mod authz;
-mod away;
-pub mod bootstrap;
-pub mod brokers;
-pub mod cache;
-pub mod changes;
-pub mod client_policies;
-pub mod client_registration;
-pub mod client_scopes;
-pub mod clients;
-mod cluster_status;
-pub mod components;
-pub mod conditions;
-pub mod consent_screen;
-mod consents;
-pub mod contents;
-pub mod copies;
-mod counters;
-pub mod credentials;
-mod deletion;
-mod devices;
-pub mod eligibility;
-pub mod emails;
+pub mod admin;
+pub mod auth;
 mod error;
-pub mod events;
-pub mod export;
-mod fallback_keys;
-pub mod federation;
-pub mod flows;
-pub mod group_index;
-pub mod groups;
-pub mod realm_data;
-mod impersonation;
-pub mod import;
-pub mod initial_access;
-pub mod input;
-mod java_order;
-pub mod jobs;
-pub mod json;
-mod key_rotation;
-pub mod keys;
-pub mod limits;
-pub mod links;
-pub mod lists;
-mod load;
-mod localization;
-mod log;
-pub mod login_failures;
-pub mod logout;
-pub mod loops;
-pub mod mail;
-pub mod mappers;
-mod merge_patch;
-pub mod organization_index;
-pub mod organizations;
-pub mod outbound;
-mod overlay;
-mod pace;
-pub mod passwords;
-mod pattern;
-pub mod peers;
-pub mod policies;
-pub mod proof;
-pub mod protection;
-pub mod read;
-pub mod realms;
-pub mod registration;
-pub mod registry;
-pub mod required_actions;
-pub mod role_index;
-pub mod role_lists;
-pub mod roles;
-pub mod rows;
-pub mod seal;
-mod session_lists;
-pub mod sessions;
-pub mod settings;
-mod sign_ins;
-pub mod spans;
-pub mod support;
-pub mod user_profile;
-pub mod users;
-pub mod view;
+pub mod realm;
+pub mod services;
+pub mod storage;
+pub mod transfer;
 
 use std::{fmt, ops::Deref, sync::Arc};
 
+pub use admin::role_lists::RolesOf;
 pub use error::Error;
 use keyraft_cluster::Cluster;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_store::Db;
-pub use role_lists::RolesOf;
-pub use view::{ClientView, RealmView, UserRecord};
+pub use realm::view::{ClientView, RealmView, UserRecord};
 
 use crate::{
-    cache::Caches, copies::Copies, events::Events, jobs::Duty, log::Log, mail::Mailer, outbound::Outbound,
-    peers::Peers, sessions::Sessions,
+    auth::sessions::Sessions,
+    services::{events::Events, jobs::JobLease, mail::Mailer, outbound::Outbound},
+    storage::{cache::Caches, change_log::ChangeLog, disk_cache::DiskCache, peers::Peers},
 };
 
 /// The shared state of all operations. There is one per server, and it is cheap to clone.
@@ -133,21 +53,21 @@ pub struct Parts {
     /// The in-memory caches.
     pub caches: Arc<Caches>,
     /// The encrypted disk cache.
-    pub(crate) copies: Copies,
+    pub(crate) disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
-    pub(crate) writers: Arc<copies::fill::Writers>,
+    pub(crate) writers: Arc<storage::disk_cache::fill::Writers>,
     /// The running loads of realms, clients and users.
-    pub(crate) loads: load::Running,
+    pub(crate) loads: storage::load::Running,
     /// The other members, whose disk caches can be queried.
     pub(crate) peers: Peers,
     /// The entity changes in the Raft log.
-    pub(crate) log: Log,
+    pub(crate) log: ChangeLog,
     /// This node's state of the job lease.
-    pub(crate) duty: Duty,
+    pub(crate) job_lease: JobLease,
     /// This node's side of the abuse limit counters.
-    pub(crate) abuse_counters: abuse_limits::Counters,
+    pub(crate) abuse_counters: auth::abuse_limits::Counters,
     /// The failed passwords that this node has counted against an abuse limit.
-    pub(crate) recent_failures: abuse_limits::RecentFailures,
+    pub(crate) recent_failures: auth::abuse_limits::RecentFailures,
     /// Whether an imported `**********` is stored as the secret.
     pub(crate) keeps_masked_secrets: std::sync::atomic::AtomicBool,
 }
@@ -155,26 +75,30 @@ pub struct Parts {
 impl Core {
     /// Creates a core without a disk cache, for tests and for commands that do not serve requests.
     pub fn new(store: Db, cluster: Cluster, hasher: Hasher, keys: DataKeys, outbound: Outbound) -> Self {
-        Self::with_copies(store, cluster, hasher, keys, outbound, Copies::nowhere())
+        Self::with_disk_cache(store, cluster, hasher, keys, outbound, DiskCache::disabled())
     }
 
     /// Creates a core. From then on, the store's commits are published to the Raft log.
-    pub fn with_copies(
+    pub fn with_disk_cache(
         store: Db,
         cluster: Cluster,
         hasher: Hasher,
         keys: DataKeys,
         outbound: Outbound,
-        copies: Copies,
+        disk_cache: DiskCache,
     ) -> Self {
-        let log = Log::new(cluster.clone());
+        let log = ChangeLog::new(cluster.clone());
         let caches = Arc::new(Caches::new(Arc::new(log.clone())));
         let writers = Arc::default();
-        store.on_commit(changes::after_commit(Arc::clone(&caches), log.clone(), Arc::clone(&writers)));
+        store.on_commit(storage::changes::after_commit(
+            Arc::clone(&caches),
+            log.clone(),
+            Arc::clone(&writers),
+        ));
         let events = Events::default();
         events.attach(Arc::clone(&caches));
         let sessions = Sessions::new(cluster.clone());
-        cluster.serve_copies(Arc::new(copies.clone()));
+        cluster.serve_cache(Arc::new(disk_cache.clone()));
         Self(Arc::new(Parts {
             store,
             sessions,
@@ -185,14 +109,14 @@ impl Core {
             mail: Mailer::new(outbound.guard().clone(), outbound.egress().clone()),
             outbound,
             caches,
-            copies,
+            disk_cache,
             writers,
-            loads: load::Running::default(),
+            loads: storage::load::Running::default(),
             peers: Peers::over(cluster),
             log,
-            duty: Duty::default(),
-            abuse_counters: abuse_limits::Counters::default(),
-            recent_failures: abuse_limits::RecentFailures::default(),
+            job_lease: JobLease::default(),
+            abuse_counters: auth::abuse_limits::Counters::default(),
+            recent_failures: auth::abuse_limits::RecentFailures::default(),
             keeps_masked_secrets: false.into(),
         }))
     }

@@ -65,7 +65,7 @@ pub(crate) fn certificate(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
 }
 
 /// Returns the expiry time of an X.509 certificate, in Unix seconds (RFC 5280 §4.1.2.5).
-pub(crate) fn end_of_certificate(der: &[u8]) -> Result<i64, Error> {
+pub(crate) fn certificate_not_after(der: &[u8]) -> Result<i64, Error> {
     Ok(certificate(der)?.validity().not_after.timestamp())
 }
 
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn elements_of_every_length_are_read_as_written() {
+    fn elements_of_every_length_round_trip() {
         for length in [0, 1, 127, 128, 255, 256, 4096] {
             let content = vec![7; length];
             let der = element(OCTET_STRING, &[&content]);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn times_of_certificates_are_unix_seconds() {
+    fn certificate_times_convert_to_unix_seconds() {
         let key = rcgen::KeyPair::generate().unwrap();
         let ending = |secs: u64| {
             let mut params = rcgen::CertificateParams::default();
@@ -102,12 +102,12 @@ mod tests {
         };
         // The last one is in 2050, from which on a certificate has a GeneralizedTime.
         for secs in [0, 951_868_799, 2_111_050_520, 2_524_608_000] {
-            assert_eq!(end_of_certificate(&ending(secs)).ok(), i64::try_from(secs).ok());
+            assert_eq!(certificate_not_after(&ending(secs)).ok(), i64::try_from(secs).ok());
         }
         let mut der = ending(2_111_050_520);
         let time = der.windows(13).position(|window| window == b"361123105520Z").unwrap();
         der[time + 3] = b'3';
-        assert!(end_of_certificate(&der).is_err(), "there is no month 13");
+        assert!(certificate_not_after(&der).is_err(), "there is no month 13");
     }
 
     #[test]

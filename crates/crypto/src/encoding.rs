@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn base64url_has_one_form_only() {
+    fn base64url_accepts_only_the_canonical_form() {
         assert_eq!(from_base64url("_-8"), Some(vec![0xff, 0xef]));
         for bad in ["_-8=", "_-9", "/+8", " _-8"] {
             assert_eq!(from_base64url(bad), None, "{bad}");
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_base64_and_hex_are_read_with_or_without_ornaments() {
+    fn base64_and_hex_decoding_tolerates_formatting() {
         assert_eq!(from_base64("Zm9v\nYg==").as_deref(), Some(&b"foob"[..]));
         assert_eq!(from_base64("Zm9vYg").as_deref(), Some(&b"foob"[..]));
         assert_eq!(from_hex(&hex(&[0, 171, 255])), Some(vec![0, 171, 255]));

@@ -48,12 +48,12 @@ impl Keystore<'_> {
     /// # Errors
     /// `KeyUnusable` when the library fails.
     pub fn to_pkcs12(&self) -> Result<Vec<u8>, Error> {
-        pkcs12::written(self)
+        pkcs12::encode(self)
     }
 
     /// Encodes the keystore as JKS, which Java reads.
     pub fn to_jks(&self) -> Vec<u8> {
-        jks::written(self)
+        jks::encode(self)
     }
 }
 

@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn the_window_names_the_step_that_matched() {
+    fn totp_window_returns_the_matched_step() {
         let otp = otp(OtpKind::Totp, 6, OtpAlgorithm::HmacSHA1, "secretsecretsecret12");
         let now = 1_800_000_000;
         let step = otp.step_at(now);
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_credentials_come_back_to_the_letter() {
+    fn stored_credentials_round_trip_exactly() {
         let credential = r#"{"subType":"totp","digits":6,"counter":0,"period":30,"algorithm":"HmacSHA1"}"#;
         let secret = r#"{"value":"dm3GpYYXtJxqRoVPMDYi"}"#;
 
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn base32_secrets_are_decoded_and_broken_credentials_name_the_member() {
+    fn base32_secrets_are_decoded_and_errors_name_the_field() {
         let parameters = |encoding: &str, digits: u32| {
             format!(
                 r#"{{"subType":"totp","digits":{digits},"period":30,"algorithm":"HmacSHA1","secretEncoding":"{encoding}"}}"#

@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn random_texts_have_their_forms() {
+    fn random_strings_have_the_expected_format() {
         let id = uuid();
         let secret = alphanumeric(86);
 
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn every_alphanumeric_character_is_drawn() {
+    fn alphanumeric_uses_every_character() {
         let long = alphanumeric(20_000);
 
         assert!(ALPHANUMERIC.iter().all(|&c| long.contains(char::from(c))));

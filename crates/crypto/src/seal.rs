@@ -262,14 +262,14 @@ impl DataKeys {
     /// # Errors
     /// As [`DataKey::open_bytes`].
     pub fn open_bytes(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, Error> {
-        let mut refusal = Error::SealBroken;
+        let mut failure = Error::SealBroken;
         for key in &self.0 {
             match key.open_bytes(aad, sealed) {
-                Err(error) => refusal = error,
+                Err(error) => failure = error,
                 opened => return opened,
             }
         }
-        Err(refusal)
+        Err(failure)
     }
 }
 
@@ -322,7 +322,7 @@ mod tests {
     const NEW: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
     #[test]
-    fn what_is_sealed_opens_only_with_its_key_and_place() {
+    fn sealed_value_opens_only_with_its_key_and_aad() {
         let key = DataKey::generate();
         let text = key.seal(b"realm/key", b"secret");
 
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn every_changed_byte_breaks_the_seal() {
+    fn modifying_any_byte_fails_to_open() {
         let key = DataKey::generate();
         let sealed = key.seal_bytes(b"cookie", b"state");
 
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rotated_master_key_still_opens_and_unwraps() {
+    fn rotated_master_key_still_opens_and_unwraps() {
         let before = MasterKeys::parse([OLD]).unwrap();
         let data_key = DataKey::generate();
         let (text, wrapped) = (before.seal(b"", b"x"), before.wrap(&data_key));
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn master_keys_are_one_in_hex_and_base64_and_weak_ones_are_refused() {
+    fn master_keys_parse_from_hex_and_base64_and_weak_ones_are_rejected() {
         let raw = encoding::from_hex(NEW).unwrap();
         let ids: Vec<String> = [NEW.to_owned(), encoding::base64(&raw), encoding::base64url(&raw)]
             .iter()
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn rotated_data_keys_open_cookies_of_the_old_one() {
+    fn rotated_data_keys_open_older_cookies() {
         let old = DataKey::generate();
         let sealed = old.seal_bytes(b"", b"state");
         let keys = DataKeys::new(vec![DataKey::generate(), old]).unwrap();
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_never_print() {
+    fn debug_output_omits_keys() {
         let shown = format!("{:?}", MasterKeys::parse([NEW]).unwrap());
 
         assert!(shown.contains('…') && !shown.contains("0102") && !shown.contains("[0, 1"));

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_matches_itself_alone_and_never_prints() {
+    fn secret_matches_only_itself_and_is_never_printed() {
         let secret = Secret::new("swordfish");
 
         assert!(secret.matches("swordfish"));

@@ -1,7 +1,7 @@
 //! Assembles the server from its crates. This is the only module that depends on all of them.
 //!
-//! `commands::start` calls [`open`] once the settings are validated and the sockets are bound, serves [`House::router`]
-//! on them, exposes [`House::probe`] on the management port, and calls [`House::close`] after the last request. Nothing
+//! `commands::start` calls [`open`] once the settings are validated and the sockets are bound, serves [`App::router`]
+//! on them, exposes [`App::probe`] on the management port, and calls [`App::close`] after the last request. Nothing
 //! here listens on a socket, prints to the terminal or handles signals.
 
 use std::{
@@ -12,15 +12,20 @@ use std::{
 use anyhow::Context as _;
 use axum::{Router, response::Redirect, routing::get};
 use http::StatusCode;
-use keyraft_cluster::{Cluster, Operators};
+use keyraft_cluster::{Cluster, OperatorHandle};
 use keyraft_core::{
-    Core, bootstrap,
-    copies::Copies,
-    database_backing::Rows,
-    jobs::Job,
-    loops::{Loops, Pulse},
-    outbound::Outbound,
-    seal::{self, OpenError, Opened},
+    Core,
+    services::{
+        jobs::Job,
+        outbound::Outbound,
+        supervised_tasks::{SupervisedTasks, TaskHeartbeat},
+    },
+    storage::{
+        database_backing::DatabaseBacking,
+        disk_cache::DiskCache,
+        seal::{self, OpenError, Opened},
+    },
+    transfer::bootstrap,
 };
 use keyraft_crypto::{
     password::Hasher,
@@ -47,18 +52,18 @@ const CATCH_UP_EVERY: Duration = Duration::from_millis(500);
 const PRIMARY_CHECK: Duration = Duration::from_secs(1);
 
 /// The time that a first start waits for its database.
-const FIRST_ANSWER: Duration = Duration::from_mins(1);
+const FIRST_START_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The assembled server.
-pub(crate) struct House {
+pub(crate) struct App {
     router: Router,
     core: Core,
-    loops: Loops,
-    made_administrator: bool,
+    loops: SupervisedTasks,
+    created_admin: bool,
 }
 
 /// The interval at which a starting node checks whether its cluster has a leader.
-const LOOK_FOR_LEADER: Duration = Duration::from_millis(50);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Opens the store (migrated), the cluster and the core.
 ///
@@ -71,42 +76,48 @@ const LOOK_FOR_LEADER: Duration = Duration::from_millis(50);
 pub(crate) async fn open(
     config: &Config,
     import: bool,
-    operators: Operators,
-    loops: Loops,
+    operators: OperatorHandle,
+    loops: SupervisedTasks,
     cluster: Handle,
-) -> anyhow::Result<House> {
+) -> anyhow::Result<App> {
     let Opened { store, keys, is_unavailable } = open_store_or_kept(config).await?;
     let mut sessions = sessions::settings(config, &store, operators)?;
-    sessions.backing = Some(Arc::new(Rows::new(store.clone())));
+    sessions.backing = Some(Arc::new(DatabaseBacking::new(store.clone())));
     sessions.runtime = Some(cluster);
     let cluster = Cluster::open(sessions).await.context("failed to open the session log")?;
-    let core = core_over(config, store, cluster, keys)?;
-    let made_administrator = if is_unavailable {
-        begin(&loops, "schema", &core, catch_up);
+    let core = build_core(config, store, cluster, keys)?;
+    let created_admin = if is_unavailable {
+        spawn_task(&loops, "schema", &core, catch_up);
         false
     } else {
         crate::commands::warn_of_lockout(&core.store).await?;
-        crate::commands::first_start(&core, config, import, time(&core).await?).await?
+        crate::commands::first_start(&core, config, import, cluster_time(&core).await?).await?
     };
     // These tasks end when the store is closed.
-    begin(&loops, "changes", &core, keyraft_core::changes::follow);
-    begin(&loops, "primary", &core, follow_primary);
-    begin(&loops, "disk cache", &core, keyraft_core::copies::fill::run);
-    begin(&loops, "events", &core, keyraft_core::events::write_behind);
+    spawn_task(&loops, "changes", &core, keyraft_core::storage::changes::follow);
+    spawn_task(&loops, "primary", &core, follow_primary);
+    spawn_task(&loops, "disk cache", &core, keyraft_core::storage::disk_cache::fill::run);
+    spawn_task(&loops, "events", &core, keyraft_core::services::events::write_behind);
     if config.cluster.is_on() {
-        begin(&loops, "jobs", &core, |core, pulse| keyraft_core::jobs::run(core.clone(), jobs(&core), pulse));
+        spawn_task(&loops, "jobs", &core, |core, pulse| {
+            keyraft_core::services::jobs::run(core.clone(), jobs(&core), pulse)
+        });
     } else {
-        begin(&loops, "jobs", &core, |core, pulse| {
-            keyraft_core::jobs::run_alone(core.clone(), jobs(&core), pulse)
+        spawn_task(&loops, "jobs", &core, |core, pulse| {
+            keyraft_core::services::jobs::run_alone(core.clone(), jobs(&core), pulse)
         });
     }
     let router = router(config, &core);
-    Ok(House { router, core, loops, made_administrator })
+    Ok(App { router, core, loops, created_admin })
 }
 
 /// Spawns a supervised background task that uses the core.
-fn begin<Running>(loops: &Loops, name: &'static str, core: &Core, work: fn(Core, Pulse) -> Running)
-where
+fn spawn_task<Running>(
+    loops: &SupervisedTasks,
+    name: &'static str,
+    core: &Core,
+    work: fn(Core, TaskHeartbeat) -> Running,
+) where
     Running: Future<Output = ()> + Send + 'static,
 {
     let core = core.clone();
@@ -115,7 +126,7 @@ where
 
 /// Returns the jobs that run on one node for the whole cluster.
 fn jobs(core: &Core) -> Vec<Job> {
-    let mut jobs = keyraft_core::jobs::own();
+    let mut jobs = keyraft_core::services::jobs::own();
     jobs.push(keyraft_login::logout::job(protocols(core)));
     jobs
 }
@@ -127,12 +138,12 @@ fn protocols(core: &Core) -> Protocols {
 
 /// Returns the cluster's time, waiting for a leader first. The first election may take a while; a single node leads
 /// immediately.
-async fn time(core: &Core) -> anyhow::Result<UnixMs> {
+async fn cluster_time(core: &Core) -> anyhow::Result<UnixMs> {
     loop {
         match core.cluster.view().await {
             Ok(view) => return Ok(view.now()),
-            Err(keyraft_cluster::Error::NoQuorum | keyraft_cluster::Error::Away(_)) => {
-                tokio::time::sleep(LOOK_FOR_LEADER).await;
+            Err(keyraft_cluster::Error::NoQuorum | keyraft_cluster::Error::Unavailable(_)) => {
+                tokio::time::sleep(LEADER_POLL_INTERVAL).await;
             }
             Err(error) => return Err(error).context("failed to read the time from the session log"),
         }
@@ -145,28 +156,28 @@ async fn time(core: &Core) -> anyhow::Result<UnixMs> {
 /// usually up first.
 async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
     let (settings, masters) = (store_settings(config)?, master_keys(config)?);
-    let kept = config.general.data_dir.join("data.keys");
-    let (began, mut told) = (Instant::now(), String::new());
+    let key_cache = config.general.data_dir.join("data.keys");
+    let (began, mut last_logged) = (Instant::now(), String::new());
     loop {
-        let error = match seal::open_store_or_saved_keys(&settings, &masters, "start", &kept).await {
+        let error = match seal::open_store_or_saved_keys(&settings, &masters, "start", &key_cache).await {
             Err(OpenError::Store(error @ StoreError::Unavailable { .. }))
-                if began.elapsed() < FIRST_ANSWER && error.tls_failure().is_none() =>
+                if began.elapsed() < FIRST_START_TIMEOUT && error.tls_failure().is_none() =>
             {
                 error
             }
             opened => return opened.map_err(|error| explain(config, error)),
         };
         let why = format!("{:#}", anyhow::Error::new(error));
-        if why != told {
+        if why != last_logged {
             tracing::warn!("waiting for the database, which the first start requires: {why}");
-            told = why;
+            last_logged = why;
         }
         tokio::time::sleep(CATCH_UP_EVERY).await;
     }
 }
 
 /// Migrates the schema once a database that was unavailable at startup responds.
-async fn catch_up(core: Core, pulse: Pulse) {
+async fn catch_up(core: Core, pulse: TaskHeartbeat) {
     while !core.store.is_closed() {
         // A migration may take longer than a task may be silent before the liveness probe fails.
         let mut migration = std::pin::pin!(seal::catch_up(&core.store, "start"));
@@ -186,9 +197,9 @@ async fn catch_up(core: Core, pulse: Pulse) {
 }
 
 /// Moves this node to the new primary after a failover, even if it writes nothing.
-async fn follow_primary(core: Core, pulse: Pulse) {
+async fn follow_primary(core: Core, pulse: TaskHeartbeat) {
     while !core.store.is_closed() {
-        if !core.store.is_away()
+        if !core.store.is_unavailable()
             && let Err(error) = core.store.follow_primary().await
         {
             tracing::debug!(%error, "failed to check whether the database is writable");
@@ -256,7 +267,7 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings,
 ///
 /// # Errors
 /// Fails if threads cannot be spawned or TLS cannot be initialized.
-pub(crate) fn core_over(
+pub(crate) fn build_core(
     config: &Config,
     store: Db,
     cluster: Cluster,
@@ -266,18 +277,18 @@ pub(crate) fn core_over(
     let outbound =
         Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
             .context("failed to create the client for outbound requests")?;
-    let copies = Copies::open(&config.general.data_dir.join("copies"), &keys);
-    Ok(Core::with_copies(store, cluster, hasher, keys, outbound, copies))
+    let copies = DiskCache::open(&config.general.data_dir.join("copies"), &keys);
+    Ok(Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies))
 }
 
 /// The hint for a server without an admin user.
-pub(crate) const NOBODY_GOVERNS: &str =
+pub(crate) const NO_ADMIN_HINT: &str =
     "this server has no admin user yet; create one with keyraft bootstrap-admin user";
 
 /// Returns the initial admin from the settings.
-pub(crate) fn first_admin(config: &Config) -> bootstrap::FirstAdmin {
+pub(crate) fn first_admin(config: &Config) -> bootstrap::BootstrapAdmin {
     let admin = &config.bootstrap_admin;
-    bootstrap::FirstAdmin {
+    bootstrap::BootstrapAdmin {
         username: admin.username.clone(),
         password: admin.password.clone(),
         client_id: admin.client_id.clone(),
@@ -298,12 +309,12 @@ fn router(config: &Config, core: &Core) -> Router {
     let router = features::hide(router, &config.disabled_features);
     let names = Arc::new(config.names());
     let path = names.relative_path.trim_end_matches('/').to_owned();
-    let router = if path.is_empty() { router } else { below(&path, router) };
+    let router = if path.is_empty() { router } else { nest_below(&path, router) };
     layers(router, names, Realms(core.clone()))
 }
 
 /// Nests the router below a path. It serves the path itself; `/` and the path with a trailing slash redirect there.
-fn below(path: &str, router: Router) -> Router {
+fn nest_below(path: &str, router: Router) -> Router {
     let root = get(async |origin: RequestOrigin| page::redirect(StatusCode::FOUND, &origin.root));
     let with_slash = get(async |origin: RequestOrigin| Redirect::to(&origin.root));
     Router::new().nest(path, router).route(&format!("{path}/"), with_slash).route("/", root)
@@ -315,7 +326,7 @@ struct Realms(Core);
 
 impl RealmSource for Realms {
     async fn realm(&self, name: &str) -> Option<Arc<Realm>> {
-        self.0.realm(name).await.ok().flatten().map(|view| Arc::clone(&view.realm))
+        self.0.realm(name).await.ok().flatten().map(|view| Arc::clone(&view.settings))
     }
 
     fn is_informed(&self) -> bool {
@@ -327,7 +338,7 @@ impl RealmSource for Realms {
     }
 }
 
-impl House {
+impl App {
     /// Returns the router for all user-facing routes, including `config.http.relative_path` and the layers of `web`.
     pub(crate) fn router(&self) -> Router {
         self.router.clone()
@@ -335,7 +346,7 @@ impl House {
 
     /// Returns the source of the health checks.
     pub(crate) fn probe(&self) -> Box<dyn Probe> {
-        Box::new(Rooms { core: self.core.clone(), loops: self.loops.clone() })
+        Box::new(AppProbe { core: self.core.clone(), loops: self.loops.clone() })
     }
 
     /// Transfers Raft leadership if this node is the leader, so that the others keep serving while it stops.
@@ -345,8 +356,8 @@ impl House {
     }
 
     /// Whether this start created the initial admin.
-    pub(crate) fn made_administrator(&self) -> bool {
-        self.made_administrator
+    pub(crate) fn created_admin(&self) -> bool {
+        self.created_admin
     }
 
     /// Closes the cluster, then the store, after the last request was answered.
@@ -354,7 +365,7 @@ impl House {
     /// # Errors
     /// Fails if pending state cannot be written.
     pub(crate) async fn close(self) -> anyhow::Result<()> {
-        keyraft_core::jobs::release_lease(&self.core).await;
+        keyraft_core::services::jobs::release_lease(&self.core).await;
         self.core.events_written().await;
         self.core.cluster.shutdown().await.context("failed to close the session log")?;
         self.core.store.close().await;
@@ -362,12 +373,12 @@ impl House {
     }
 }
 
-struct Rooms {
+struct AppProbe {
     core: Core,
-    loops: Loops,
+    loops: SupervisedTasks,
 }
 
-impl Probe for Rooms {
+impl Probe for AppProbe {
     fn database(&self) -> bool {
         self.core.store.is_healthy()
     }

@@ -52,33 +52,33 @@ pub(crate) enum Command {
         filter: Option<String>,
         /// The options.
         #[command(flatten)]
-        look: Look,
+        look: InspectOptions,
     },
     /// Inspect the configuration without starting the server.
     Config {
         /// The subcommand.
         #[command(subcommand)]
-        verb: ConfigVerb,
+        verb: ConfigCommand,
     },
     /// Create an admin user or service account in the master realm, for example to recover access.
     BootstrapAdmin {
         /// The subcommand.
         #[command(subcommand)]
-        verb: BootstrapVerb,
+        verb: BootstrapCommand,
     },
     /// Inspect or migrate the database schema, which `start` migrates automatically.
     Db {
         /// The subcommand.
         #[command(subcommand)]
-        verb: DbVerb,
+        verb: DbCommand,
     },
     /// Check everything that a node depends on, and report problems with their fixes.
-    Doctor(Look),
+    Doctor(InspectOptions),
     /// Inspect and manage the cluster, from the machine of one of its nodes.
     Cluster {
         /// The subcommand.
         #[command(subcommand)]
-        verb: ClusterVerb,
+        verb: ClusterCommand,
     },
     /// Import realms exported by Keycloak or Keyraft, while the server is stopped.
     Import(Import),
@@ -106,11 +106,11 @@ pub(crate) struct Start {
 
 /// The subcommands of `config`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum ConfigVerb {
+pub(crate) enum ConfigCommand {
     /// Check whether `start` would accept these settings, and report any problems.
-    Check(Look),
+    Check(InspectOptions),
     /// Print every setting with its value and source, hiding secrets.
-    Show(Look),
+    Show(InspectOptions),
     /// Print the description of every setting.
     Reference {
         /// Print a Markdown table.
@@ -121,7 +121,7 @@ pub(crate) enum ConfigVerb {
 
 /// Options of `config check`, `config show` and `doctor`.
 #[derive(Debug, Args)]
-pub(crate) struct Look {
+pub(crate) struct InspectOptions {
     /// Validate with the rules of `start-dev`.
     #[arg(long)]
     pub dev: bool,
@@ -132,7 +132,7 @@ pub(crate) struct Look {
 
 /// The subcommands of `bootstrap-admin`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum BootstrapVerb {
+pub(crate) enum BootstrapCommand {
     /// Create an admin user with a password.
     User(NewUser),
     /// Create an admin service account with a client secret, for automation.
@@ -181,7 +181,7 @@ pub(crate) struct NewService {
 
 /// The subcommands of `db`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum DbVerb {
+pub(crate) enum DbCommand {
     /// Print the pending migration steps without running them.
     Plan {
         /// The settings.
@@ -198,7 +198,7 @@ pub(crate) enum DbVerb {
 
 /// The subcommands of `cluster`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum ClusterVerb {
+pub(crate) enum ClusterCommand {
     /// Show the state of each node, how many are healthy and how many may fail.
     Status {
         /// Print JSON.
@@ -279,7 +279,7 @@ pub(crate) struct RepairRealms {
     pub(crate) realm: Option<String>,
     /// The Keycloak version that wrote the imported file (default: detected from the realm's contents).
     #[arg(long, value_name = "VERSION", requires = "realm")]
-    pub(crate) from: Option<keyraft_core::import::complete::Version>,
+    pub(crate) from: Option<keyraft_core::transfer::import::complete::Version>,
     /// Print the changes without making them.
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -446,12 +446,12 @@ impl Args for Settings {
 
 impl FromArgMatches for Settings {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let given = |flag: &Flag| {
+        let provided = |flag: &Flag| {
             let text = matches.get_one::<String>(&flag.name)?;
             Some((flag.field.key(), text.clone()))
         };
         Ok(Self {
-            flags: FLAGS.iter().filter_map(given).collect(),
+            flags: FLAGS.iter().filter_map(provided).collect(),
             keycloak_arguments: matches.get_many(keycloak::ARGUMENT).into_iter().flatten().cloned().collect(),
             file: matches.get_one("config-file").cloned(),
         })
@@ -469,12 +469,12 @@ pub(crate) fn parse() -> Command {
 }
 
 /// Writes a line to standard output. A closed pipe is not an error.
-pub(crate) fn say(text: &str) {
+pub(crate) fn print_line(text: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{}", text.trim_end_matches('\n'));
 }
 
 /// Writes a line to standard error.
-pub(crate) fn complain(text: &str) {
+pub(crate) fn print_error(text: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{}", text.trim_end_matches('\n'));
 }
 
@@ -496,12 +496,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn cli_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn keycloaks_command_line_parses_with_options_before_the_command() {
+    fn keycloak_command_line_parses_with_options_before_the_command() {
         let line = "kc.sh -v -cf my.conf --debug 5005 start --optimized --hostname=a --http-enabled true --hostname b \
                     -Dkc.x=1 --spi-theme--static-max-age -1 --features=a,b --import-realm";
 

@@ -13,7 +13,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use keyraft_cluster::{Operation, Operators, Status};
+use keyraft_cluster::{Operation, OperatorHandle, Status};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -21,14 +21,14 @@ use tokio::{
 };
 
 /// The maximum size of a request, in bytes.
-const QUESTION_MAX: u64 = 4_096;
+const MAX_REQUEST_BYTES: u64 = 4_096;
 /// The time allowed for a client to send its request.
-const ASKING: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request on the control socket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Question {
+pub(crate) enum ControlRequest {
     /// Report the cluster's status.
     Status,
     /// Add this address to the discovery seeds.
@@ -48,7 +48,7 @@ pub(crate) enum Question {
 /// A response on the control socket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Answer {
+pub(crate) enum ControlResponse {
     /// The request succeeded.
     Done,
     /// The response to `status`.
@@ -63,7 +63,7 @@ pub(crate) enum Answer {
 }
 
 /// Returns the socket's path.
-fn place(data_dir: &Path) -> PathBuf {
+fn socket_path(data_dir: &Path) -> PathBuf {
     data_dir.join("control").join("socket")
 }
 
@@ -71,8 +71,8 @@ fn place(data_dir: &Path) -> PathBuf {
 ///
 /// # Errors
 /// Fails on a file system error, or if another process is listening there.
-pub(crate) async fn listen(data_dir: &Path, operators: Operators) -> anyhow::Result<()> {
-    let (folder, socket) = (data_dir.join("control"), place(data_dir));
+pub(crate) async fn listen(data_dir: &Path, operators: OperatorHandle) -> anyhow::Result<()> {
+    let (folder, socket) = (data_dir.join("control"), socket_path(data_dir));
     let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
     made.with_context(|| format!("cannot create {}", folder.display()))?;
     let metadata = fs::metadata(&folder).with_context(|| format!("cannot read {}", folder.display()))?;
@@ -101,11 +101,11 @@ pub(crate) async fn listen(data_dir: &Path, operators: Operators) -> anyhow::Res
     Ok(())
 }
 
-async fn serve(listener: UnixListener, operators: Operators, owner: u32) {
+async fn serve(listener: UnixListener, operators: OperatorHandle, owner: u32) {
     loop {
         match listener.accept().await {
-            Ok((stream, _)) if may_govern(&stream, owner) => {
-                tokio::spawn(answer(stream, operators.clone()));
+            Ok((stream, _)) if is_authorized(&stream, owner) => {
+                tokio::spawn(handle_connection(stream, operators.clone()));
             }
             Ok(_) => tracing::warn!("rejected a control socket connection from another user"),
             Err(error) => {
@@ -118,45 +118,45 @@ async fn serve(listener: UnixListener, operators: Operators, owner: u32) {
 
 /// Whether the peer is the folder's owner or root. The folder's mode enforces the same, but this check still holds if
 /// the mode was loosened.
-fn may_govern(stream: &UnixStream, owner: u32) -> bool {
+fn is_authorized(stream: &UnixStream, owner: u32) -> bool {
     stream.peer_cred().is_ok_and(|peer| peer.uid() == owner || peer.uid() == 0)
 }
 
-async fn answer(stream: UnixStream, operators: Operators) {
+async fn handle_connection(stream: UnixStream, operators: OperatorHandle) {
     let (from, mut to) = stream.into_split();
     let mut line = String::new();
-    let mut from = BufReader::new(from.take(QUESTION_MAX));
-    let asked = tokio::time::timeout(ASKING, from.read_line(&mut line)).await;
-    let answer = match asked.map(|_| serde_json::from_str(&line)) {
-        Ok(Ok(question)) => carry_out(question, &operators).await,
-        Ok(Err(_)) => Answer::Failed("this node is of another version than the command".to_owned()),
+    let mut from = BufReader::new(from.take(MAX_REQUEST_BYTES));
+    let read = tokio::time::timeout(REQUEST_TIMEOUT, from.read_line(&mut line)).await;
+    let response = match read.map(|_| serde_json::from_str(&line)) {
+        Ok(Ok(request)) => execute(request, &operators).await,
+        Ok(Err(_)) => ControlResponse::Failed("this node is of another version than the command".to_owned()),
         Err(_) => return,
     };
-    let Ok(mut text) = serde_json::to_vec(&answer) else { return };
+    let Ok(mut text) = serde_json::to_vec(&response) else { return };
     text.push(b'\n');
     // The write fails only if the client has disconnected.
     let _ = to.write_all(&text).await;
 }
 
-async fn carry_out(question: Question, operators: &Operators) -> Answer {
-    let operation = match question {
-        Question::Status => {
+async fn execute(request: ControlRequest, operators: &OperatorHandle) -> ControlResponse {
+    let operation = match request {
+        ControlRequest::Status => {
             return match operators.status().await {
-                Ok(status) => Answer::Status { status, unready: operators.unready() },
-                Err(error) => Answer::Failed(error.to_string()),
+                Ok(status) => ControlResponse::Status { status, unready: operators.unready() },
+                Err(error) => ControlResponse::Failed(error.to_string()),
             };
         }
-        Question::Join(address) => Operation::Join(address),
-        Question::Leave => Operation::Leave,
-        Question::Remove(name) => Operation::Remove(name),
-        Question::Transfer(name) => Operation::Transfer(name),
-        Question::Reform => Operation::Reform,
-        Question::Snapshot => Operation::Snapshot,
+        ControlRequest::Join(address) => Operation::Join(address),
+        ControlRequest::Leave => Operation::Leave,
+        ControlRequest::Remove(name) => Operation::Remove(name),
+        ControlRequest::Transfer(name) => Operation::Transfer(name),
+        ControlRequest::Reform => Operation::Reform,
+        ControlRequest::Snapshot => Operation::Snapshot,
     };
     tracing::info!(?operation, "received an operator request");
     match operators.operate(operation).await {
-        Ok(()) => Answer::Done,
-        Err(error) => Answer::Failed(error.to_string()),
+        Ok(()) => ControlResponse::Done,
+        Err(error) => ControlResponse::Failed(error.to_string()),
     }
 }
 
@@ -164,18 +164,18 @@ async fn carry_out(question: Question, operators: &Operators) -> Answer {
 ///
 /// # Errors
 /// Fails if no node is running there, or if it disconnects.
-pub(crate) async fn ask(data_dir: &Path, question: &Question) -> anyhow::Result<Answer> {
-    let socket = place(data_dir);
+pub(crate) async fn send(data_dir: &Path, request: &ControlRequest) -> anyhow::Result<ControlResponse> {
+    let socket = socket_path(data_dir);
     let stream = UnixStream::connect(&socket).await;
     let mut stream = stream.with_context(|| {
         format!("no cluster node is running in {}: {} does not respond", data_dir.display(), socket.display())
     })?;
-    let mut line = serde_json::to_vec(question)?;
+    let mut line = serde_json::to_vec(request)?;
     line.push(b'\n');
     stream.write_all(&line).await?;
-    let mut answer = String::new();
-    BufReader::new(stream).read_line(&mut answer).await?;
-    serde_json::from_str(&answer).context("the node sent no valid response")
+    let mut response = String::new();
+    BufReader::new(stream).read_line(&mut response).await?;
+    serde_json::from_str(&response).context("the node sent no valid response")
 }
 
 #[cfg(test)]
@@ -189,44 +189,44 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_owner_is_answered_and_a_second_node_does_not_take_over() {
+    async fn control_socket_serves_the_owner_and_rejects_a_second_node() {
         let data = folder("owner");
-        listen(&data, Operators::default()).await.expect("listens");
+        listen(&data, OperatorHandle::default()).await.expect("listens");
 
-        let answer = ask(&data, &Question::Status).await.expect("answers");
+        let response = send(&data, &ControlRequest::Status).await.expect("answers");
 
-        assert!(matches!(answer, Answer::Failed(why) if why.contains("stopped")));
-        assert!(listen(&data, Operators::default()).await.is_err());
+        assert!(matches!(response, ControlResponse::Failed(why) if why.contains("stopped")));
+        assert!(listen(&data, OperatorHandle::default()).await.is_err());
         fs::remove_dir_all(data).expect("to clean up");
     }
 
     #[tokio::test]
     #[expect(clippy::disallowed_methods, reason = "tests may block their threads")]
-    async fn a_folder_that_others_may_enter_is_closed_to_them_and_what_they_left_is_gone() {
+    async fn control_folder_permissions_are_reset_and_foreign_files_replaced() {
         let data = folder("open");
         fs::create_dir_all(data.join("control")).expect("a folder");
-        fs::write(place(&data), "somebody else's").expect("a file");
+        fs::write(socket_path(&data), "somebody else's").expect("a file");
         fs::set_permissions(data.join("control"), Permissions::from_mode(0o2770)).expect("a mode");
 
-        listen(&data, Operators::default()).await.expect("listens");
+        listen(&data, OperatorHandle::default()).await.expect("listens");
 
         let mode = fs::metadata(data.join("control")).expect("the folder").mode();
         assert_eq!(mode & 0o077, 0, "{mode:o}");
-        assert!(ask(&data, &Question::Status).await.is_ok());
+        assert!(send(&data, &ControlRequest::Status).await.is_ok());
         fs::remove_dir_all(data).expect("to clean up");
     }
 
     #[tokio::test]
-    async fn what_is_no_question_is_answered_with_a_sentence() {
+    async fn malformed_control_request_gets_an_error_message() {
         let data = folder("garbled");
-        listen(&data, Operators::default()).await.expect("listens");
-        let mut stream = UnixStream::connect(place(&data)).await.expect("connects");
+        listen(&data, OperatorHandle::default()).await.expect("listens");
+        let mut stream = UnixStream::connect(socket_path(&data)).await.expect("connects");
         stream.write_all(b"{\"dance\":1}\n").await.expect("writes");
-        let mut answer = String::new();
+        let mut response = String::new();
 
-        BufReader::new(stream).read_line(&mut answer).await.expect("an answer");
+        BufReader::new(stream).read_line(&mut response).await.expect("an answer");
 
-        assert!(answer.contains("another version"), "{answer}");
+        assert!(response.contains("another version"), "{response}");
         fs::remove_dir_all(data).expect("to clean up");
     }
 }

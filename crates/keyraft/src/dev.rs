@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use keyraft_core::seal;
+use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, random};
 
 use crate::config::{Config, DatabaseKind, Target, TlsMode};
@@ -23,18 +23,18 @@ const PASSWORD_CHARS: usize = 20;
 
 /// The source of the initial admin's password.
 #[derive(Debug)]
-pub(crate) enum FirstAdministrator {
+pub(crate) enum AdminPassword {
     /// From the settings, if at all.
     AsConfigured,
     /// Generated at this start, and printed once.
-    MadeUp(Secret),
+    Generated(Secret),
 }
 
 /// Creates the data folder and the keys if they are missing, and generates a password unless one is configured.
 ///
 /// # Errors
 /// Fails on a file system error.
-pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<FirstAdministrator> {
+pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<AdminPassword> {
     // A name without a dot is a service in the same Compose file or namespace, which rarely has a certificate.
     if let Some(host) = config.database_verified_by_default().filter(|host| !host.contains(['.', ':'])) {
         tracing::warn!(
@@ -43,7 +43,7 @@ pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<FirstAdministrator>
         config.database.tls_mode = Some(TlsMode::Disabled);
     }
     let folder = &config.general.data_dir;
-    make_folder(folder)?;
+    create_private_folder(folder)?;
     if config.general.master_key.is_empty() {
         if matches!(config.database_target(), Ok(Target::Postgres(_))) {
             let file = folder.join(MASTER_KEY);
@@ -55,11 +55,11 @@ pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<FirstAdministrator>
         config.general.master_key = vec![master_key(folder)?];
     }
     if config.bootstrap_admin.password.is_some() {
-        return Ok(FirstAdministrator::AsConfigured);
+        return Ok(AdminPassword::AsConfigured);
     }
     let password = random::alphanumeric(PASSWORD_CHARS);
     config.bootstrap_admin.password = Some(Secret::new(password.as_str()));
-    Ok(FirstAdministrator::MadeUp(Secret::new(password)))
+    Ok(AdminPassword::Generated(Secret::new(password)))
 }
 
 /// A folder that is removed on drop.
@@ -83,7 +83,7 @@ pub(crate) fn use_temporary_folder(config: &mut Config) -> anyhow::Result<()> {
         return Ok(());
     }
     let folder = std::env::temp_dir().join(format!("keyraft-{}", random::alphanumeric(12)));
-    make_folder(&folder)?;
+    create_private_folder(&folder)?;
     config.temporary_folder = Some(Arc::new(TemporaryFolder(folder.clone())));
     config.general.import_dir = Some(config.general.import_folder());
     if config.general.master_key.is_empty() {
@@ -110,7 +110,7 @@ pub(crate) fn existing_master_key(folder: &Path) -> anyhow::Result<Option<Secret
 ///
 /// # Errors
 /// Fails on a file system error.
-pub(crate) fn make_folder(folder: &Path) -> anyhow::Result<()> {
+pub(crate) fn create_private_folder(folder: &Path) -> anyhow::Result<()> {
     let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
     made.with_context(|| format!("cannot create the data folder {}", folder.display()))
 }
@@ -122,13 +122,13 @@ fn master_key(folder: &Path) -> anyhow::Result<Secret> {
 }
 
 /// Returns the startup message for the terminal: URL, credentials and data folder.
-pub(crate) fn greeting(place: &str, made: Option<&FirstAdministrator>, config: &Config) -> String {
+pub(crate) fn greeting(url: &str, made: Option<&AdminPassword>, config: &Config) -> String {
     let name = &config.bootstrap_admin.username;
-    let who = match made {
-        Some(FirstAdministrator::MadeUp(password)) => {
+    let sign_in_hint = match made {
+        Some(AdminPassword::Generated(password)) => {
             format!("Sign in as {name} with the password {}   (printed this once)", password.expose())
         }
-        Some(FirstAdministrator::AsConfigured) => {
+        Some(AdminPassword::AsConfigured) => {
             format!("Sign in as {name} with the configured password.")
         }
         None => {
@@ -136,7 +136,7 @@ pub(crate) fn greeting(place: &str, made: Option<&FirstAdministrator>, config: &
         }
     };
     format!(
-        "\n  Keyraft {} for development: {place}/\n  {who}\n  Data: {}\n",
+        "\n  Keyraft {} for development: {url}/\n  {sign_in_hint}\n  Data: {}\n",
         env!("CARGO_PKG_VERSION"),
         config.general.data_dir.display()
     )
@@ -148,7 +148,7 @@ mod tests {
     use crate::config::{Mode, Sources};
 
     #[test]
-    fn the_second_start_finds_the_first_ones_key_and_nobody_else_can_read_it() {
+    fn second_start_reuses_the_master_key_which_only_the_owner_can_read() {
         use std::os::unix::fs::PermissionsExt as _;
         let folder = std::env::temp_dir().join(format!("keyraft-dev-{}", std::process::id()));
         let start = || {
@@ -161,9 +161,7 @@ mod tests {
         let (first, administrator) = start();
         let (second, _) = start();
 
-        assert!(
-            matches!(administrator, FirstAdministrator::MadeUp(password) if password.expose().len() == 20)
-        );
+        assert!(matches!(administrator, AdminPassword::Generated(password) if password.expose().len() == 20));
         assert!(first.general.master_key[0].matches(second.general.master_key[0].expose()));
         let mode = fs::metadata(folder.join(MASTER_KEY)).expect("the key").permissions().mode();
         assert_eq!(mode & 0o077, 0);

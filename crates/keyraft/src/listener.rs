@@ -45,7 +45,7 @@ use tower::ServiceExt as _;
 use self::{
     activity::{Activity, Metered},
     drain::Drained,
-    exchange::{Exchange, Paced},
+    exchange::{Exchange, MinRateBody},
     linger::Lingering,
 };
 use crate::shutdown::Stop;
@@ -124,15 +124,15 @@ impl Listener {
     }
 
     /// Accepts connections until `stop`, then gives busy ones `timeout` to finish.
-    pub(crate) async fn serve(self, router: Router, max_connections: u32, stop: Stop, patience: Duration) {
+    pub(crate) async fn serve(self, router: Router, max_connections: u32, stop: Stop, timeout: Duration) {
         let slots = Arc::new(Semaphore::new(max_connections as usize));
         loop {
             let slot = tokio::select! {
-                () = stop.wanted() => break,
+                () = stop.triggered() => break,
                 slot = Arc::clone(&slots).acquire_owned() => slot.expect("the semaphore is never closed"),
             };
             let (stream, peer) = tokio::select! {
-                () = stop.wanted() => break,
+                () = stop.triggered() => break,
                 accepted = self.socket.accept() => match accepted {
                     Ok(connection) => connection,
                     Err(error) => {
@@ -151,13 +151,13 @@ impl Listener {
                 protocols: Arc::clone(&self.protocols),
             };
             tokio::spawn(async move {
-                connection.take(stream).await;
+                connection.run(stream).await;
                 drop(slot);
             });
         }
         drop(self.socket);
-        if tokio::time::timeout(patience, slots.acquire_many(max_connections)).await.is_err() {
-            tracing::warn!("aborted requests that took longer than {patience:?}");
+        if tokio::time::timeout(timeout, slots.acquire_many(max_connections)).await.is_err() {
+            tracing::warn!("aborted requests that took longer than {timeout:?}");
         }
     }
 }
@@ -173,7 +173,7 @@ struct Connection {
 }
 
 impl Connection {
-    async fn take(mut self, mut stream: TcpStream) {
+    async fn run(mut self, mut stream: TcpStream) {
         // Responses are small and written whole, so Nagle's algorithm would only delay them.
         let _ = stream.set_nodelay(true);
         let deadline = tokio::time::Instant::now() + self.timeouts.first_request;
@@ -181,7 +181,7 @@ impl Connection {
         let preamble = tokio::select! {
             biased;
             read = tokio::time::timeout_at(deadline, self.read_preamble(&mut stream)) => read,
-            () = stop.wanted() => return,
+            () = stop.triggered() => return,
         };
         let tls = match preamble.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(tls) => tls,
@@ -189,9 +189,9 @@ impl Connection {
         };
         let exchange = Exchange::default();
         let stream = Lingering::new(stream, exchange.clone());
-        let Some(tls) = tls else { return self.speak(stream, exchange, false).await };
+        let Some(tls) = tls else { return self.serve_http(stream, exchange, false).await };
         match tokio::time::timeout_at(deadline, tls.accept(stream)).await {
-            Ok(Ok(stream)) => self.speak(stream, exchange, true).await,
+            Ok(Ok(stream)) => self.serve_http(stream, exchange, true).await,
             Ok(Err(error)) => tracing::debug!(peer = %self.peer, "no TLS handshake: {error}"),
             Err(_) => tracing::debug!(peer = %self.peer, "the TLS handshake timed out"),
         }
@@ -210,7 +210,7 @@ impl Connection {
         Ok(self.protocols.tls.clone().filter(|_| first == [TLS_HANDSHAKE]))
     }
 
-    async fn speak(
+    async fn serve_http(
         self,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         exchange: Exchange,
@@ -223,8 +223,10 @@ impl Connection {
             let is_too_large = head_size(&request) > MAX_HEAD;
             let (exchange, version) = (exchange.clone(), request.version());
             let mut request = request.map(|body| match version {
-                Version::HTTP_2 => Body::new(Paced::new(Drained::new(body), exchange.clone(), timeouts.body)),
-                _ => Body::new(Paced::new(body, exchange.clone(), timeouts.body)),
+                Version::HTTP_2 => {
+                    Body::new(MinRateBody::new(Drained::new(body), exchange.clone(), timeouts.body))
+                }
+                _ => Body::new(MinRateBody::new(body, exchange.clone(), timeouts.body)),
             });
             if protocols.normalizes_paths
                 && let Some(uri) = guard::normalize(request.uri())
@@ -262,7 +264,7 @@ impl Connection {
         tokio::select! {
             biased;
             ended = &mut connection => return log_end(peer, ended),
-            () = stop.wanted() => {}
+            () = stop.triggered() => {}
             () = activity.timed_out() => tracing::debug!(%peer, "closing an idle connection"),
         }
         connection.as_mut().graceful_shutdown();

@@ -31,7 +31,7 @@ fn main() -> ExitCode {
         Err(error) => {
             // Exit with 2 for invalid settings, as for an invalid command line, and with 1 for everything else.
             let code = if error.is::<config::Problems>() { 2 } else { 1 };
-            cli::complain(&format!("keyraft: {error:#}"));
+            cli::print_error(&format!("keyraft: {error:#}"));
             ExitCode::from(code)
         }
     }

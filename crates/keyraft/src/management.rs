@@ -84,13 +84,13 @@ struct Data {
 
 impl Check {
     fn new(name: &'static str, up: bool) -> Self {
-        Self { name, status: word(up), data: None }
+        Self { name, status: status_text(up), data: None }
     }
 }
 
 impl Health {
     fn new(up: bool, checks: Vec<Check>) -> Self {
-        Self { status: word(up), checks }
+        Self { status: status_text(up), checks }
     }
 }
 
@@ -103,7 +103,7 @@ impl IntoResponse for Health {
     }
 }
 
-fn word(up: bool) -> &'static str {
+fn status_text(up: bool) -> &'static str {
     if up { "UP" } else { "DOWN" }
 }
 
@@ -131,8 +131,8 @@ async fn ready(State(readiness): State<Readiness>) -> Health {
 
 async fn live(State(readiness): State<Readiness>) -> Health {
     // A stopping node ends its background tasks, and must not be killed for that.
-    let asked = readiness.probe().filter(|_| readiness.phase() != Phase::Stopping);
-    match asked.and_then(Probe::stuck) {
+    let probe = readiness.probe().filter(|_| readiness.phase() != Phase::Stopping);
+    match probe.and_then(Probe::stuck) {
         None => Health::new(true, Vec::new()),
         Some(reason) => {
             Health::new(false, vec![Check { data: Some(Data { reason }), ..Check::new("Loops", false) }])
@@ -156,7 +156,7 @@ async fn not_found() -> impl IntoResponse {
 mod tests {
     use axum::body::{Body, to_bytes};
     use http::Request;
-    use keyraft_cluster::Operators;
+    use keyraft_cluster::OperatorHandle;
     use tower::ServiceExt as _;
 
     use super::*;
@@ -165,15 +165,15 @@ mod tests {
         readiness::Probe,
     };
 
-    struct Rooms {
+    struct FakeProbe {
         database: bool,
         sessions: bool,
         stuck: Option<&'static str>,
     }
 
-    const WELL: Rooms = Rooms { database: true, sessions: true, stuck: None };
+    const HEALTHY: FakeProbe = FakeProbe { database: true, sessions: true, stuck: None };
 
-    impl Probe for Rooms {
+    impl Probe for FakeProbe {
         fn database(&self) -> bool {
             self.database
         }
@@ -187,7 +187,7 @@ mod tests {
         }
     }
 
-    async fn ask(readiness: &Readiness, path: &str) -> (u16, serde_json::Value) {
+    async fn get_json(readiness: &Readiness, path: &str) -> (u16, serde_json::Value) {
         let config = Config::read(Mode::Dev, &Sources::default()).config.management;
         let router = router(config.own_endpoints(), "", readiness.clone(), Metrics::detached());
         let request = Request::get(path).body(Body::empty()).expect("a request");
@@ -198,11 +198,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn health_answers_as_keycloak_does() {
+    async fn health_responses_match_keycloak() {
         let readiness = Readiness::starting(None);
-        readiness.serving(Box::new(WELL));
+        readiness.serving(Box::new(HEALTHY));
 
-        let (status, body) = ask(&readiness, "/health").await;
+        let (status, body) = get_json(&readiness, "/health").await;
         let checks = [
             ("Graceful Shutdown", "UP"),
             ("Keycloak database connections async health check", "UP"),
@@ -212,60 +212,64 @@ mod tests {
             checks.iter().map(|(name, status)| serde_json::json!({"name": name, "status": status})).collect();
         assert_eq!((status, body), (200, serde_json::json!({"status": "UP", "checks": checks})));
         for path in ["/health/live", "/health/started"] {
-            assert_eq!(ask(&readiness, path).await, (200, serde_json::json!({"status": "UP", "checks": []})));
+            assert_eq!(
+                get_json(&readiness, path).await,
+                (200, serde_json::json!({"status": "UP", "checks": []}))
+            );
         }
-        assert_eq!(ask(&readiness, "/nope").await.0, 404);
+        assert_eq!(get_json(&readiness, "/nope").await.0, 404);
     }
 
     #[tokio::test]
-    async fn a_node_that_starts_or_stops_is_alive_but_not_ready() {
+    async fn starting_or_stopping_node_is_live_but_not_ready() {
         let readiness = Readiness::starting(None);
         assert_eq!(
-            (ask(&readiness, "/health/ready").await.0, ask(&readiness, "/health/live").await.0),
+            (get_json(&readiness, "/health/ready").await.0, get_json(&readiness, "/health/live").await.0),
             (503, 200)
         );
-        assert_eq!(ask(&readiness, "/health/started").await.0, 503);
+        assert_eq!(get_json(&readiness, "/health/started").await.0, 503);
 
-        readiness.serving(Box::new(WELL));
+        readiness.serving(Box::new(HEALTHY));
         readiness.stopping();
         assert_eq!(
-            (ask(&readiness, "/health/ready").await.0, ask(&readiness, "/health/live").await.0),
+            (get_json(&readiness, "/health/ready").await.0, get_json(&readiness, "/health/live").await.0),
             (503, 200)
         );
     }
 
     #[tokio::test]
-    async fn a_node_whose_loops_stand_still_is_not_alive_unless_it_stops() {
+    async fn stalled_task_fails_liveness_unless_the_node_is_stopping() {
         let readiness = Readiness::starting(None);
-        readiness.serving(Box::new(Rooms { stuck: Some("nothing was heard of the loop jobs"), ..WELL }));
+        readiness
+            .serving(Box::new(FakeProbe { stuck: Some("nothing was heard of the loop jobs"), ..HEALTHY }));
 
-        let (status, body) = ask(&readiness, "/health/live").await;
+        let (status, body) = get_json(&readiness, "/health/live").await;
 
         assert_eq!(
             (status, &body["checks"][0]["data"]["reason"]),
             (503, &"nothing was heard of the loop jobs".into())
         );
-        assert_eq!(ask(&readiness, "/health/ready").await.0, 200);
+        assert_eq!(get_json(&readiness, "/health/ready").await.0, 200);
         readiness.stopping();
-        assert_eq!(ask(&readiness, "/health/live").await.0, 200);
+        assert_eq!(get_json(&readiness, "/health/live").await.0, 200);
     }
 
     #[tokio::test]
-    async fn a_database_that_is_away_leaves_the_node_ready_and_shows() {
+    async fn unavailable_database_is_reported_but_the_node_stays_ready() {
         let readiness = Readiness::starting(None);
-        readiness.serving(Box::new(Rooms { database: false, ..WELL }));
+        readiness.serving(Box::new(FakeProbe { database: false, ..HEALTHY }));
 
-        let (status, body) = ask(&readiness, "/health/ready").await;
+        let (status, body) = get_json(&readiness, "/health/ready").await;
 
         assert_eq!((status, &body["checks"][1]["status"]), (200, &"DOWN".into()));
     }
 
     #[tokio::test]
-    async fn a_node_without_its_cluster_is_not_ready() {
-        let readiness = Readiness::starting(Some(Operators::default()));
-        readiness.serving(Box::new(Rooms { sessions: false, ..WELL }));
+    async fn node_without_its_cluster_is_not_ready() {
+        let readiness = Readiness::starting(Some(OperatorHandle::default()));
+        readiness.serving(Box::new(FakeProbe { sessions: false, ..HEALTHY }));
 
-        let (status, body) = ask(&readiness, "/health/ready").await;
+        let (status, body) = get_json(&readiness, "/health/ready").await;
 
         let check = serde_json::json!({
             "name": "Cluster", "status": "DOWN", "data": { "reason": "no leader is known" },

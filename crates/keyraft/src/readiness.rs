@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_cluster::Operators;
-use keyraft_core::loops::Pulse;
+use keyraft_cluster::OperatorHandle;
+use keyraft_core::services::supervised_tasks::TaskHeartbeat;
 use tokio::sync::watch;
 
 /// The lifecycle phase of a node.
@@ -39,13 +39,13 @@ pub(crate) trait Probe: Send + Sync + 'static {
 }
 
 /// The interval at which readiness is checked for logging.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The time for which a starting node may be unready without a warning: it migrates and waits for the other nodes.
 const START_GRACE: Duration = Duration::from_mins(2);
 
 /// A readiness change that has not been logged yet.
 #[derive(Debug, PartialEq, Eq)]
-enum News {
+enum Change {
     Starting(String),
     Unready(String),
     ReadyAgain,
@@ -53,12 +53,12 @@ enum News {
 
 /// The readiness state that was logged last.
 #[derive(Default)]
-struct Told {
+struct LoggedState {
     reason: Option<String>,
     is_starting: bool,
 }
 
-impl Told {
+impl LoggedState {
     fn starting() -> Self {
         Self { reason: None, is_starting: true }
     }
@@ -71,14 +71,14 @@ impl Told {
     }
 
     /// Returns the change to log, if any. Numbers in the reason are ignored, because they change constantly.
-    fn news(&mut self, unready: Option<String>) -> Option<News> {
+    fn update(&mut self, unready: Option<String>) -> Option<Change> {
         let kind = |why: &String| why.replace(|sign: char| sign.is_ascii_digit(), "");
         let is_new = self.reason.as_ref().map(kind) != unready.as_ref().map(kind);
         self.reason.clone_from(&unready);
         if self.is_starting {
-            return unready.filter(|_| is_new).map(News::Starting);
+            return unready.filter(|_| is_new).map(Change::Starting);
         }
-        is_new.then(|| unready.map_or(News::ReadyAgain, News::Unready))
+        is_new.then(|| unready.map_or(Change::ReadyAgain, Change::Unready))
     }
 }
 
@@ -87,12 +87,12 @@ impl Told {
 pub(crate) struct Readiness {
     phase: watch::Sender<Phase>,
     probe: Arc<OnceLock<Box<dyn Probe>>>,
-    operators: Option<Operators>,
+    operators: Option<OperatorHandle>,
 }
 
 impl Readiness {
     /// Creates the state of a starting node. `operators` is the handle to its cluster, if it is clustered.
-    pub(crate) fn starting(operators: Option<Operators>) -> Self {
+    pub(crate) fn starting(operators: Option<OperatorHandle>) -> Self {
         Self { phase: watch::Sender::new(Phase::Starting), probe: Arc::default(), operators }
     }
 
@@ -116,22 +116,22 @@ impl Readiness {
 
     /// Logs each new reason why this node is not ready, and its recovery, until it stops. Probes show only the current
     /// state and can miss a short outage.
-    pub(crate) async fn tell(self, pulse: Pulse) {
-        let (began, mut told) = (Instant::now(), Told::starting());
+    pub(crate) async fn log_changes(self, pulse: TaskHeartbeat) {
+        let (began, mut logged) = (Instant::now(), LoggedState::starting());
         while self.phase() != Phase::Stopping {
             let probe = self.probe();
             let unready = probe.map_or_else(|| self.waits_for(), Probe::unready);
             if probe.is_some() && unready.is_none() || began.elapsed() > START_GRACE {
-                told.end_start();
+                logged.end_start();
             }
-            match told.news(unready) {
-                Some(News::Starting(why)) => tracing::info!(why, "not ready yet"),
-                Some(News::Unready(why)) => tracing::warn!(why, "not ready"),
-                Some(News::ReadyAgain) => tracing::info!("ready again"),
+            match logged.update(unready) {
+                Some(Change::Starting(why)) => tracing::info!(why, "not ready yet"),
+                Some(Change::Unready(why)) => tracing::warn!(why, "not ready"),
+                Some(Change::ReadyAgain) => tracing::info!("ready again"),
                 None => {}
             }
             pulse.tick();
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
@@ -147,7 +147,7 @@ impl Readiness {
 
     /// Returns the reason why a cluster node has not joined yet.
     pub(crate) fn waits_for(&self) -> Option<String> {
-        self.operators.as_ref().and_then(Operators::unready)
+        self.operators.as_ref().and_then(OperatorHandle::unready)
     }
 
     /// Returns the components' probe; `None` before the server is assembled.
@@ -161,33 +161,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_becomes_a_warning_only_after_the_start() {
-        let (mut told, why) = (Told::starting(), "2 of 3 nodes are here".to_owned());
+    fn unready_reason_is_a_warning_only_after_startup() {
+        let (mut logged, why) = (LoggedState::starting(), "2 of 3 nodes are here".to_owned());
 
-        assert_eq!(told.news(Some(why.clone())), Some(News::Starting(why.clone())));
-        assert_eq!(told.news(Some(why.clone())), None);
-        told.end_start();
-        assert_eq!(told.news(Some(why.clone())), Some(News::Unready(why.clone())));
-        told.end_start();
-        assert_eq!(told.news(Some(why)), None);
+        assert_eq!(logged.update(Some(why.clone())), Some(Change::Starting(why.clone())));
+        assert_eq!(logged.update(Some(why.clone())), None);
+        logged.end_start();
+        assert_eq!(logged.update(Some(why.clone())), Some(Change::Unready(why.clone())));
+        logged.end_start();
+        assert_eq!(logged.update(Some(why)), None);
     }
 
     #[test]
-    fn a_reason_is_told_when_it_changes_and_not_when_its_numbers_do() {
-        let mut told = Told::default();
+    fn unready_reason_is_logged_on_change_ignoring_numbers() {
+        let mut logged = LoggedState::default();
         let why = |text: &str| Some(text.to_owned());
 
-        assert_eq!(told.news(None), None);
+        assert_eq!(logged.update(None), None);
         assert_eq!(
-            told.news(why("catching up: 1 of 9")),
-            Some(News::Unready("catching up: 1 of 9".to_owned()))
+            logged.update(why("catching up: 1 of 9")),
+            Some(Change::Unready("catching up: 1 of 9".to_owned()))
         );
-        assert_eq!(told.news(why("catching up: 10 of 12")), None);
+        assert_eq!(logged.update(why("catching up: 10 of 12")), None);
         assert_eq!(
-            told.news(why("no leader is known")),
-            Some(News::Unready("no leader is known".to_owned()))
+            logged.update(why("no leader is known")),
+            Some(Change::Unready("no leader is known".to_owned()))
         );
-        assert_eq!(told.news(None), Some(News::ReadyAgain));
-        assert_eq!(told.news(None), None);
+        assert_eq!(logged.update(None), Some(Change::ReadyAgain));
+        assert_eq!(logged.update(None), None);
     }
 }

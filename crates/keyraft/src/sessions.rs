@@ -4,10 +4,10 @@ use std::{net::SocketAddr, sync::Arc};
 
 use anyhow::Context as _;
 use keyraft_cluster::{
-    CaSeed, Discovery, DnsNames, Formation, Founding, Group, NetworkSettings, Operators, Patience, Settings,
-    Timing, Tls,
+    CaSeed, Discovery, DnsNames, Formation, Founding, Group, MemberTimeouts, NetworkSettings, OperatorHandle,
+    Settings, Timing, Tls,
 };
-use keyraft_core::registry::ClusterRegistry;
+use keyraft_core::storage::registry::ClusterRegistry;
 use keyraft_crypto::{Secret, seal::MasterKeys};
 use keyraft_store::Db;
 
@@ -17,7 +17,7 @@ use crate::config::{Cluster, Config};
 ///
 /// # Errors
 /// Fails for an unusable master key.
-pub(crate) fn settings(config: &Config, store: &Db, operators: Operators) -> anyhow::Result<Settings> {
+pub(crate) fn settings(config: &Config, store: &Db, operators: OperatorHandle) -> anyhow::Result<Settings> {
     let cluster = &config.cluster;
     let mut settings = Settings::new(config.general.data_dir.join("cluster"));
     settings.max_state_bytes = u64::from(cluster.max_state_mib) << 20;
@@ -41,7 +41,7 @@ pub(crate) fn settings(config: &Config, store: &Db, operators: Operators) -> any
             discovery: discovery(cluster),
             registry: Some(Arc::new(ClusterRegistry::new(store.clone()))),
             replicas_file: cluster.replicas_file.clone(),
-            patience: Patience { replace: cluster.replace_after, remove: cluster.remove_after },
+            timeouts: MemberTimeouts { replace: cluster.replace_after, remove: cluster.remove_after },
             operators,
         }),
     }));

@@ -20,12 +20,12 @@ impl Stop {
     }
 
     /// Triggers the signal, so that no new work is accepted.
-    pub(crate) fn now(&self) {
+    pub(crate) fn trigger(&self) {
         self.0.send_replace(true);
     }
 
     /// Waits until the signal is triggered.
-    pub(crate) async fn wanted(&self) {
+    pub(crate) async fn triggered(&self) {
         // The sender lives in `self`, so the wait cannot fail.
         let _ = self.0.subscribe().wait_for(|stop| *stop).await;
     }
@@ -66,7 +66,7 @@ pub(crate) async fn on_signal(mut signals: Signals, readiness: Readiness, delay:
         () = tokio::time::sleep(delay) => {}
         _ = signals.next() => {}
     }
-    stop.now();
+    stop.trigger();
     signals.next().await;
     tracing::warn!("second signal received; exiting without draining requests");
     std::process::exit(130);

@@ -7,8 +7,8 @@ mod process;
 mod text;
 mod traces;
 
-use keyraft_cluster::TALKATIVE;
-use keyraft_core::loops::Loops;
+use keyraft_cluster::NOISY_LOG_TARGETS;
+use keyraft_core::services::supervised_tasks::SupervisedTasks;
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
@@ -19,7 +19,7 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 
-pub(crate) use self::{http_metrics::Measured, http_spans::with_server_spans, traces::Traces};
+pub(crate) use self::{http_metrics::HttpMetrics, http_spans::with_server_spans, traces::Traces};
 use crate::config::{Log, LogFormat, LogLevels};
 
 /// The upper bounds of the request duration buckets, in seconds.
@@ -73,7 +73,7 @@ pub(crate) fn start_logging(log: &Log, traces: Option<&Traces>) {
 /// parents.
 fn filter(level: &LogLevels) -> Targets {
     let is_named = |target: &str| level.targets.iter().any(|(named, _)| target.starts_with(named.as_str()));
-    let quiet = TALKATIVE.into_iter().filter(|(target, _)| !is_named(target));
+    let quiet = NOISY_LOG_TARGETS.into_iter().filter(|(target, _)| !is_named(target));
     Targets::new()
         .with_default(level.root)
         .with_targets(quiet.map(|(target, most)| (target, most.min(level.root))))
@@ -84,7 +84,7 @@ fn filter(level: &LogLevels) -> Targets {
 #[derive(Clone)]
 pub(crate) struct Metrics {
     handle: PrometheusHandle,
-    loops: Loops,
+    loops: SupervisedTasks,
 }
 
 impl Metrics {
@@ -93,7 +93,7 @@ impl Metrics {
     ///
     /// # Errors
     /// Fails if a recorder is already installed.
-    pub(crate) fn start(loops: Loops) -> Result<Self, BuildError> {
+    pub(crate) fn start(loops: SupervisedTasks) -> Result<Self, BuildError> {
         let handle = builder()?.install_recorder()?;
         http_metrics::describe();
         process::describe();
@@ -104,7 +104,7 @@ impl Metrics {
     #[cfg(test)]
     pub(crate) fn detached() -> Self {
         let handle = builder().expect("fixed buckets").build_recorder().handle();
-        Self { handle, loops: Loops::default() }
+        Self { handle, loops: SupervisedTasks::default() }
     }
 
     /// Renders all metrics in Prometheus's text format.
@@ -116,7 +116,7 @@ impl Metrics {
 
     /// Aggregates new samples into the buckets. Otherwise samples accumulate between scrapes, or forever if there are
     /// none.
-    pub(crate) fn fold(&self) {
+    pub(crate) fn run_upkeep(&self) {
         self.handle.run_upkeep();
     }
 }
@@ -132,8 +132,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_node_is_not_told_of_ten_times_a_second_unless_somebody_asks() {
-        let (heartbeat, most) = TALKATIVE[0];
+    fn noisy_log_targets_are_suppressed_unless_named() {
+        let (heartbeat, most) = NOISY_LOG_TARGETS[0];
         let (library, rest) = heartbeat.split_once("::").expect("it is a part of a library");
         let worker = format!("{heartbeat}::worker");
         let mut levels = LogLevels { root: LevelFilter::INFO, targets: Vec::new() };

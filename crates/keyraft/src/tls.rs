@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use keyraft_core::loops::Pulse;
+use keyraft_core::services::supervised_tasks::TaskHeartbeat;
 use rustls::{
     ConfigBuilder, ServerConfig, WantsVerifier,
     crypto::aws_lc_rs::{default_provider, sign::any_supported_type},
@@ -25,7 +25,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::shutdown::Stop;
 
 /// The interval at which the files are checked for changes.
-const LOOK_EVERY: Duration = Duration::from_mins(1);
+const RELOAD_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The TLS settings of one listener.
 #[derive(Clone, Copy, Debug)]
@@ -81,12 +81,12 @@ impl Certificate {
     }
 
     /// Checks the files once a minute and loads a changed pair, until `stop`.
-    pub(crate) async fn follow(self: Arc<Self>, stop: Stop, pulse: Pulse) {
+    pub(crate) async fn reload_on_change(self: Arc<Self>, stop: Stop, pulse: TaskHeartbeat) {
         let mut seen = self.changed_at();
         loop {
             tokio::select! {
-                () = stop.wanted() => return,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = stop.triggered() => return,
+                () = tokio::time::sleep(RELOAD_INTERVAL) => {}
             }
             pulse.tick();
             let now = self.changed_at();

@@ -9,20 +9,22 @@ use axum::{extract::State, response::Response};
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
-    action_tokens::{ActionToken, Purpose, Unusable},
-    eligibility, federation,
-    flows::providers::Authenticator,
-    required_actions::Action,
+    admin::flows::providers::Authenticator,
+    auth::{
+        action_tokens::{ActionToken, ActionTokenError, Purpose},
+        eligibility,
+    },
+    realm::{federation, required_actions::Action},
 };
 use keyraft_model::{EventType, UserId, action_id};
 use keyraft_web::page::redirect;
 
 use crate::{
-    arrival::Arrival,
-    auth_session::{self, Door, FollowedLink},
+    auth_context::{AuthContext, fingerprint},
+    auth_session::{self, FlowBinding, FollowedLink},
+    browser_request::BrowserRequest,
     flow::Step,
     invitation,
-    journey::{Journey, fingerprint},
     login::{BROWSER, Login},
     mailing,
     protocol::Browser,
@@ -30,72 +32,72 @@ use crate::{
 };
 
 /// Handles the request.
-pub(crate) async fn follow(State(login): State<Login>, arrival: Arrival) -> Response {
-    let Some(key) = arrival.query.filled("key") else {
-        return view::error_at(&arrival, StatusCode::BAD_REQUEST, "invalidRequestMessage");
+pub(crate) async fn follow(State(login): State<Login>, req: BrowserRequest) -> Response {
+    let Some(key) = req.query.filled("key") else {
+        return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage");
     };
-    match lead(&login, &arrival, key).await {
+    match handle(&login, &req, key).await {
         Ok(response) => response,
-        Err(error) => view::unavailable_without_realm(&arrival.headers, arrival.origin.at, &error),
+        Err(error) => view::unavailable_without_realm(&req.headers, req.origin.at, &error),
     }
 }
 
-async fn lead(login: &Login, arrival: &Arrival, key: &str) -> Result<Response, Error> {
-    let core = &login.parts().core;
-    let realm = &arrival.realm;
+async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Response, Error> {
+    let core = &login.services().core;
+    let realm = &req.realm;
     let now = core.sessions.view().await?.now();
-    let issuer = arrival.origin.issuer(&realm.realm);
+    let issuer = req.origin.issuer(&realm.settings);
     let token = match ActionToken::read(realm, &issuer, key, now) {
         Ok(token) => token,
-        Err(Unusable::Invalid) => return refuse(login, arrival, None, "invalidCodeMessage").await,
-        Err(Unusable::Expired(token)) => return expired(login, arrival, &token).await,
+        Err(ActionTokenError::Invalid) => return refuse(login, req, None, "invalidCodeMessage").await,
+        Err(ActionTokenError::Expired(token)) => return expired(login, req, &token).await,
     };
     let user = core.user(realm, &UserId::from(token.sub.as_str())).await?;
-    let Some(user) = user else { return refuse(login, arrival, Some(&token), "invalidUserMessage").await };
+    let Some(user) = user else { return refuse(login, req, Some(&token), "invalidUserMessage").await };
     if eligibility::check_user(realm, &user).is_err() {
-        return refuse(login, arrival, Some(&token), "accountDisabledMessage").await;
+        return refuse(login, req, Some(&token), "accountDisabledMessage").await;
     }
     // Prevents account takeover: the link was sent to an email address that the user no longer has.
     let purpose = token.purpose();
     if token.eml.is_some() && token.eml != user.user.email {
         let invites = purpose == Purpose::JoinOrganization;
         let key = if invites { crate::invited::STALE } else { "invalidEmailMessage" };
-        return refuse(login, arrival, Some(&token), key).await;
+        return refuse(login, req, Some(&token), key).await;
     }
     let is_done = purpose == Purpose::VerifyEmail && user.user.email_verified;
-    if !is_done && core.is_link_spent(realm, &token).await? {
-        return refuse(login, arrival, Some(&token), "expiredActionMessage").await;
+    if !is_done && core.is_action_token_spent(realm, &token).await? {
+        return refuse(login, req, Some(&token), "expiredActionMessage").await;
     }
     let sets_password = purpose == Purpose::ResetCredentials
         || token.rqac.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
-    if (purpose == Purpose::ResetCredentials && !realm.realm.reset_password_allowed)
+    if (purpose == Purpose::ResetCredentials && !realm.reset_password_allowed)
         || (sets_password && !federation::may_reset_password(&user.user))
     {
-        return refuse(login, arrival, Some(&token), "resetCredentialNotAllowedMessage").await;
+        return refuse(login, req, Some(&token), "resetCredentialNotAllowedMessage").await;
     }
-    let Some((mut journey, is_own)) = journey(login, arrival, &token).await? else {
-        return refuse(login, arrival, Some(&token), "clientNotFoundMessage").await;
+    let Some((mut cx, is_own)) = resume(login, req, &token).await? else {
+        return refuse(login, req, Some(&token), "clientNotFoundMessage").await;
     };
-    journey.keep_browser();
-    let followed = Followed { token, user, is_own };
+    cx.ensure_browser_cookie();
+    let verified_link = VerifiedLink { token, user, is_own };
     match purpose {
-        _ if is_done => Ok(view::email_verified(&journey, followed.back(), true)),
-        Purpose::ResetCredentials => reset(journey, followed).await,
-        Purpose::VerifyEmail => verify(journey, followed).await,
-        Purpose::ExecuteActions => execute(journey, followed).await,
-        Purpose::JoinOrganization => invitation::join(journey, followed).await,
+        _ if is_done => Ok(view::email_verified(&cx, verified_link.back(), true)),
+        Purpose::ResetCredentials => reset(cx, verified_link).await,
+        Purpose::VerifyEmail => verify(cx, verified_link).await,
+        Purpose::ExecuteActions => execute(cx, verified_link).await,
+        Purpose::JoinOrganization => invitation::join(cx, verified_link).await,
     }
 }
 
 /// A valid action link and its user.
-pub(crate) struct Followed {
+pub(crate) struct VerifiedLink {
     pub(crate) token: ActionToken,
     pub(crate) user: Arc<UserRecord>,
     /// Whether this browser requested or confirmed the link.
     pub(crate) is_own: bool,
 }
 
-impl Followed {
+impl VerifiedLink {
     pub(crate) fn back(&self) -> Option<&str> {
         self.token.reduri.as_deref()
     }
@@ -118,30 +120,30 @@ impl Followed {
 
 /// Resumes the login that requested the link in this browser, or else starts a new one. The flag is true if it was
 /// resumed.
-async fn journey(
+async fn resume(
     login: &Login,
-    arrival: &Arrival,
+    req: &BrowserRequest,
     token: &ActionToken,
-) -> Result<Option<(Journey, bool)>, Error> {
-    let found = login.parts().core.client(&arrival.realm, &token.azp).await?;
-    let Some(client) = found.filter(|client| client.client.enabled && arrival.realm.realm.enabled) else {
+) -> Result<Option<(AuthContext, bool)>, Error> {
+    let found = login.services().core.client(&req.realm, &token.azp).await?;
+    let Some(client) = found.filter(|client| client.client.enabled && req.realm.enabled) else {
         return Ok(None);
     };
-    let browser = arrival.browser(client);
+    let browser = req.browser(client);
     let browser_id = browser.cookies.get(BROWSER).map(str::to_owned);
-    let tab_id = arrival.query.filled("tab_id").map(str::to_owned);
+    let tab_id = req.query.filled("tab_id").map(str::to_owned);
     if let (Some(request), Some(browser_id), Some(tab_id)) =
-        (arrival.request(login, &token.azp), browser_id.clone(), tab_id)
+        (req.request(login, &token.azp), browser_id.clone(), tab_id)
     {
-        let journey = begin(login, browser.clone(), request, browser_id, tab_id).await?;
-        if token.asid.as_deref() == Some(journey.asid().as_str()) {
-            return Ok(Some((journey, true)));
+        let cx = begin(login, browser.clone(), request, browser_id, tab_id).await?;
+        if token.asid.as_deref() == Some(cx.asid().as_str()) {
+            return Ok(Some((cx, true)));
         }
     }
-    let request = login.protocol_of(&browser).unasked(&browser, None);
+    let request = login.protocol_of(&browser).default_request(&browser, None);
     let browser_id = browser_id.unwrap_or_else(auth_session::new_browser_id);
-    let journey = begin(login, browser, request, browser_id, auth_session::new_tab_id()).await?;
-    Ok(Some((journey, false)))
+    let cx = begin(login, browser, request, browser_id, auth_session::new_tab_id()).await?;
+    Ok(Some((cx, false)))
 }
 
 async fn begin(
@@ -150,138 +152,138 @@ async fn begin(
     request: crate::protocol::LoginRequest,
     browser_id: String,
     tab_id: String,
-) -> Result<Journey, Error> {
-    Journey::new(login.clone(), browser, request, browser_id, tab_id).await.map_err(|(_, error)| error)
+) -> Result<AuthContext, Error> {
+    AuthContext::new(login.clone(), browser, request, browser_id, tab_id).await.map_err(|(_, error)| error)
 }
 
 /// Handles a password reset link: it passes the flow's email step, and the flow determines the required actions.
-async fn reset(mut journey: Journey, followed: Followed) -> Result<Response, Error> {
-    journey.enter(Door::ResetCredentials);
-    if let Ok(Step::Ask(prompt)) = journey.step().await?
+async fn reset(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
+    cx.enter(FlowBinding::ResetCredentials);
+    if let Ok(Step::Ask(prompt)) = cx.step().await?
         && prompt.authenticator == Authenticator::ChooseUser
     {
-        journey.prove(&prompt.execution, Some(&followed.user), "").await?;
+        cx.record_success(&prompt.execution, Some(&verified_link.user), "").await?;
     }
-    journey.tab.attempted.clone_from(&followed.user.user.username);
-    journey.tab.link = Some(followed.link(!followed.is_own));
-    Ok(journey.advance().await)
+    cx.auth_session.attempted.clone_from(&verified_link.user.user.username);
+    cx.auth_session.link = Some(verified_link.link(!verified_link.is_own));
+    Ok(cx.advance().await)
 }
 
 /// Handles an email verification link. The login continues if it requested the verification.
-async fn verify(mut journey: Journey, followed: Followed) -> Result<Response, Error> {
-    if !followed.is_own {
-        let address = followed.token.eml.clone().unwrap_or_default();
-        return confirm(&journey, &followed, Confirmation::Address(&address)).await;
+async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
+    if !verified_link.is_own {
+        let address = verified_link.token.eml.clone().unwrap_or_default();
+        return confirm(&cx, &verified_link, Confirmation::Email(&address)).await;
     }
-    let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
+    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
     if !core
-        .consume_action_token(&realm, &followed.user.user.id, &followed.token.ticket(), journey.now)
+        .consume_action_token(&realm, &verified_link.user.user.id, &verified_link.token.ticket(), cx.now)
         .await?
     {
-        return Ok(view::error(&journey, StatusCode::BAD_REQUEST, "expiredActionMessage"));
+        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, "expiredActionMessage"));
     }
-    core.change_user(&realm, &followed.user.user.id, |user| {
+    core.change_user(&realm, &verified_link.user.user.id, |user| {
         user.email_verified = true;
         user.required_actions.retain(|action| action != action_id::VERIFY_EMAIL);
     })
     .await?;
-    journey.event(EventType::VerifyEmail, None, &[]);
-    let user = &followed.user.user;
+    cx.event(EventType::VerifyEmail, None, &[]);
+    let user = &verified_link.user.user;
     // The tab may have moved on to another account, whose verification this link must not complete.
     let is_own_login =
-        !followed.is_confirmed() && journey.user.as_ref().is_some_and(|own| own.user.id == user.id);
+        !verified_link.is_confirmed() && cx.user.as_ref().is_some_and(|own| own.user.id == user.id);
     let awaits_first_password = user.required_actions.iter().any(|due| due == Action::UpdatePassword.alias())
-        && core.credentials(&realm.realm.id, &user.id).await?.is_empty();
+        && core.credentials(&realm.id, &user.id).await?.is_empty();
     if awaits_first_password && !is_own_login {
-        let link = FollowedLink { taken: true, ..followed.link(true) };
-        return run_actions(journey, &user.id, link, Vec::new()).await;
+        let link = FollowedLink { taken: true, ..verified_link.link(true) };
+        return run_actions(cx, &user.id, link, Vec::new()).await;
     }
     if !is_own_login {
-        return Ok(journey.with_cookies(view::email_verified(&journey, followed.back(), false)));
+        return Ok(cx.with_cookies(view::email_verified(&cx, verified_link.back(), false)));
     }
-    journey.note_done(action_id::VERIFY_EMAIL);
-    journey.keep_tab();
-    let url = journey.url("required-action", None, false);
-    Ok(journey.with_cookies(redirect(StatusCode::FOUND, &url)))
+    cx.note_done(action_id::VERIFY_EMAIL);
+    cx.save_auth_session();
+    let url = cx.url("required-action", None, false);
+    Ok(cx.with_cookies(redirect(StatusCode::FOUND, &url)))
 }
 
 /// Handles an administrator's execute-actions link: runs the actions in turn and signs nobody in.
-async fn execute(journey: Journey, followed: Followed) -> Result<Response, Error> {
-    let actions = followed.token.rqac.clone().unwrap_or_default();
-    let known = &journey.browser.realm.required_actions;
+async fn execute(cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
+    let actions = verified_link.token.rqac.clone().unwrap_or_default();
+    let known = &cx.browser.realm.required_actions;
     if actions.iter().any(|action| !known.iter().any(|known| known.alias == *action)) {
-        return Ok(view::error(&journey, StatusCode::BAD_REQUEST, "invalidTokenRequiredActions"));
+        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, "invalidTokenRequiredActions"));
     }
-    if !followed.is_own {
-        return confirm(&journey, &followed, Confirmation::Actions(&actions)).await;
+    if !verified_link.is_own {
+        return confirm(&cx, &verified_link, Confirmation::Actions(&actions)).await;
     }
-    let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
-    let id = &followed.user.user.id;
-    if !followed.user.user.email_verified {
+    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
+    let id = &verified_link.user.user.id;
+    if !verified_link.user.user.email_verified {
         // Opening and confirming the link proves control of the mailbox.
         core.change_user(&realm, id, |user| user.email_verified = true).await?;
     }
-    let owed = actions.into_iter().filter(|action| action != action_id::VERIFY_EMAIL).collect();
-    run_actions(journey, id, followed.link(true), owed).await
+    let pending_actions = actions.into_iter().filter(|action| action != action_id::VERIFY_EMAIL).collect();
+    run_actions(cx, id, verified_link.link(true), pending_actions).await
 }
 
 /// Runs `pending_actions` and the account's own required actions, without signing the user in.
 async fn run_actions(
-    mut journey: Journey,
+    mut cx: AuthContext,
     user: &UserId,
     link: FollowedLink,
-    owed: Vec<String>,
+    pending_actions: Vec<String>,
 ) -> Result<Response, Error> {
-    journey.enter(Door::Link);
-    journey.user = journey.core().user(&journey.browser.realm, user).await?;
-    journey.load_credentials().await?;
-    journey.tab.user = Some(user.clone());
-    journey.tab.proven_at = journey.now;
-    journey.tab.credentials = journey.credentials.as_deref().map(fingerprint).unwrap_or_default();
-    journey.tab.owed = owed;
-    journey.tab.link = Some(link);
-    Ok(journey.advance().await)
+    cx.enter(FlowBinding::Link);
+    cx.user = cx.core().user(&cx.browser.realm, user).await?;
+    cx.load_credentials().await?;
+    cx.auth_session.user = Some(user.clone());
+    cx.auth_session.started_at = cx.now;
+    cx.auth_session.credentials = cx.credentials.as_deref().map(fingerprint).unwrap_or_default();
+    cx.auth_session.pending_actions = pending_actions;
+    cx.auth_session.link = Some(link);
+    Ok(cx.advance().await)
 }
 
 /// Shows the confirmation page, whose link is the emailed one bound to this browser.
 pub(crate) async fn confirm(
-    journey: &Journey,
-    followed: &Followed,
+    cx: &AuthContext,
+    verified_link: &VerifiedLink,
     what: Confirmation<'_>,
 ) -> Result<Response, Error> {
-    let asked = followed.token.asid.clone().unwrap_or_default();
+    let asked = verified_link.token.asid.clone().unwrap_or_default();
     let own = ActionToken {
-        iat: journey.now.secs(),
-        asid: Some(journey.asid()),
+        iat: cx.now.secs(),
+        asid: Some(cx.asid()),
         oasid: Some(asked),
-        ..followed.token.clone()
+        ..verified_link.token.clone()
     };
-    let href = mailing::address(journey, &own, None).await?;
-    Ok(journey.with_cookies(view::confirm_link(journey, what, &href)))
+    let href = mailing::link_url(cx, &own, None).await?;
+    Ok(cx.with_cookies(view::confirm_link(cx, what, &href)))
 }
 
 /// Handles an expired link. In the browser that requested it, the login restarts.
-async fn expired(login: &Login, arrival: &Arrival, token: &ActionToken) -> Result<Response, Error> {
-    match journey(login, arrival, token).await? {
-        Some((mut journey, true)) => {
-            journey.enter_new_tab(Door::SignIn);
-            journey.next_saying(Notice::LinkExpired).await
+async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Result<Response, Error> {
+    match resume(login, req, token).await? {
+        Some((mut cx, true)) => {
+            cx.enter_new_tab(FlowBinding::SignIn);
+            cx.next_with_notice(Notice::LinkExpired).await
         }
-        _ => refuse(login, arrival, Some(token), "expiredActionTokenNoSessionMessage").await,
+        _ => refuse(login, req, Some(token), "expiredActionTokenNoSessionMessage").await,
     }
 }
 
 /// Shows an error page that links back to the client named by the token or the URL.
 async fn refuse(
     login: &Login,
-    arrival: &Arrival,
+    req: &BrowserRequest,
     token: Option<&ActionToken>,
     key: &str,
 ) -> Result<Response, Error> {
-    let named = token.map(|token| token.azp.as_str()).or_else(|| arrival.query.filled("client_id"));
+    let named = token.map(|token| token.azp.as_str()).or_else(|| req.query.filled("client_id"));
     let client = match named {
-        Some(name) => login.parts().core.client(&arrival.realm, name).await?,
+        Some(name) => login.services().core.client(&req.realm, name).await?,
         None => None,
     };
-    Ok(view::error_with_way_back(arrival, StatusCode::BAD_REQUEST, key, client.as_deref()))
+    Ok(view::error_with_back_link(req, StatusCode::BAD_REQUEST, key, client.as_deref()))
 }

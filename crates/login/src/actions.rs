@@ -16,30 +16,30 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
-    Error, UserRecord, federation, policies::password::PasswordPolicy, required_actions::Action,
-    user_profile::Fault,
+    Error, UserRecord,
+    realm::{federation, policies::password::PasswordPolicy, required_actions::Action, user_profile::Fault},
 };
 use keyraft_model::{action_id, credential_type};
 use keyraft_web::Fields;
 
 pub(crate) use self::pages::page;
 use crate::{
-    auth_session::Door,
-    journey::Journey,
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
     second_factor,
     view::{self, Notice},
 };
 
 /// The result of submitting an action's form.
-pub(crate) enum Done {
+pub(crate) enum ActionOutcome {
     /// The action is complete.
-    Yes,
+    Completed,
     /// The page is shown again with an error.
-    Again(Notice),
+    Retry(Notice),
     /// The action link was used in the meantime.
     Stale,
     /// The action produced its own response.
-    Answered(Box<Response>),
+    Respond(Box<Response>),
 }
 
 /// The result of preparing an action's page.
@@ -49,31 +49,28 @@ pub(crate) enum Prepared {
     /// There is nothing left to do.
     NotNeeded,
     /// This response is sent instead.
-    Answered(Box<Response>),
+    Respond(Box<Response>),
 }
 
 /// Performs the work that precedes an action's page.
 pub(crate) async fn prepare(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     action: Action,
     user: &UserRecord,
 ) -> Result<Prepared, Error> {
     match action {
         Action::VerifyEmail if user.user.email_verified => {
-            settle(journey, action, user).await?;
+            complete(cx, action, user).await?;
             Ok(Prepared::NotNeeded)
         }
-        Action::VerifyEmail => match verify_email::prepare(journey, user).await? {
+        Action::VerifyEmail => match verify_email::prepare(cx, user).await? {
             Ok(()) => Ok(Prepared::Show),
-            Err(response) => Ok(Prepared::Answered(response)),
+            Err(response) => Ok(Prepared::Respond(response)),
         },
-        Action::ConfigureTotp => {
-            Ok(refuse_device(journey, user).await?.map_or(Prepared::Show, Prepared::Answered))
-        }
-        Action::UpdateProfile | Action::VerifyProfile if journey.browser.realm.profile().defect.is_some() => {
-            let page =
-                view::error(journey, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
-            Ok(Prepared::Answered(Box::new(page)))
+        Action::ConfigureTotp => Ok(refuse_device(cx, user).await?.map_or(Prepared::Show, Prepared::Respond)),
+        Action::UpdateProfile | Action::VerifyProfile if cx.browser.realm.profile().defect.is_some() => {
+            let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
+            Ok(Prepared::Respond(Box::new(page)))
         }
         Action::UpdatePassword | Action::UpdateProfile | Action::VerifyProfile | Action::Terms => {
             Ok(Prepared::Show)
@@ -82,19 +79,18 @@ pub(crate) async fn prepare(
 }
 
 /// Rejects adding another OTP device with only a password, which would bypass another client's step-up.
-async fn refuse_device(journey: &mut Journey, user: &UserRecord) -> Result<Option<Box<Response>>, Error> {
-    journey.load_credentials().await?;
+async fn refuse_device(cx: &mut AuthContext, user: &UserRecord) -> Result<Option<Box<Response>>, Error> {
+    cx.load_credentials().await?;
     let action = Action::ConfigureTotp;
-    let is_own_wish =
-        is_cancellable(journey, action, user) && !journey.tab.owed.iter().any(|owed| owed == action.alias());
-    let has_one = journey.credentials.iter().flatten().any(|held| held.kind == credential_type::OTP);
-    if !is_own_wish || !has_one || second_factor::note(&journey.tab.progress()).is_some() {
+    let is_own_wish = is_cancellable(cx, action, user)
+        && !cx.auth_session.pending_actions.iter().any(|pending_actions| pending_actions == action.alias());
+    let has_one = cx.credentials.iter().flatten().any(|held| held.kind == credential_type::OTP);
+    if !is_own_wish || !has_one || second_factor::note(&cx.auth_session.progress()).is_some() {
         return Ok(None);
     }
-    let session = journey.continued().map(|identity| &*identity.session);
-    let is_refused =
-        second_factor::is_out_of_reach(journey.core(), &journey.browser.realm, session, journey.now).await?;
-    Ok(is_refused.then(|| Box::new(view::error(journey, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
+    let session = cx.continued().map(|identity| &*identity.session);
+    let is_refused = second_factor::needs_step_up(cx.core(), &cx.browser.realm, session, cx.now).await?;
+    Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
 }
 
 /// The OTP credential that `CONFIGURE_TOTP` offers, and its URI for authenticator apps.
@@ -102,15 +98,15 @@ pub(crate) use configure_totp::{offered as offered_otp, uri as otp_uri};
 
 /// Returns the first due action. The inner error names an action that is not implemented.
 pub(crate) async fn due(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     user: &UserRecord,
 ) -> Result<Result<Option<Action>, String>, Error> {
-    journey.load_credentials().await?;
-    let names = names_due(journey, user);
+    cx.load_credentials().await?;
+    let names = names_due(cx, user);
     let mut enabled: Vec<_> =
-        journey.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
+        cx.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
     // A new account has no owner until its email address is verified, so no credential may be set before that.
-    let is_new = journey.tab.door == Door::Registration;
+    let is_new = cx.auth_session.binding == FlowBinding::Registration;
     enabled.sort_by_key(|action| (!(is_new && action.alias == Action::VerifyEmail.alias()), action.priority));
     let Some(first) = enabled.into_iter().find(|action| names.contains(action.alias.as_str())) else {
         return Ok(Ok(None));
@@ -118,31 +114,31 @@ pub(crate) async fn due(
     Ok(Action::parse(&first.alias).map(Some).ok_or_else(|| first.alias.clone()))
 }
 
-fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
-    let realm = &journey.browser.realm.realm;
+fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
+    let realm = &cx.browser.realm.settings;
     let mut names: BTreeSet<String> = user.user.required_actions.iter().cloned().collect();
-    names.extend(journey.tab.owed.iter().cloned());
-    names.extend(journey.completion.enrolments.iter().map(|action| action.alias().to_owned()));
+    names.extend(cx.auth_session.pending_actions.iter().cloned());
+    names.extend(cx.completion.enrolments.iter().map(|action| action.alias().to_owned()));
     if realm.verify_email && !user.user.email_verified {
         names.insert(action_id::VERIFY_EMAIL.into());
     }
-    if !federation::is_read_only(&journey.browser.realm, &user.user)
-        && !update_profile::faults(journey, user).is_empty()
+    if !federation::is_read_only(&cx.browser.realm, &user.user)
+        && !update_profile::faults(cx, user).is_empty()
     {
         names.insert(action_id::VERIFY_PROFILE.into());
     }
-    let password = journey.credentials.iter().flatten().find(|held| held.kind == credential_type::PASSWORD);
+    let password = cx.credentials.iter().flatten().find(|held| held.kind == credential_type::PASSWORD);
     let policy = PasswordPolicy::of(realm.password_policy.as_deref());
     if password
-        .is_some_and(|password| policy.is_too_old(keyraft_model::UnixMs(password.created_date), journey.now))
+        .is_some_and(|password| policy.is_too_old(keyraft_model::UnixMs(password.created_date), cx.now))
     {
         names.insert(action_id::UPDATE_PASSWORD.into());
     }
     // A link that signs nobody in runs only its own actions, whichever request it is combined with.
-    if let Some(asked) = &journey.request.action
-        && journey.tab.link.as_ref().is_none_or(|link| !link.ends_here)
-        && journey.tab.action_status.is_none()
-        && Action::parse(asked).is_none_or(Action::may_be_asked_for)
+    if let Some(asked) = &cx.request.action
+        && cx.auth_session.link.as_ref().is_none_or(|link| !link.ends_here)
+        && cx.auth_session.action_status.is_none()
+        && Action::parse(asked).is_none_or(Action::is_application_initiated)
     {
         names.insert(asked.clone());
     }
@@ -155,75 +151,75 @@ fn names_due(journey: &Journey, user: &UserRecord) -> BTreeSet<String> {
 
 /// Handles the form of a due action.
 pub(crate) async fn submit(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     action: Action,
     user: &UserRecord,
     form: &Fields,
-) -> Result<Done, Error> {
-    if form.has("cancel-aia") && is_cancellable(journey, action, user) {
-        journey.tab.action_status = Some("cancelled".to_owned());
-        return Ok(Done::Yes);
+) -> Result<ActionOutcome, Error> {
+    if form.has("cancel-aia") && is_cancellable(cx, action, user) {
+        cx.auth_session.action_status = Some("cancelled".to_owned());
+        return Ok(ActionOutcome::Completed);
     }
     let done = match action {
-        Action::UpdatePassword => update_password::submit(journey, user, form).await?,
-        Action::UpdateProfile | Action::VerifyProfile => update_profile::submit(journey, user, form).await?,
-        Action::VerifyEmail if user.user.email_verified => Done::Yes,
-        Action::VerifyEmail => verify_email::submit(journey, user).await?,
-        Action::ConfigureTotp => match refuse_device(journey, user).await? {
-            Some(refusal) => Done::Answered(refusal),
-            None => configure_totp::submit(journey, user, form).await?,
+        Action::UpdatePassword => update_password::submit(cx, user, form).await?,
+        Action::UpdateProfile | Action::VerifyProfile => update_profile::submit(cx, user, form).await?,
+        Action::VerifyEmail if user.user.email_verified => ActionOutcome::Completed,
+        Action::VerifyEmail => verify_email::submit(cx, user).await?,
+        Action::ConfigureTotp => match refuse_device(cx, user).await? {
+            Some(failure) => ActionOutcome::Respond(failure),
+            None => configure_totp::submit(cx, user, form).await?,
         },
-        Action::Terms => terms::submit(journey, user, form).await?,
+        Action::Terms => terms::submit(cx, user, form).await?,
     };
-    if matches!(done, Done::Yes) {
-        settle(journey, action, user).await?;
+    if matches!(done, ActionOutcome::Completed) {
+        complete(cx, action, user).await?;
     }
     Ok(done)
 }
 
 /// Marks an action as done, so that it is not requested again.
-async fn settle(journey: &mut Journey, action: Action, user: &UserRecord) -> Result<(), Error> {
-    journey.core().remove_required_action(&journey.browser.realm, &user.user.id, action.alias()).await?;
-    journey.note_done(action.alias());
-    reload(journey, user).await?;
+async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<(), Error> {
+    cx.core().remove_required_action(&cx.browser.realm, &user.user.id, action.alias()).await?;
+    cx.note_done(action.alias());
+    reload(cx, user).await?;
     if action == Action::ConfigureTotp {
-        journey.prove_codes().await?;
-        if let Some(identity) = journey.continued() {
-            second_factor::note_set_up(journey.core(), &identity.session).await?;
+        cx.pass_otp_steps().await?;
+        if let Some(identity) = cx.continued() {
+            second_factor::note_set_up(cx.core(), &identity.session).await?;
         }
     }
     Ok(())
 }
 
 /// Whether the action may be cancelled: the client requested it and the account does not require it.
-pub(crate) fn is_cancellable(journey: &Journey, action: Action, user: &UserRecord) -> bool {
-    let is_asked = journey.request.action.as_deref() == Some(action.alias());
+pub(crate) fn is_cancellable(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
+    let is_asked = cx.request.action.as_deref() == Some(action.alias());
     is_asked && !user.user.required_actions.iter().any(|due| due == action.alias())
 }
 
 /// Returns the validation errors of the user's profile.
-pub(crate) fn profile_faults(journey: &Journey, user: &UserRecord) -> Vec<Fault> {
-    update_profile::faults(journey, user)
+pub(crate) fn profile_faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
+    update_profile::faults(cx, user)
 }
 
 /// Reloads the user after a change and binds the authentication session to the current credentials.
-async fn reload(journey: &mut Journey, user: &UserRecord) -> Result<(), Error> {
-    let realm = std::sync::Arc::clone(&journey.browser.realm);
-    journey.user = journey.core().user(&realm, &user.user.id).await?;
-    journey.credentials = None;
-    journey.load_credentials().await?;
-    if journey.tab.user.is_some() {
-        let credentials = journey.credentials.as_deref().unwrap_or_default();
-        journey.tab.credentials = crate::journey::fingerprint(credentials);
+async fn reload(cx: &mut AuthContext, user: &UserRecord) -> Result<(), Error> {
+    let realm = std::sync::Arc::clone(&cx.browser.realm);
+    cx.user = cx.core().user(&realm, &user.user.id).await?;
+    cx.credentials = None;
+    cx.load_credentials().await?;
+    if cx.auth_session.user.is_some() {
+        let credentials = cx.credentials.as_deref().unwrap_or_default();
+        cx.auth_session.credentials = crate::auth_context::fingerprint(credentials);
     }
     Ok(())
 }
 
 /// Ends all of the user's sessions except this browser's.
-pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(), Error> {
-    let own = journey.identity.as_ref().map(|identity| identity.session.sid.clone());
-    let sessions = &journey.core().sessions;
-    let realm = &journey.browser.realm.realm.id;
+pub(crate) async fn end_others(cx: &AuthContext, user: &UserRecord) -> Result<(), Error> {
+    let own = cx.identity.as_ref().map(|identity| identity.session.sid.clone());
+    let sessions = &cx.core().sessions;
+    let realm = &cx.browser.realm.id;
     let mut others = Vec::new();
     for kind in [Kind::Online, Kind::Offline] {
         let view = sessions.view_of_user(realm, &user.user.id, kind).await?;
@@ -233,5 +229,5 @@ pub(crate) async fn end_others(journey: &Journey, user: &UserRecord) -> Result<(
             }
         }
     }
-    journey.end_sessions(&others).await
+    cx.end_sessions(&others).await
 }

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_core::action_tokens::Ticket;
+use keyraft_core::auth::action_tokens::Ticket;
 use keyraft_crypto::{encoding, random, seal::DataKeys};
 use keyraft_model::{DurationMs, FlowId, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -25,13 +25,13 @@ use crate::{flow::Progress, protocol::LoginRequest};
 pub const MAX_CLIENT_DATA: usize = 20 * 1024;
 
 /// The maximum number of bytes that encoding and sealing add to a part.
-const SEAL: usize = 64;
+const SEAL_OVERHEAD: usize = 64;
 
 /// The maximum bytes of the attempted username that are kept for redisplay, because proxies reject long cookies.
 const MAX_ATTEMPTED: usize = 96;
 
 /// The bytes that a known user adds to an authentication session: the length-prefixed id and the credential digest.
-const OF_USER: usize = 1 + 36 + 8;
+const USER_BYTES: usize = 1 + 36 + 8;
 
 /// The format version of both parts. Any other version is treated as invalid.
 const VERSION: u8 = 5;
@@ -44,7 +44,7 @@ pub struct Sealing {
 
 /// The realm and client that a sealed part is bound to.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'a> {
+pub struct ClientRef<'a> {
     /// The realm's id.
     pub realm: &'a RealmId,
     /// The client's `client_id`.
@@ -53,7 +53,7 @@ pub struct Place<'a> {
 
 /// The browser tab that an authentication session is bound to.
 #[derive(Clone, Copy, Debug)]
-pub struct TabPlace<'a> {
+pub struct TabRef<'a> {
     /// The browser's random cookie.
     pub browser: &'a str,
     /// The tab's id, as in form actions.
@@ -64,7 +64,7 @@ pub struct TabPlace<'a> {
     pub action: &'a str,
 }
 
-impl<'a> TabPlace<'a> {
+impl<'a> TabRef<'a> {
     /// Creates the reference for a tab that serves this request.
     ///
     /// Progress is bound to the level and action. Otherwise it could be combined with another request's `client_data`,
@@ -76,7 +76,7 @@ impl<'a> TabPlace<'a> {
 
 /// The realm flow that a login runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Door {
+pub enum FlowBinding {
     /// The browser flow.
     #[default]
     SignIn,
@@ -105,7 +105,7 @@ pub struct FollowedLink {
 
 /// An email that was sent for this login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mailed {
+pub struct SentEmail {
     /// The recipient.
     pub to: String,
     /// The time of sending.
@@ -114,9 +114,9 @@ pub struct Mailed {
 
 /// The progress of a login in one browser tab.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tab {
+pub struct AuthSession {
     /// The time at which the first step was passed.
-    pub proven_at: UnixMs,
+    pub started_at: UnixMs,
     /// The time at which the progress expires.
     pub expires: UnixMs,
     /// The user, once identified.
@@ -126,50 +126,55 @@ pub struct Tab {
     /// A digest of the user's credentials, so that a password change invalidates copies of the cookie.
     pub credentials: Vec<u8>,
     /// The executions that succeeded.
-    pub proven: BTreeMap<FlowId, String>,
+    pub passed: BTreeMap<FlowId, String>,
     /// Whether the user checked "remember me".
     pub remember_me: bool,
     /// The outcome of an application-initiated action.
     pub action_status: Option<String>,
     /// The flow that runs.
-    pub door: Door,
+    pub binding: FlowBinding,
     /// The aliases of the actions that this login requires in addition to the account's.
-    pub owed: Vec<String>,
+    pub pending_actions: Vec<String>,
     /// The action link that started the login.
     pub link: Option<FollowedLink>,
     /// The email that was sent for an action.
-    pub mailed: Option<Mailed>,
+    pub sent_email: Option<SentEmail>,
     /// The time at which the page of the due action, or the consent page, was last shown.
-    pub shown: Option<UnixMs>,
+    pub action_shown_at: Option<UnixMs>,
     /// The session that was recent enough for the requested action. It stays so while the user fills in the form.
     pub recent: Option<String>,
     /// Sealed separately, after the other fields.
     #[serde(skip)]
-    pub extension: TabExtension,
+    pub extension: AuthSessionExtension,
 }
 
-/// The part of a [`Tab`] that cookies of format 1 lack.
+/// The part of a [`AuthSession`] that cookies of format 1 lack.
 ///
 /// It trails the sealed value, where nodes of the previous release ignore it, so a login survives a rolling upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TabExtension {
+pub struct AuthSessionExtension {
     /// See [`Progress::chosen`].
     pub chosen: BTreeMap<FlowId, FlowId>,
-    /// Whether the actions of the flow's reset steps were added to [`Tab::owed`].
+    /// Whether the actions of the flow's reset steps were added to [`AuthSession::pending_actions`].
     pub has_resets: bool,
 }
 
-impl Tab {
+impl AuthSession {
     /// Whether there is no progress to store, in which case no cookie is set.
     pub fn is_blank(&self) -> bool {
-        let is_acting = self.shown.is_some() || self.recent.is_some() || self.action_status.is_some();
-        let is_extended = self.extension != TabExtension::default();
-        self.proven.is_empty() && !is_acting && !is_extended && self.link.is_none() && self.mailed.is_none()
+        let is_acting =
+            self.action_shown_at.is_some() || self.recent.is_some() || self.action_status.is_some();
+        let is_extended = self.extension != AuthSessionExtension::default();
+        self.passed.is_empty()
+            && !is_acting
+            && !is_extended
+            && self.link.is_none()
+            && self.sent_email.is_none()
     }
 
     /// Returns the progress for the flow interpreter.
     pub fn progress(&self) -> Progress {
-        Progress { proven: self.proven.clone(), chosen: self.extension.chosen.clone() }
+        Progress { passed: self.passed.clone(), chosen: self.extension.chosen.clone() }
     }
 }
 
@@ -186,49 +191,72 @@ impl Sealing {
     }
 
     /// Seals a request into `client_data`; `None` when it is too large for a URL.
-    pub fn seal_request(&self, place: Place<'_>, request: &LoginRequest) -> Option<String> {
-        let text = encoding::base64url(&self.seal(&request_aad(place), &(request, &request.idp_hint))?);
+    pub fn seal_request(&self, client_ref: ClientRef<'_>, request: &LoginRequest) -> Option<String> {
+        let text = encoding::base64url(&self.seal(&request_aad(client_ref), &(request, &request.idp_hint))?);
         (text.len() <= MAX_CLIENT_DATA).then_some(text)
     }
 
     /// Opens `client_data`; `None` unless it was sealed here for this realm and client.
-    pub fn open_request(&self, place: Place<'_>, client_data: &str) -> Option<LoginRequest> {
-        let (request, idp_hint) = self.open(&request_aad(place), client_data)?;
+    pub fn open_request(&self, client_ref: ClientRef<'_>, client_data: &str) -> Option<LoginRequest> {
+        let (request, idp_hint) = self.open(&request_aad(client_ref), client_data)?;
         Some(LoginRequest { idp_hint, ..request })
     }
 
     /// Seals an authentication session into its cookie.
-    pub fn seal_tab(&self, place: Place<'_>, at: TabPlace<'_>, tab: &Tab) -> Option<String> {
-        let mut tab = tab.clone();
-        tab.attempted.truncate(tab.attempted.floor_char_boundary(MAX_ATTEMPTED));
+    pub fn seal_auth_session(
+        &self,
+        client_ref: ClientRef<'_>,
+        tab_ref: TabRef<'_>,
+        auth_session: &AuthSession,
+    ) -> Option<String> {
+        let mut auth_session = auth_session.clone();
+        auth_session.attempted.truncate(auth_session.attempted.floor_char_boundary(MAX_ATTEMPTED));
         // Prevents user enumeration: padding makes the cookie equally long for an unknown username.
-        let of_user = tab.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + tab.credentials.len();
-        let padding = vec![0_u8; OF_USER.saturating_sub(of_user)];
-        Some(encoding::base64url(&self.seal(&tab_aad(place, at), &(&tab, padding, &tab.extension))?))
+        let of_user =
+            auth_session.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + auth_session.credentials.len();
+        let padding = vec![0_u8; USER_BYTES.saturating_sub(of_user)];
+        Some(encoding::base64url(
+            &self.seal(&tab_aad(client_ref, tab_ref), &(&auth_session, padding, &auth_session.extension))?,
+        ))
     }
 
     /// Opens an authentication session's cookie; `None` if it is from elsewhere, invalid or expired.
-    pub fn open_tab(&self, place: Place<'_>, at: TabPlace<'_>, cookie: &str, now: UnixMs) -> Option<Tab> {
-        let ((tab, _padding), extension): ((Tab, Vec<u8>), _) = self.open(&tab_aad(place, at), cookie)?;
-        (now < tab.expires).then_some(Tab { extension, ..tab })
+    pub fn open_auth_session(
+        &self,
+        client_ref: ClientRef<'_>,
+        tab_ref: TabRef<'_>,
+        cookie: &str,
+        now: UnixMs,
+    ) -> Option<AuthSession> {
+        let ((auth_session, _padding), extension): ((AuthSession, Vec<u8>), _) =
+            self.open(&tab_aad(client_ref, tab_ref), cookie)?;
+        (now < auth_session.expires).then_some(AuthSession { extension, ..auth_session })
     }
 
     /// Returns a form's `session_code`: 43 characters that are valid only for this browser tab at this step.
-    pub fn session_code(&self, place: Place<'_>, at: TabPlace<'_>, tab: &Tab) -> String {
-        let mut data = tab_aad(place, at);
+    pub fn session_code(
+        &self,
+        client_ref: ClientRef<'_>,
+        tab_ref: TabRef<'_>,
+        auth_session: &AuthSession,
+    ) -> String {
+        let mut data = tab_aad(client_ref, tab_ref);
         data.extend_from_slice(b"|code");
-        for (execution, kind) in &tab.proven {
+        for (execution, kind) in &auth_session.passed {
             data.extend_from_slice(format!("|{execution}={kind}").as_bytes());
         }
-        data.extend_from_slice(format!("|{:?}|{}|{:?}", tab.user, tab.proven_at.0, tab.door).as_bytes());
+        data.extend_from_slice(
+            format!("|{:?}|{}|{:?}", auth_session.user, auth_session.started_at.0, auth_session.binding)
+                .as_bytes(),
+        );
         encoding::base64url(&self.keys.current().keyed_hash(&data))
     }
 
     /// Derives the secret for an OTP setup in this tab: 20 letters and digits. It is stable across reloads, so it is
     /// neither stored nor read from the form.
-    pub fn otp_secret(&self, place: Place<'_>, at: TabPlace<'_>, user: &UserId) -> String {
+    pub fn otp_secret(&self, client_ref: ClientRef<'_>, tab_ref: TabRef<'_>, user: &UserId) -> String {
         const LETTERS: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
-        let mut data = tab_aad(place, at);
+        let mut data = tab_aad(client_ref, tab_ref);
         data.extend_from_slice(b"|otp|");
         data.extend_from_slice(user.as_str().as_bytes());
         // Rejection sampling avoids modulo bias; two hashes always leave enough bytes.
@@ -268,7 +296,7 @@ pub fn fits(request: &LoginRequest) -> bool {
         &(request, &request.idp_hint),
         postcard::ser_flavors::Size::default(),
     );
-    size.is_ok_and(|size| size + SEAL <= MAX_CLIENT_DATA / 4 * 3)
+    size.is_ok_and(|size| size + SEAL_OVERHEAD <= MAX_CLIENT_DATA / 4 * 3)
 }
 
 /// Generates a tab id of 11 characters, like Keycloak's.
@@ -286,13 +314,21 @@ pub fn tab_lifespan(access_code_lifespan_login_secs: i64) -> DurationMs {
     DurationMs::from_secs(access_code_lifespan_login_secs.max(1))
 }
 
-fn request_aad(place: Place<'_>) -> Vec<u8> {
-    aad(&["request", place.realm.as_str(), place.client_id])
+fn request_aad(client_ref: ClientRef<'_>) -> Vec<u8> {
+    aad(&["request", client_ref.realm.as_str(), client_ref.client_id])
 }
 
-fn tab_aad(place: Place<'_>, at: TabPlace<'_>) -> Vec<u8> {
-    let level = at.level.map(|level| level.to_string()).unwrap_or_default();
-    aad(&["tab", place.realm.as_str(), place.client_id, at.browser, at.tab_id, &level, at.action])
+fn tab_aad(client_ref: ClientRef<'_>, tab_ref: TabRef<'_>) -> Vec<u8> {
+    let level = tab_ref.level.map(|level| level.to_string()).unwrap_or_default();
+    aad(&[
+        "tab",
+        client_ref.realm.as_str(),
+        client_ref.client_id,
+        tab_ref.browser,
+        tab_ref.tab_id,
+        &level,
+        tab_ref.action,
+    ])
 }
 
 /// Encodes parts with length prefixes, so that the encoding is unambiguous.
@@ -311,7 +347,7 @@ mod tests {
 
     use super::*;
 
-    const AT: TabPlace<'static> = TabPlace { browser: "b", tab_id: "t", level: None, action: "" };
+    const TAB_REF: TabRef<'static> = TabRef { browser: "b", tab_id: "t", level: None, action: "" };
 
     fn sealing() -> Sealing {
         Sealing::new(&DataKeys::new(vec![DataKey::generate()]).expect("one key"))
@@ -326,69 +362,90 @@ mod tests {
     }
 
     #[test]
-    fn a_request_opens_only_for_its_realm_and_client() {
+    fn sealed_request_opens_only_for_its_realm_and_client() {
         let (sealing, realm, other) = (sealing(), RealmId::from("r"), RealmId::from("o"));
-        let place = Place { realm: &realm, client_id: "shop" };
-        let text = sealing.seal_request(place, &request()).expect("small");
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
+        let text = sealing.seal_request(client_ref, &request()).expect("small");
 
-        assert_eq!(sealing.open_request(place, &text), Some(request()));
-        assert_eq!(sealing.open_request(Place { realm: &other, ..place }, &text), None);
-        assert_eq!(sealing.open_request(Place { client_id: "other", ..place }, &text), None);
+        assert_eq!(sealing.open_request(client_ref, &text), Some(request()));
+        assert_eq!(sealing.open_request(ClientRef { realm: &other, ..client_ref }, &text), None);
+        assert_eq!(sealing.open_request(ClientRef { client_id: "other", ..client_ref }, &text), None);
         assert!(!text.contains("secret"));
     }
 
     #[test]
-    fn a_tab_opens_only_in_its_browser_and_before_it_is_void() {
+    fn auth_session_opens_only_in_its_browser_until_it_expires() {
         let (sealing, realm) = (sealing(), RealmId::from("r"));
-        let place = Place { realm: &realm, client_id: "shop" };
-        let tab = Tab { expires: UnixMs(10), user: Some("alice".into()), ..Tab::default() };
-        let cookie = sealing.seal_tab(place, AT, &tab).expect("small");
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
+        let auth_session =
+            AuthSession { expires: UnixMs(10), user: Some("alice".into()), ..AuthSession::default() };
+        let cookie = sealing.seal_auth_session(client_ref, TAB_REF, &auth_session).expect("small");
 
-        assert_eq!(sealing.open_tab(place, AT, &cookie, UnixMs(9)), Some(tab));
-        assert_eq!(sealing.open_tab(place, AT, &cookie, UnixMs(10)), None);
-        assert_eq!(sealing.open_tab(place, TabPlace { browser: "x", ..AT }, &cookie, UnixMs(9)), None);
-        assert_eq!(sealing.open_tab(place, TabPlace { level: Some(1), ..AT }, &cookie, UnixMs(9)), None);
-        assert_eq!(sealing.open_tab(place, TabPlace { action: "x", ..AT }, &cookie, UnixMs(9)), None);
-        assert_eq!(sealing.open_tab(place, TabPlace { tab_id: "x", ..AT }, &cookie, UnixMs(9)), None);
+        assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &cookie, UnixMs(9)), Some(auth_session));
+        assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &cookie, UnixMs(10)), None);
+        assert_eq!(
+            sealing.open_auth_session(client_ref, TabRef { browser: "x", ..TAB_REF }, &cookie, UnixMs(9)),
+            None
+        );
+        assert_eq!(
+            sealing.open_auth_session(client_ref, TabRef { level: Some(1), ..TAB_REF }, &cookie, UnixMs(9)),
+            None
+        );
+        assert_eq!(
+            sealing.open_auth_session(client_ref, TabRef { action: "x", ..TAB_REF }, &cookie, UnixMs(9)),
+            None
+        );
+        assert_eq!(
+            sealing.open_auth_session(client_ref, TabRef { tab_id: "x", ..TAB_REF }, &cookie, UnixMs(9)),
+            None
+        );
     }
 
     #[test]
     fn rolling_upgrade_keeps_a_login_in_progress_in_both_directions() {
         let (sealing, realm) = (sealing(), RealmId::from("r"));
-        let place = Place { realm: &realm, client_id: "shop" };
-        let tab = Tab { expires: UnixMs(10), user: Some("alice".into()), ..Tab::default() };
-        let extension = TabExtension { chosen: [("a".into(), "b".into())].into(), has_resets: true };
-        let extended = Tab { extension, ..tab.clone() };
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
+        let auth_session =
+            AuthSession { expires: UnixMs(10), user: Some("alice".into()), ..AuthSession::default() };
+        let extension = AuthSessionExtension { chosen: [("a".into(), "b".into())].into(), has_resets: true };
+        let extended = AuthSession { extension, ..auth_session.clone() };
 
-        let old = sealing.seal(&tab_aad(place, AT), &(&tab, vec![0_u8; 3])).expect("small");
-        assert_eq!(sealing.open_tab(place, AT, &encoding::base64url(&old), UnixMs(9)), Some(tab.clone()));
-        let old = sealing.seal(&request_aad(place), &request()).expect("small");
-        assert_eq!(sealing.open_request(place, &encoding::base64url(&old)), Some(request()));
+        let old =
+            sealing.seal(&tab_aad(client_ref, TAB_REF), &(&auth_session, vec![0_u8; 3])).expect("small");
+        assert_eq!(
+            sealing.open_auth_session(client_ref, TAB_REF, &encoding::base64url(&old), UnixMs(9)),
+            Some(auth_session.clone())
+        );
+        let old = sealing.seal(&request_aad(client_ref), &request()).expect("small");
+        assert_eq!(sealing.open_request(client_ref, &encoding::base64url(&old)), Some(request()));
 
-        let new = sealing.seal_tab(place, AT, &extended).expect("small");
-        assert_eq!(sealing.open_tab(place, AT, &new, UnixMs(9)), Some(extended));
-        assert_eq!(sealing.open::<Tab, ()>(&tab_aad(place, AT), &new), Some((tab, ())));
+        let new = sealing.seal_auth_session(client_ref, TAB_REF, &extended).expect("small");
+        assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &new, UnixMs(9)), Some(extended));
+        assert_eq!(
+            sealing.open::<AuthSession, ()>(&tab_aad(client_ref, TAB_REF), &new),
+            Some((auth_session, ()))
+        );
     }
 
     #[test]
-    fn a_form_of_an_earlier_step_carries_another_code() {
+    fn session_code_changes_with_each_step() {
         let (sealing, realm) = (sealing(), RealmId::from("r"));
-        let place = Place { realm: &realm, client_id: "shop" };
-        let before = sealing.session_code(place, AT, &Tab::default());
-        let mut tab = Tab::default();
-        tab.proven.insert("p".into(), "password".into());
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
+        let before = sealing.session_code(client_ref, TAB_REF, &AuthSession::default());
+        let mut auth_session = AuthSession::default();
+        auth_session.passed.insert("p".into(), "password".into());
 
-        assert_ne!(before, sealing.session_code(place, AT, &tab));
-        assert_eq!(before, sealing.session_code(place, AT, &Tab::default()));
+        assert_ne!(before, sealing.session_code(client_ref, TAB_REF, &auth_session));
+        assert_eq!(before, sealing.session_code(client_ref, TAB_REF, &AuthSession::default()));
         assert_eq!(before.len(), 43);
     }
 
     #[test]
-    fn a_request_too_large_for_a_url_is_refused() {
+    fn request_too_large_for_a_url_is_rejected() {
         let realm = RealmId::from("r");
         let request = LoginRequest { continuation: vec![7; MAX_CLIENT_DATA], ..request() };
 
-        assert_eq!(sealing().seal_request(Place { realm: &realm, client_id: "shop" }, &request), None);
+        assert_eq!(sealing().seal_request(ClientRef { realm: &realm, client_id: "shop" }, &request), None);
     }
 
     #[test]
@@ -398,60 +455,68 @@ mod tests {
             (0..MAX_CLIENT_DATA).rev().map(|size| LoginRequest { continuation: vec![7; size], ..request() });
         let largest = requests.find(fits).expect("an empty one fits");
 
-        assert!(sealing().seal_request(Place { realm: &realm, client_id: "shop" }, &largest).is_some());
+        assert!(sealing().seal_request(ClientRef { realm: &realm, client_id: "shop" }, &largest).is_some());
     }
 
     #[test]
-    fn a_tab_is_as_long_for_a_name_that_nobody_has() {
+    fn auth_session_cookie_length_does_not_reveal_unknown_usernames() {
         let (sealing, realm) = (sealing(), RealmId::from("r"));
-        let length = |tab| {
-            sealing.seal_tab(Place { realm: &realm, client_id: "shop" }, AT, &tab).expect("small").len()
+        let length = |auth_session| {
+            sealing
+                .seal_auth_session(ClientRef { realm: &realm, client_id: "shop" }, TAB_REF, &auth_session)
+                .expect("small")
+                .len()
         };
 
         for id in ["7", "6e8bc430-9c3a-11d9-9669-0800200c9a66"] {
-            let known = Tab { user: Some(id.into()), credentials: vec![255; 8], ..Tab::default() };
-            assert_eq!(length(known), length(Tab::default()), "{id}");
+            let known =
+                AuthSession { user: Some(id.into()), credentials: vec![255; 8], ..AuthSession::default() };
+            assert_eq!(length(known), length(AuthSession::default()), "{id}");
         }
     }
 
     #[test]
-    fn a_full_tab_cookie_stays_small() {
+    fn full_auth_session_cookie_stays_small() {
         let realm = RealmId::from("0b7f9e5e-4e5f-4f7c-8e0a-5d7a1e1f0a11");
         let id = "6e8bc430-9c3a-11d9-9669-0800200c9a66";
-        let tab = Tab {
+        let auth_session = AuthSession {
             user: Some(id.into()),
             attempted: "ä".repeat(3_000),
             credentials: vec![0; 8],
-            proven: [(FlowId::from(id), "password".to_owned())].into(),
-            ..Tab::default()
+            passed: [(FlowId::from(id), "password".to_owned())].into(),
+            ..AuthSession::default()
         };
-        let cookie = sealing().seal_tab(Place { realm: &realm, client_id: "shop" }, AT, &tab).expect("small");
+        let cookie = sealing()
+            .seal_auth_session(ClientRef { realm: &realm, client_id: "shop" }, TAB_REF, &auth_session)
+            .expect("small");
 
         assert!(cookie.len() <= 400, "{} bytes", cookie.len());
     }
 
     #[test]
-    fn the_secret_of_codes_is_one_tabs_and_one_users() {
+    fn otp_secret_is_specific_to_tab_and_user() {
         let (sealing, realm) = (sealing(), RealmId::from("r"));
-        let place = Place { realm: &realm, client_id: "shop" };
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let (alice, bob) = (UserId::from("alice"), UserId::from("bob"));
-        let secret = sealing.otp_secret(place, AT, &alice);
+        let secret = sealing.otp_secret(client_ref, TAB_REF, &alice);
 
         assert_eq!(secret.len(), 20);
         assert!(secret.bytes().all(|b| b.is_ascii_alphanumeric()), "{secret}");
-        assert_eq!(secret, sealing.otp_secret(place, AT, &alice));
-        assert_ne!(secret, sealing.otp_secret(place, AT, &bob));
-        assert_ne!(secret, sealing.otp_secret(place, TabPlace { tab_id: "x", ..AT }, &alice));
-        assert_ne!(secret, sealing.otp_secret(place, TabPlace { browser: "x", ..AT }, &alice));
+        assert_eq!(secret, sealing.otp_secret(client_ref, TAB_REF, &alice));
+        assert_ne!(secret, sealing.otp_secret(client_ref, TAB_REF, &bob));
+        assert_ne!(secret, sealing.otp_secret(client_ref, TabRef { tab_id: "x", ..TAB_REF }, &alice));
+        assert_ne!(secret, sealing.otp_secret(client_ref, TabRef { browser: "x", ..TAB_REF }, &alice));
     }
 
     #[test]
-    fn a_form_of_another_door_carries_another_code() {
+    fn session_code_differs_between_flow_bindings() {
         let (sealing, realm) = (sealing(), RealmId::from("r"));
-        let place = Place { realm: &realm, client_id: "shop" };
-        let code = |door| sealing.session_code(place, AT, &Tab { door, ..Tab::default() });
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
+        let code = |binding| {
+            sealing.session_code(client_ref, TAB_REF, &AuthSession { binding, ..AuthSession::default() })
+        };
 
-        assert_ne!(code(Door::SignIn), code(Door::ResetCredentials));
-        assert_ne!(code(Door::ResetCredentials), code(Door::Registration));
+        assert_ne!(code(FlowBinding::SignIn), code(FlowBinding::ResetCredentials));
+        assert_ne!(code(FlowBinding::ResetCredentials), code(FlowBinding::Registration));
     }
 }

@@ -1,4 +1,4 @@
-//! Dispatches to the authenticators, one file each. Their rows are in `keyraft_core::flows::providers`.
+//! Dispatches to the authenticators, one file each. Their rows are in `keyraft_core::admin::flows::providers`.
 //!
 //! An authenticator has up to three functions. `authenticate` is pure and returns whether the step is passed or needs
 //! the user. `challenge` renders its page, and `verify` checks the submitted form.
@@ -20,13 +20,13 @@ mod username_form;
 mod username_password_form;
 
 use axum::response::Response;
-use keyraft_core::{Error, flows::providers::Authenticator};
+use keyraft_core::{Error, admin::flows::providers::Authenticator};
 use keyraft_web::Fields;
 
 use crate::{
-    auth_session::Door,
-    flow::{Context, Outcome, Prompt, Refusal, tree::NodeId},
-    journey::Journey,
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
     view::{self, Notice},
 };
 
@@ -35,7 +35,7 @@ pub(crate) fn authenticate(
     authenticator: Authenticator,
     node: NodeId,
     context: &mut Context<'_>,
-) -> Result<Outcome, Refusal> {
+) -> Result<Outcome, FlowFailure> {
     use Authenticator as A;
     match authenticator {
         A::AllowAccess => Ok(Outcome::Success),
@@ -63,22 +63,22 @@ pub(crate) fn authenticate(
 }
 
 /// Whether a browser can answer this authenticator in the flow with this binding.
-pub(crate) fn is_answerable(authenticator: Authenticator, door: Door) -> bool {
+pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) -> bool {
     use Authenticator as A;
     match authenticator {
         A::OtpForm | A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm => true,
-        A::ChooseUser | A::ResetEmail => door == Door::ResetCredentials,
-        A::RegistrationForm => door == Door::Registration,
+        A::ChooseUser | A::ResetEmail => binding == FlowBinding::ResetCredentials,
+        A::RegistrationForm => binding == FlowBinding::Registration,
         _ => false,
     }
 }
 
 /// Renders the page of a step.
-pub(crate) fn challenge(journey: &Journey, prompt: &Prompt, notice: &Notice) -> Response {
+pub(crate) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
     use Authenticator as A;
     let page = match prompt.authenticator {
         A::RegistrationForm => {
-            return registration_form::page::registration(journey, &prompt.execution, notice);
+            return registration_form::page::registration(cx, &prompt.execution, notice);
         }
         A::ChooseUser => choose_user::challenge,
         A::OtpForm => otp_form::challenge,
@@ -86,23 +86,23 @@ pub(crate) fn challenge(journey: &Journey, prompt: &Prompt, notice: &Notice) -> 
         A::UsernameForm => username_form::challenge,
         _ => username_password_form::challenge,
     };
-    view::step(journey, prompt, notice, page)
+    view::step(cx, prompt, notice, page)
 }
 
 /// Checks the form of a step. `None` means that the step is passed and the flow goes on.
 pub(crate) async fn verify(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     prompt: &Prompt,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
     use Authenticator as A;
     match prompt.authenticator {
-        A::ChooseUser => Box::pin(choose_user::verify(journey, prompt, form)).await,
-        A::OtpForm => otp_form::verify(journey, prompt, form).await,
-        A::PasswordForm => password_form::verify(journey, prompt, form).await,
-        A::RegistrationForm => Box::pin(registration_form::verify(journey, prompt, form)).await,
-        A::UsernameForm => username_form::verify(journey, prompt, form).await,
-        A::UsernamePasswordForm => username_password_form::verify(journey, prompt, form).await,
+        A::ChooseUser => Box::pin(choose_user::verify(cx, prompt, form)).await,
+        A::OtpForm => otp_form::verify(cx, prompt, form).await,
+        A::PasswordForm => password_form::verify(cx, prompt, form).await,
+        A::RegistrationForm => Box::pin(registration_form::verify(cx, prompt, form)).await,
+        A::UsernameForm => username_form::verify(cx, prompt, form).await,
+        A::UsernamePasswordForm => username_password_form::verify(cx, prompt, form).await,
         // Only the emailed link passes `ResetEmail`, and the others have no form.
         _ => Ok(None),
     }

@@ -8,12 +8,16 @@ mod user_attribute;
 mod user_configured;
 mod user_role;
 
-use keyraft_core::flows::providers::Condition;
+use keyraft_core::admin::flows::providers::Condition;
 
-use crate::flow::{Context, Refusal, tree::NodeId};
+use crate::flow::{Context, FlowFailure, tree::NodeId};
 
 /// Whether the condition at `node` holds at this point of the login.
-pub(crate) fn holds(condition: Condition, node: NodeId, context: &mut Context<'_>) -> Result<bool, Refusal> {
+pub(crate) fn holds(
+    condition: Condition,
+    node: NodeId,
+    context: &mut Context<'_>,
+) -> Result<bool, FlowFailure> {
     let config = context.config(node);
     Ok(match condition {
         Condition::ClientScope => client_scope::holds(config, context),

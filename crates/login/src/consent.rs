@@ -3,16 +3,16 @@
 use axum::response::Response;
 use keyraft_core::{
     Error, UserRecord,
-    consent_screen::{self, Asked},
+    auth::consent_screen::{self, ConsentItem},
 };
 use keyraft_model::ScopeId;
 use keyraft_web::Fields;
 
 use crate::{
-    extract::Submitted,
-    journey::Journey,
-    protocol::Refused,
-    required_action::{begin_anew, is_late},
+    auth_context::AuthContext,
+    extractors::FormSubmission,
+    protocol::AbortReason,
+    required_action::{is_page_expired, restart_login},
     view,
 };
 
@@ -20,59 +20,58 @@ use crate::{
 pub(crate) const EXECUTION: &str = "OAUTH_GRANT";
 
 /// Whether the client requests something that the user has not consented to yet.
-pub(crate) async fn is_due(journey: &Journey, user: &UserRecord) -> Result<bool, Error> {
-    let demands = journey.request.demands_consent;
-    if !journey.browser.client.client.consent_required && !demands {
+pub(crate) async fn is_due(cx: &AuthContext, user: &UserRecord) -> Result<bool, Error> {
+    let demands = cx.request.demands_consent;
+    if !cx.browser.client.client.consent_required && !demands {
         return Ok(false);
     }
-    let asked = asked_for(journey, user);
-    if asked.is_empty() || journey.request.force_consent {
-        return Ok(!asked.is_empty() || demands && journey.request.force_consent);
+    let asked = asked_for(cx, user);
+    if asked.is_empty() || cx.request.force_consent {
+        return Ok(!asked.is_empty() || demands && cx.request.force_consent);
     }
-    let realm = &journey.browser.realm.realm.id;
-    let given = journey.core().consent(realm, &user.user.id, &journey.browser.client.client.id).await?;
-    Ok(consent_screen::is_missing(&asked, given.as_ref()))
+    let realm = &cx.browser.realm.id;
+    let stored_consent = cx.core().consent(realm, &user.user.id, &cx.browser.client.client.id).await?;
+    Ok(consent_screen::is_missing(&asked, stored_consent.as_ref()))
 }
 
 /// Returns the items that the consent page lists.
-pub(crate) fn asked_for<'a>(journey: &'a Journey, user: &UserRecord) -> Vec<Asked<'a>> {
-    let (realm, client) = (&journey.browser.realm, &journey.browser.client.client);
-    consent_screen::asked_for(realm, client, user, realm.scopes_of(&journey.request.scopes))
+pub(crate) fn asked_for<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<ConsentItem<'a>> {
+    let (realm, client) = (&cx.browser.realm, &cx.browser.client.client);
+    consent_screen::asked_for(realm, client, user, realm.scopes_of(&cx.request.scopes))
 }
 
 /// Shows the consent page, which expires like the page of a required action.
-pub(crate) fn page(journey: &mut Journey, user: &UserRecord) -> Response {
-    journey.tab.shown = Some(journey.now);
-    journey.keep_tab();
-    view::consent(journey, user, asked_for(journey, user))
+pub(crate) fn page(cx: &mut AuthContext, user: &UserRecord) -> Response {
+    cx.auth_session.action_shown_at = Some(cx.now);
+    cx.save_auth_session();
+    view::consent(cx, user, asked_for(cx, user))
 }
 
 /// `POST /login-actions/consent`: handles the user's decision.
-pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Response {
-    let taken = handle_form(&mut arrived.journey, &form).await;
-    arrived.answer(taken).await
+pub(crate) async fn submit(FormSubmission { mut resumed, form }: FormSubmission) -> Response {
+    let result = handle_form(&mut resumed.cx, &form).await;
+    resumed.respond(result).await
 }
 
-async fn handle_form(journey: &mut Journey, form: &Fields) -> Result<Option<Response>, Error> {
-    if is_late(journey) {
-        return begin_anew(journey).await;
+async fn handle_form(cx: &mut AuthContext, form: &Fields) -> Result<Option<Response>, Error> {
+    if is_page_expired(cx) {
+        return restart_login(cx).await;
     }
     // The age of a page that outlived its authentication session is unknown.
-    let is_ours = journey.tab.shown.is_some() && journey.is_session_code(form.get("code"));
-    if !is_ours || !journey.is_done().await? {
+    let is_ours = cx.auth_session.action_shown_at.is_some() && cx.is_session_code(form.get("code"));
+    if !is_ours || !cx.is_done().await? {
         return Ok(None);
     }
-    let Some(user) = journey.user.clone() else { return Ok(None) };
+    let Some(user) = cx.user.clone() else { return Ok(None) };
     if form.has("cancel") {
-        return Ok(Some(journey.tell(Refused::AccessDenied).await));
+        return Ok(Some(cx.abort(AbortReason::AccessDenied).await));
     }
     if form.has("accept") {
-        let scopes: Vec<ScopeId> =
-            asked_for(journey, &user).into_iter().map(|asked| asked.id.into()).collect();
-        let client = journey.browser.client.client.id.clone();
-        let realm = journey.browser.realm.realm.id.clone();
-        journey.core().give_consent(&realm, &user.user.id, &client, &scopes, journey.now).await?;
-        journey.request.force_consent = false;
+        let scopes: Vec<ScopeId> = asked_for(cx, &user).into_iter().map(|asked| asked.id.into()).collect();
+        let client = cx.browser.client.client.id.clone();
+        let realm = cx.browser.realm.id.clone();
+        cx.core().grant_consent(&realm, &user.user.id, &client, &scopes, cx.now).await?;
+        cx.request.force_consent = false;
     }
     Ok(None)
 }

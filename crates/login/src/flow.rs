@@ -19,7 +19,7 @@ pub(crate) mod tree;
 
 use std::collections::BTreeMap;
 
-use keyraft_core::{eligibility::Ineligible, flows::providers::Authenticator};
+use keyraft_core::{admin::flows::providers::Authenticator, auth::eligibility::Ineligible};
 use keyraft_model::FlowId;
 
 pub(crate) use self::interpreter::{Context, Outcome, Status};
@@ -33,7 +33,7 @@ pub use self::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The executions that were passed, each with the type of credential that was used (empty for none).
-    pub proven: BTreeMap<FlowId, String>,
+    pub passed: BTreeMap<FlowId, String>,
     /// The alternatives that were picked with "try another way", by [`Prompt::origin`].
     pub chosen: BTreeMap<FlowId, FlowId>,
 }
@@ -64,7 +64,7 @@ pub struct Prompt {
 
 /// The reason why a flow fails.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum FlowFailure {
     /// The login depends on a provider that this release does not run.
     #[error("authenticator {0:?} is not available in this release")]
     NotBuilt(String),
@@ -88,7 +88,7 @@ pub enum Refusal {
     NotConfigured(String),
     /// No step succeeded in identifying the user, or no alternative succeeded.
     #[error("no alternative in the authentication flow succeeded")]
-    NoWay,
+    NoAlternativeSucceeded,
     /// The flow succeeded without checking anything.
     #[error("the authentication flow verified no credential")]
     NoCredential,
@@ -97,18 +97,18 @@ pub enum Refusal {
     Broken(String),
 }
 
-impl Refusal {
+impl FlowFailure {
     /// Whether the next alternative is tried after this failure. Every other failure ends the login.
     fn allows_alternative(&self) -> bool {
-        matches!(self, Self::NotConfigured(_) | Self::NoWay)
+        matches!(self, Self::NotConfigured(_) | Self::NoAlternativeSucceeded)
     }
 }
 
 /// Runs the flow `alias` up to the first step that has no answer yet.
 ///
 /// # Errors
-/// The [`Refusal`] that ends the login.
-pub fn next(alias: &str, progress: &Progress, facts: &Facts<'_>) -> Result<Step, Refusal> {
+/// The [`FlowFailure`] that ends the login.
+pub fn next(alias: &str, progress: &Progress, facts: &Facts<'_>) -> Result<Step, FlowFailure> {
     let tree = tree::Tree::build(Flows::of(facts.realm), alias)?;
     interpreter::run(&tree, progress, facts)
 }

@@ -73,10 +73,10 @@ pub async fn find(
         return Ok(None);
     };
     let view = core.sessions.view_of(&claims.sid, Kind::Online).await?;
-    if view.now().secs() >= claims.exp || claims.iat < realm.realm.not_before {
+    if view.now().secs() >= claims.exp || claims.iat < realm.not_before {
         return Ok(None);
     }
-    let session = keyraft_core::sessions::find_in(&view, realm, &claims.sid, Kind::Online)
+    let session = keyraft_core::auth::sessions::find_in(&view, realm, &claims.sid, Kind::Online)
         .filter(|session| session.user.as_str() == claims.sub);
     Ok(session.map(|session| Identity { session, state_checker: claims.state_checker }))
 }
@@ -94,7 +94,7 @@ pub struct Signed(String);
 /// Signs the identity cookie for a session.
 ///
 /// # Errors
-/// As [`Core::sign_for_itself`].
+/// As [`Core::sign_internal_token`].
 pub async fn sign(
     core: &Core,
     realm: &RealmView,
@@ -102,7 +102,7 @@ pub async fn sign(
     session: &UserSession,
     now: UnixMs,
 ) -> Result<Signed, Error> {
-    let max = realm.realm.session_max(session.remember_me);
+    let max = realm.session_max(session.remember_me);
     let claims = Claims {
         exp: session.started.plus(max).secs(),
         iat: now.secs(),
@@ -113,17 +113,17 @@ pub async fn sign(
         sid: session.sid.clone(),
         state_checker: random::base64url(32),
     };
-    core.sign_for_itself(realm, &claims).await.map(Signed)
+    core.sign_internal_token(realm, &claims).await.map(Signed)
 }
 
 /// Signs the browser in by setting the identity and `KEYCLOAK_SESSION` cookies.
 pub fn set(realm: &RealmView, session: &UserSession, signed: &Signed, now: UnixMs, cookies: &mut CookieJar) {
-    let max = realm.realm.session_max(session.remember_me);
+    let max = realm.session_max(session.remember_me);
     let left = session.started.plus(max).since(now);
     let lifetime = if session.remember_me { Lifetime::For(left) } else { Lifetime::Browser };
     cookies.set(IDENTITY, &signed.0, lifetime);
     // As in Keycloak, this cookie lasts the realm's full maximum from now; the session itself is authoritative.
-    cookies.set(SESSION, &shadow(&session.sid), Lifetime::For(max.max(DurationMs::from_secs(1))));
+    cookies.set(SESSION, &session_digest(&session.sid), Lifetime::For(max.max(DurationMs::from_secs(1))));
 }
 
 /// Clears the identity and `KEYCLOAK_SESSION` cookies.
@@ -153,6 +153,6 @@ pub(crate) fn remembered_name(cookies: &CookieJar) -> Option<String> {
 }
 
 /// Returns the value of `KEYCLOAK_SESSION` for a session: the base64url-encoded SHA-384 of its `sid`.
-pub fn shadow(sid: &str) -> String {
+pub fn session_digest(sid: &str) -> String {
     encoding::base64url(&digest::sha384(sid.as_bytes()))
 }

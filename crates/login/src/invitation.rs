@@ -10,17 +10,17 @@ use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{
     Error, RealmView,
-    action_tokens::{ActionToken, Purpose, Unusable},
+    auth::action_tokens::{ActionToken, ActionTokenError, Purpose},
 };
 use keyraft_model::EventType;
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
 use crate::{
-    action_link::{Followed, confirm},
-    arrival::Arrival,
-    auth_session::Door,
+    action_link::{VerifiedLink, confirm},
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    browser_request::BrowserRequest,
     invited::{CLOSED, Invited, STALE},
-    journey::Journey,
     login::Login,
     view::{self, Confirmation},
 };
@@ -35,78 +35,77 @@ impl Login {
         headers: HeaderMap,
         query: Fields,
     ) -> BoxFuture<'_, Response> {
-        Box::pin(async move { register(self, &Arrival { realm, query, headers, origin }).await })
+        Box::pin(async move { register(self, &BrowserRequest { realm, query, headers, origin }).await })
     }
 }
 
 /// Handles the invitation link of an existing user, who confirms and then joins. It does not sign the user in, and
 /// required actions wait for the next login.
-pub(crate) async fn join(journey: Journey, followed: Followed) -> Result<Response, Error> {
-    let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
-    let (token, user) = (&followed.token, &followed.user);
+pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
+    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
+    let (token, user) = (&verified_link.token, &verified_link.user);
     let organization = token.org_id.clone().unwrap_or_default();
-    let told = [("org_id", organization.as_str())];
-    let refused =
-        |error: &str| journey.event_about(Some(user), EventType::InviteOrgError, Some(error), &told);
+    let details = [("org_id", organization.as_str())];
+    let refused = |error: &str| cx.event_about(Some(user), EventType::InviteOrgError, Some(error), &details);
     if let Some(of) = realm.organizations.find(&organization)
         && user.user.membership(&organization).is_some()
     {
         refused("user_org_member_already");
-        return Ok(view::already_member(&journey, &user.user.username, &of.name));
+        return Ok(view::already_member(&cx, &user.user.username, &of.name));
     }
-    let invited = match Invited::of_link(&core, &realm, token, journey.now).await? {
+    let invited = match Invited::of_link(&core, &realm, token, cx.now).await? {
         Ok(invited) => invited,
         Err(key) => {
             refused(if key == CLOSED { "org_disabled" } else { "invalid_token" });
-            return Ok(view::error(&journey, StatusCode::BAD_REQUEST, key));
+            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, key));
         }
     };
-    if !followed.is_own {
-        return confirm(&journey, &followed, Confirmation::Membership(&invited.organization)).await;
+    if !verified_link.is_own {
+        return confirm(&cx, &verified_link, Confirmation::Membership(&invited.organization)).await;
     }
     match core.accept_invitation(&realm, &invited.invitation, &user.user.id).await {
         Ok(()) => {}
         // A concurrent request won, or the link was opened twice at once.
         Err(Error::NotFound(_) | Error::Conflict { .. }) => {
             refused("invalid_token");
-            return Ok(view::error(&journey, StatusCode::BAD_REQUEST, STALE));
+            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, STALE));
         }
         Err(error) => return Err(error),
     }
-    journey.event_about(Some(user), EventType::InviteOrg, None, &told);
-    let account = format!("{}/account/", journey.browser.origin.issuer(&realm.realm));
-    Ok(journey.with_cookies(redirect(StatusCode::FOUND, followed.back().unwrap_or(&account))))
+    cx.event_about(Some(user), EventType::InviteOrg, None, &details);
+    let account = format!("{}/account/", cx.browser.origin.issuer(&realm.settings));
+    Ok(cx.with_cookies(redirect(StatusCode::FOUND, verified_link.back().unwrap_or(&account))))
 }
 
 /// Handles the invitation link of a new user by starting registration.
-pub(crate) async fn register(login: &Login, arrival: &Arrival) -> Response {
-    match lead(login, arrival).await {
+pub(crate) async fn register(login: &Login, req: &BrowserRequest) -> Response {
+    match handle(login, req).await {
         Ok(response) => response,
-        Err(error) => view::unavailable_without_realm(&arrival.headers, arrival.origin.at, &error),
+        Err(error) => view::unavailable_without_realm(&req.headers, req.origin.at, &error),
     }
 }
 
-async fn lead(login: &Login, arrival: &Arrival) -> Result<Response, Error> {
-    let (core, realm) = (&login.parts().core, &arrival.realm);
-    let refuse = |key| Ok(view::error_at(arrival, StatusCode::BAD_REQUEST, key));
+async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> {
+    let (core, realm) = (&login.services().core, &req.realm);
+    let refuse = |key| Ok(view::error_at(req, StatusCode::BAD_REQUEST, key));
     let now = core.sessions.view().await?.now();
-    let key = arrival.query.filled("token").unwrap_or_default();
-    let token = match ActionToken::read(realm, &arrival.origin.issuer(&realm.realm), key, now) {
+    let key = req.query.filled("token").unwrap_or_default();
+    let token = match ActionToken::read(realm, &req.origin.issuer(&realm.settings), key, now) {
         // An invitation for an existing user does not allow registration.
         Ok(token) if token.purpose() == Purpose::JoinOrganization && token.sub.is_empty() => token,
-        Ok(_) | Err(Unusable::Invalid) => return refuse("invalidCodeMessage"),
-        Err(Unusable::Expired(_)) => return refuse("expiredActionTokenNoSessionMessage"),
+        Ok(_) | Err(ActionTokenError::Invalid) => return refuse("invalidCodeMessage"),
+        Err(ActionTokenError::Expired(_)) => return refuse("expiredActionTokenNoSessionMessage"),
     };
     let invited = match Invited::of_link(core, realm, &token, now).await? {
         Ok(invited) => invited,
         Err(key) => return refuse(key),
     };
     let Some(client) = core.client(realm, &token.azp).await? else { return refuse("clientNotFoundMessage") };
-    if !client.client.enabled || !realm.realm.enabled {
-        return Ok(view::disabled(arrival, &client));
+    if !client.client.enabled || !realm.enabled {
+        return Ok(view::disabled(req, &client));
     }
-    let browser = arrival.browser(client);
-    let mut request = login.protocol_of(&browser).unasked(&browser, token.reduri.as_deref());
+    let browser = req.browser(client);
+    let mut request = login.protocol_of(&browser).default_request(&browser, token.reduri.as_deref());
     request.invitation = Some(invited.invitation.id);
-    Ok(login.begin_at(Door::Registration, browser, request).await)
+    Ok(login.begin_at(FlowBinding::Registration, browser, request).await)
 }

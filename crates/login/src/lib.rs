@@ -6,19 +6,19 @@
 
 mod action_link;
 mod actions;
-mod arrival;
+mod auth_context;
 pub mod auth_session;
 mod authenticate;
 pub mod authenticators;
+mod browser_request;
 mod conditions;
 mod consent;
 mod engine;
-mod extract;
+mod extractors;
 pub mod flow;
 pub mod identity;
 mod invitation;
 mod invited;
-mod journey;
 mod login;
 pub mod logout;
 mod mailing;
@@ -31,6 +31,6 @@ mod router;
 pub mod second_factor;
 mod view;
 
-pub use auth_session::Door;
+pub use auth_session::FlowBinding;
 pub use login::Login;
 pub use router::router;

@@ -20,10 +20,10 @@ pub(crate) const TAB: Cookie =
 
 /// The login service: one per server, and cheap to clone.
 #[derive(Clone)]
-pub struct Login(Arc<Parts>);
+pub struct Login(Arc<Services>);
 
 /// The dependencies of every login step.
-pub(crate) struct Parts {
+pub(crate) struct Services {
     pub(crate) core: Core,
     pub(crate) protocols: Protocols,
     pub(crate) sealing: Sealing,
@@ -33,7 +33,7 @@ impl Login {
     /// Creates the login service for these protocols.
     pub fn new(core: Core, protocols: Protocols) -> Self {
         let sealing = Sealing::new(&core.keys);
-        Self(Arc::new(Parts { core, protocols, sealing }))
+        Self(Arc::new(Services { core, protocols, sealing }))
     }
 
     /// The protocol of the browser's client.
@@ -41,7 +41,7 @@ impl Login {
         self.0.protocols.of(&browser.client.client)
     }
 
-    pub(crate) fn parts(&self) -> &Parts {
+    pub(crate) fn services(&self) -> &Services {
         &self.0
     }
 }

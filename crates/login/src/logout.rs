@@ -4,17 +4,17 @@
 //! that a logout does not wait for other servers, and a node that stops in between loses nothing. Delivery is at least once,
 //! with exponential backoff until the first success.
 
-mod lanes;
+mod limiter;
 
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
-use keyraft_cluster::command::{Notice, Settled};
-use keyraft_core::{Core, Error, jobs::Job};
+use keyraft_cluster::command::{LogoutNotification, Settled};
+use keyraft_core::{Core, Error, services::jobs::Job};
 use keyraft_model::{ClientUuid, DurationMs, UnixMs};
 use tokio::task::JoinSet;
 
-use self::lanes::Lanes;
+use self::limiter::Lanes;
 use crate::protocol::Protocols;
 
 /// The polling interval. The node that ended a session polls at once.
@@ -63,7 +63,7 @@ async fn deliver(core: Core, protocols: Arc<Protocols>) -> Result<(), Error> {
         if let Ok(first) = tokio::time::timeout(REFILL_DELAY, running.join_next()).await {
             let ended = first.into_iter().chain(std::iter::from_fn(|| running.try_join_next()));
             let settled = ended.flatten().collect();
-            round.core.sessions.settle_notices(settled).await?;
+            round.core.sessions.settle_notifications(settled).await?;
         }
     }
 }
@@ -73,33 +73,33 @@ async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, Settled)>) ->
     let Ok(capacity @ 1..) = u32::try_from(MAX_IN_FLIGHT.saturating_sub(running.len())) else {
         return Ok(());
     };
-    let notices = round.core.sessions.take_notices(capacity, LEASE).await?;
-    if notices.is_empty() {
+    let notifications = round.core.sessions.claim_notifications(capacity, LEASE).await?;
+    if notifications.is_empty() {
         return Ok(());
     }
     let now = round.core.sessions.view().await?.now();
-    for notice in notices {
+    for notification in notifications {
         let round = Arc::clone(round);
-        running.spawn(async move { (notice.id, notify_clients(&round, &notice, now).await) });
+        running.spawn(async move { (notification.id, notify_clients(&round, &notification, now).await) });
     }
     Ok(())
 }
 
 /// Notifies the clients of one notification, and returns which of them need another attempt.
-async fn notify_clients(round: &Round, notice: &Notice, now: UnixMs) -> Settled {
-    let realm = match round.core.realm_by_id(&notice.realm).await {
+async fn notify_clients(round: &Round, notification: &LogoutNotification, now: UnixMs) -> Settled {
+    let realm = match round.core.realm_by_id(&notification.realm).await {
         Ok(Some(realm)) => realm,
         Ok(None) => return Settled::GivenUp,
         Err(error) => {
-            tracing::warn!(%error, realm = %notice.realm, "failed to load the realm for back-channel logout; will retry");
-            return retry(notice, notice.clients.clone());
+            tracing::warn!(%error, realm = %notification.realm, "failed to load the realm for back-channel logout; will retry");
+            return retry(notification, notification.clients.clone());
         }
     };
     let realm = &*realm;
-    let requests = futures::stream::iter(notice.clients.clone()).map(|id| async move {
+    let requests = futures::stream::iter(notification.clients.clone()).map(|id| async move {
         let result = match round.core.client_by_id(realm, &id).await {
             Ok(Some(client)) => {
-                let request = round.protocols.of(&client.client).notify_logout(realm, &client, notice, now);
+                let request = round.protocols.of(&client.client).notify_logout(realm, &client, notification, now);
                 let sent = round.lanes.in_turn(&id, request).await;
                 sent.unwrap_or_else(|silent| Err(Error::Unavailable(Box::new(silent))))
             }
@@ -108,20 +108,20 @@ async fn notify_clients(round: &Round, notice: &Notice, now: UnixMs) -> Settled 
             Err(error) => Err(error),
         };
         let error = result.err()?;
-        tracing::warn!(%error, client = %id, tries = notice.attempts, "back-channel logout delivery failed");
+        tracing::warn!(%error, client = %id, tries = notification.attempts, "back-channel logout delivery failed");
         Some(id)
     });
     let failed: Vec<_> =
         requests.buffer_unordered(MAX_REQUESTS).filter_map(std::future::ready).collect().await;
-    if failed.is_empty() { Settled::Delivered } else { retry(notice, failed) }
+    if failed.is_empty() { Settled::Delivered } else { retry(notification, failed) }
 }
 
-fn retry(notice: &Notice, clients: Vec<ClientUuid>) -> Settled {
-    if notice.attempts >= MAX_ATTEMPTS {
-        tracing::warn!(session = %notice.sid, "giving up back-channel logout delivery");
+fn retry(notification: &LogoutNotification, clients: Vec<ClientUuid>) -> Settled {
+    if notification.attempts >= MAX_ATTEMPTS {
+        tracing::warn!(session = %notification.sid, "giving up back-channel logout delivery");
         return Settled::GivenUp;
     }
-    Settled::Retry { clients, after: pause(notice.attempts) }
+    Settled::Retry { clients, after: pause(notification.attempts) }
 }
 
 /// The pause after that many attempts.

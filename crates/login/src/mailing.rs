@@ -4,46 +4,46 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Error, UserRecord,
-    action_tokens::{ActionToken, Purpose},
-    mail::{MailError, Message},
+    auth::action_tokens::{ActionToken, Purpose},
+    services::mail::{MailError, Message},
 };
 use keyraft_model::{DurationMs, Event, EventType};
 use keyraft_web::{
     extract::query_value,
-    mail::{Letter, MailedLink},
+    mail::{MailedLink, RenderedEmail},
 };
 
-use crate::{journey::Journey, view};
+use crate::{auth_context::AuthContext, view};
 
 /// Returns the URL of an action link for this login, and its lifespan.
 pub(crate) async fn link(
-    journey: &Journey,
+    cx: &AuthContext,
     purpose: Purpose,
     user: &UserRecord,
     execution: Option<&str>,
 ) -> Result<(String, DurationMs), Error> {
-    let (token, lifespan) = token(journey, purpose, user);
-    Ok((address(journey, &token, execution).await?, lifespan))
+    let (token, lifespan) = token(cx, purpose, user);
+    Ok((link_url(cx, &token, execution).await?, lifespan))
 }
 
-fn token(journey: &Journey, purpose: Purpose, user: &UserRecord) -> (ActionToken, DurationMs) {
-    let realm = &journey.browser.realm;
-    let lifespan = purpose.lifespan(&realm.realm);
-    let issuer = journey.browser.origin.issuer(&realm.realm);
-    let client_id = &journey.request.client_id;
-    let mut token = ActionToken::new(purpose, &issuer, &user.user, client_id, journey.now, lifespan);
-    token.asid = Some(journey.asid());
+fn token(cx: &AuthContext, purpose: Purpose, user: &UserRecord) -> (ActionToken, DurationMs) {
+    let realm = &cx.browser.realm;
+    let lifespan = purpose.lifespan(&realm.settings);
+    let issuer = cx.browser.origin.issuer(&realm.settings);
+    let client_id = &cx.request.client_id;
+    let mut token = ActionToken::new(purpose, &issuer, &user.user, client_id, cx.now, lifespan);
+    token.asid = Some(cx.asid());
     (token, lifespan)
 }
 
 /// Returns the URL of an action link, with the parameters that continue this login.
-pub(crate) async fn address(
-    journey: &Journey,
+pub(crate) async fn link_url(
+    cx: &AuthContext,
     token: &ActionToken,
     execution: Option<&str>,
 ) -> Result<String, Error> {
-    let key = token.sign(journey.core(), &journey.browser.realm).await?;
-    Ok(with_key(&journey.url("action-token", execution, false), &key))
+    let key = token.sign(cx.core(), &cx.browser.realm).await?;
+    Ok(with_key(&cx.url("action-token", execution, false), &key))
 }
 
 fn with_key(url: &str, key: &str) -> String {
@@ -52,30 +52,29 @@ fn with_key(url: &str, key: &str) -> String {
 
 /// Sends an email and waits for the result.
 pub(crate) async fn send(
-    journey: &Journey,
+    cx: &AuthContext,
     kind: EventType,
     user: &UserRecord,
     to: &str,
-    letter: Letter,
+    rendered: RenderedEmail,
 ) -> Result<(), MailError> {
-    let message = message(to.to_owned(), letter);
-    let realm = &journey.browser.realm;
-    let sent =
-        journey.core().send_mail(realm, journey.browser.origin.realm_base(&realm.realm), &message).await;
-    journey.core().events.emit(&event(journey, kind, user, sent.is_ok()));
+    let message = message(to.to_owned(), rendered);
+    let realm = &cx.browser.realm;
+    let sent = cx.core().send_mail(realm, cx.browser.origin.realm_base(&realm.settings), &message).await;
+    cx.core().events.emit(&event(cx, kind, user, sent.is_ok()));
     sent
 }
 
 /// Counts, signs and sends a password reset link after the response, whose timing must not reveal the account.
-pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String, execution: &str) {
+pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, execution: &str) {
     let kind = EventType::SendResetPassword;
-    let (core, realm) = (journey.core().clone(), Arc::clone(&journey.browser.realm));
-    let (sent_event, failed_event) = (event(journey, kind, user, true), event(journey, kind, user, false));
-    let (token, lifespan) = token(journey, Purpose::ResetCredentials, user);
-    let (url, t) = (journey.url("action-token", Some(execution), false), view::texts_for(journey, user));
-    let (user, ip) = (user.user.id.clone(), journey.browser.origin.client_ip);
-    let base = journey.browser.origin.realm_base(&realm.realm).to_owned();
-    keyraft_core::spans::spawn(async move {
+    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
+    let (sent_event, failed_event) = (event(cx, kind, user, true), event(cx, kind, user, false));
+    let (token, lifespan) = token(cx, Purpose::ResetCredentials, user);
+    let (url, t) = (cx.url("action-token", Some(execution), false), view::texts_for(cx, user));
+    let (user, ip) = (user.user.id.clone(), cx.browser.origin.client_ip);
+    let base = cx.browser.origin.realm_base(&realm.settings).to_owned();
+    keyraft_core::services::spans::spawn(async move {
         let key = match core.may_send_reset_mail(&realm, &user, ip).await {
             Ok(true) => token.sign(&core, &realm).await,
             Ok(false) => return,
@@ -84,25 +83,25 @@ pub(crate) fn send_reset_later(journey: &Journey, user: &UserRecord, to: String,
         let sent = match key {
             Ok(key) => {
                 let link = MailedLink { href: &with_key(&url, &key), lifespan };
-                let letter = Letter::reset_password(&t, realm.realm.title(), link);
-                core.send_mail(&realm, &base, &message(to, letter)).await.map_err(|error| error.to_string())
+                let rendered = RenderedEmail::reset_password(&t, realm.title(), link);
+                core.send_mail(&realm, &base, &message(to, rendered)).await.map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),
         };
         if let Err(error) = &sent {
-            tracing::warn!(%error, realm = realm.realm.realm, "failed to send email");
+            tracing::warn!(%error, realm = realm.name, "failed to send email");
         }
         core.events.emit(if sent.is_ok() { &sent_event } else { &failed_event });
     });
 }
 
-fn message(to: String, letter: Letter) -> Message {
-    Message { to, subject: letter.subject, text: letter.text, html: letter.html }
+fn message(to: String, rendered: RenderedEmail) -> Message {
+    Message { to, subject: rendered.subject, text: rendered.text, html: rendered.html }
 }
 
-fn event(journey: &Journey, kind: EventType, user: &UserRecord, is_sent: bool) -> Event {
+fn event(cx: &AuthContext, kind: EventType, user: &UserRecord, is_sent: bool) -> Event {
     let kind = if is_sent { kind } else { kind.error() };
     let error = (!is_sent).then_some("email_send_failed");
-    let told = [("username", user.user.username.as_str())];
-    Event { time: journey.now, ..journey.made_event(Some(user), kind, error, &told) }
+    let details = [("username", user.user.username.as_str())];
+    Event { time: cx.now, ..cx.build_event(Some(user), kind, error, &details) }
 }

@@ -5,12 +5,12 @@
 //! scripts and test suites post these forms. Every page works without JavaScript, fits in 2.5 KB and has "Error:" in
 //! its title after an error.
 
-mod code;
 mod configure_totp;
 mod confirm_link;
 mod consent;
 mod device;
 mod interrupted;
+mod otp;
 mod out_of_band;
 mod registration;
 mod reset_password;
@@ -22,12 +22,12 @@ mod update_password;
 mod update_profile;
 mod verify_email;
 
-pub use code::{CodeCredential, CodePage, wrong_code};
 pub use configure_totp::{ConfigureTotpPage, qr_code};
 pub use confirm_link::ConfirmLinkPage;
 pub use consent::{ConsentPage, ConsentScope};
 pub use device::DevicePage;
 pub use interrupted::{AlreadySignedInPage, ExpiredPage};
+pub use otp::{OtpCredential, OtpPage, wrong_otp};
 pub use out_of_band::OutOfBandPage;
 pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;

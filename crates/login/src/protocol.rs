@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::{Hash, NewClientSession, NewCode, Notice},
+    command::{Hash, LogoutNotification, NewClientSession, NewCode},
     session::{Notes, UserSession},
 };
 use keyraft_core::{ClientView, Error, RealmView, UserRecord};
@@ -102,11 +102,11 @@ pub struct Grant {
 }
 
 /// The details of an event, by name.
-pub type Told = Vec<(&'static str, String)>;
+pub type EventDetails = Vec<(&'static str, String)>;
 
 /// The reason for ending a login without a result, as reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum AbortReason {
     /// `prompt=none`, but the user would have to sign in.
     LoginRequired,
     /// `prompt=none`, but another interaction is needed.
@@ -136,7 +136,7 @@ pub trait Protocol: Send + Sync {
         request: &LoginRequest,
         finished: &Finished,
         sid: &str,
-    ) -> Result<Grant, Refused>;
+    ) -> Result<Grant, AbortReason>;
 
     /// The alias of the browser flow that a client policy selected for this request. It takes precedence over the
     /// client's override and the realm's binding.
@@ -144,7 +144,7 @@ pub trait Protocol: Send + Sync {
 
     /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
     /// It ends at `page`, or else at the account pages.
-    fn unasked(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;
+    fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;
 
     /// Returns the lowest level of authentication that the browser's client accepts.
     fn minimum_level(&self, browser: &Browser) -> Option<i64>;
@@ -153,7 +153,7 @@ pub trait Protocol: Send + Sync {
     fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String>;
 
     /// Returns the details of the client's request for login events.
-    fn told(&self, request: &LoginRequest) -> Told;
+    fn event_details(&self, request: &LoginRequest) -> EventDetails;
 
     /// Returns the response that delivers the result to the client, and additional details for the login event.
     fn respond<'a>(
@@ -162,14 +162,14 @@ pub trait Protocol: Send + Sync {
         request: &'a LoginRequest,
         finished: &'a Finished,
         granted: Granted<'a>,
-    ) -> BoxFuture<'a, (Response, Told)>;
+    ) -> BoxFuture<'a, (Response, EventDetails)>;
 
     /// Notifies a client that a session has ended. Succeeds without a request if the client wants no notification.
     fn notify_logout<'a>(
         &'a self,
         realm: &'a RealmView,
         client: &'a ClientView,
-        notice: &'a Notice,
+        notification: &'a LogoutNotification,
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>>;
 
@@ -178,7 +178,7 @@ pub trait Protocol: Send + Sync {
         &'a self,
         browser: &'a Browser,
         request: &'a LoginRequest,
-        why: Refused,
+        why: AbortReason,
     ) -> BoxFuture<'a, Response>;
 }
 

@@ -2,20 +2,23 @@
 
 use axum::{extract::State, response::Response};
 
-use crate::{arrival::Arrival, auth_session::Door, authenticate, extract::Submitted, login::Login, view};
+use crate::{
+    auth_session::FlowBinding, authenticate, browser_request::BrowserRequest, extractors::FormSubmission,
+    login::Login, view,
+};
 
 /// `GET`: the first page of the flow.
-pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Response {
-    match arrival.asked(&login).await {
+pub(crate) async fn show(State(login): State<Login>, req: BrowserRequest) -> Response {
+    match req.login_request(&login).await {
         Ok(Some((client, request))) => {
-            login.begin_at(Door::Registration, arrival.browser(client), request).await
+            login.begin_at(FlowBinding::Registration, req.browser(client), request).await
         }
-        Ok(None) => view::cookies_missing(&arrival, &login).await,
+        Ok(None) => view::cookies_missing(&req, &login).await,
         Err(response) => *response,
     }
 }
 
 /// `POST`: the form of that page.
-pub(crate) async fn submit(submitted: Submitted) -> Response {
-    Box::pin(authenticate::submit_first(Door::Registration, submitted)).await
+pub(crate) async fn submit(submitted: FormSubmission) -> Response {
+    Box::pin(authenticate::submit_first(FlowBinding::Registration, submitted)).await
 }

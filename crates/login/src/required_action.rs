@@ -7,79 +7,75 @@ use keyraft_model::DurationMs;
 use keyraft_web::Fields;
 
 use crate::{
-    actions::{self, Done, Prepared},
-    auth_session::Door,
+    actions::{self, ActionOutcome, Prepared},
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
     consent,
-    extract::{Arrived, Submitted},
-    journey::Journey,
+    extractors::{FormSubmission, ResumedLogin},
     view::{self, Notice},
 };
 
 /// `GET`: shows the due action.
-pub(crate) async fn show(mut arrived: Arrived) -> Response {
-    let page = page(&mut arrived.journey).await;
-    arrived.answer(page).await
+pub(crate) async fn show(mut resumed: ResumedLogin) -> Response {
+    let page = page(&mut resumed.cx).await;
+    resumed.respond(page).await
 }
 
 /// Shows the action that is due now, which may have changed since the URL was built.
-async fn page(journey: &mut Journey) -> Result<Option<Response>, Error> {
-    if is_late(journey) {
-        return begin_anew(journey).await;
+async fn page(cx: &mut AuthContext) -> Result<Option<Response>, Error> {
+    if is_page_expired(cx) {
+        return restart_login(cx).await;
     }
-    if !journey.is_done().await? {
+    if !cx.is_done().await? {
         return Ok(None);
     }
-    let Some(user) = journey.user.clone() else { return Ok(None) };
-    match actions::due(journey, &user).await? {
-        Ok(Some(action)) => match actions::prepare(journey, action, &user).await? {
-            Prepared::Show => Ok(Some(journey.action_page(action, &Notice::Due))),
+    let Some(user) = cx.user.clone() else { return Ok(None) };
+    match actions::due(cx, &user).await? {
+        Ok(Some(action)) => match actions::prepare(cx, action, &user).await? {
+            Prepared::Show => Ok(Some(cx.action_page(action, &Notice::Due))),
             Prepared::NotNeeded => Ok(None),
-            Prepared::Answered(response) => Ok(Some(*response)),
+            Prepared::Respond(response) => Ok(Some(*response)),
         },
-        Ok(None) if consent::is_due(journey, &user).await? => Ok(Some(consent::page(journey, &user))),
+        Ok(None) if consent::is_due(cx, &user).await? => Ok(Some(consent::page(cx, &user))),
         _ => Ok(None),
     }
 }
 
 /// `POST`: handles the form of the due action.
-pub(crate) async fn submit(Submitted { mut arrived, form }: Submitted) -> Response {
-    let taken = handle_form(&mut arrived.journey, &arrived.query, &form).await;
-    arrived.answer(taken).await
+pub(crate) async fn submit(FormSubmission { mut resumed, form }: FormSubmission) -> Response {
+    let result = handle_form(&mut resumed.cx, &resumed.query, &form).await;
+    resumed.respond(result).await
 }
 
-async fn handle_form(
-    journey: &mut Journey,
-    query: &Fields,
-    form: &Fields,
-) -> Result<Option<Response>, Error> {
-    if is_late(journey) {
-        return begin_anew(journey).await;
+async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Result<Option<Response>, Error> {
+    if is_page_expired(cx) {
+        return restart_login(cx).await;
     }
-    let is_ours = journey.is_session_code(query.filled("session_code"));
-    if !is_ours || !journey.is_done().await? {
+    let is_ours = cx.is_session_code(query.filled("session_code"));
+    if !is_ours || !cx.is_done().await? {
         return Ok(None);
     }
-    let Some(user) = journey.user.clone() else { return Ok(None) };
-    let Ok(Some(action)) = actions::due(journey, &user).await? else { return Ok(None) };
+    let Some(user) = cx.user.clone() else { return Ok(None) };
+    let Ok(Some(action)) = actions::due(cx, &user).await? else { return Ok(None) };
     if query.filled("execution") != Some(action.alias()) {
         return Ok(None);
     }
-    match actions::submit(journey, action, &user, form).await? {
-        Done::Yes => Ok(None),
-        Done::Again(notice) => Ok(Some(journey.action_page(action, &notice))),
-        Done::Stale => Ok(Some(view::error(journey, StatusCode::BAD_REQUEST, "expiredActionMessage"))),
-        Done::Answered(response) => Ok(Some(*response)),
+    match actions::submit(cx, action, &user, form).await? {
+        ActionOutcome::Completed => Ok(None),
+        ActionOutcome::Retry(notice) => Ok(Some(cx.action_page(action, &notice))),
+        ActionOutcome::Stale => Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "expiredActionMessage"))),
+        ActionOutcome::Respond(response) => Ok(Some(*response)),
     }
 }
 
 /// Whether the page was open for longer than `accessCodeLifespanUserAction`, so that someone else may be at the
 /// browser.
-pub(crate) fn is_late(journey: &Journey) -> bool {
-    let lifespan = DurationMs::from_secs(journey.browser.realm.realm.access_code_lifespan_user_action.max(1));
-    journey.tab.shown.is_some_and(|shown| journey.now.since(shown) > lifespan)
+pub(crate) fn is_page_expired(cx: &AuthContext) -> bool {
+    let lifespan = DurationMs::from_secs(cx.browser.realm.access_code_lifespan_user_action.max(1));
+    cx.auth_session.action_shown_at.is_some_and(|action_shown_at| cx.now.since(action_shown_at) > lifespan)
 }
 
-pub(crate) async fn begin_anew(journey: &mut Journey) -> Result<Option<Response>, Error> {
-    journey.enter_new_tab(Door::SignIn);
-    Box::pin(journey.next_saying(Notice::Expired)).await.map(Some)
+pub(crate) async fn restart_login(cx: &mut AuthContext) -> Result<Option<Response>, Error> {
+    cx.enter_new_tab(FlowBinding::SignIn);
+    Box::pin(cx.next_with_notice(Notice::Expired)).await.map(Some)
 }

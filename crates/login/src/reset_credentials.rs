@@ -3,20 +3,23 @@
 use axum::{extract::State, response::Response};
 use http::StatusCode;
 
-use crate::{arrival::Arrival, auth_session::Door, authenticate, extract::Submitted, login::Login, view};
+use crate::{
+    auth_session::FlowBinding, authenticate, browser_request::BrowserRequest, extractors::FormSubmission,
+    login::Login, view,
+};
 
 /// `GET`: prompts for the username, starting a login if none is in progress.
-pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Response {
-    match arrival.asked(&login).await {
+pub(crate) async fn show(State(login): State<Login>, req: BrowserRequest) -> Response {
+    match req.login_request(&login).await {
         Ok(Some((client, request))) => {
-            login.begin_at(Door::ResetCredentials, arrival.browser(client), request).await
+            login.begin_at(FlowBinding::ResetCredentials, req.browser(client), request).await
         }
-        Ok(None) => match arrival.account(&login).await {
+        Ok(None) => match req.account(&login).await {
             Ok(Some(browser)) => {
-                let request = login.protocol_of(&browser).unasked(&browser, None);
-                login.begin_at(Door::ResetCredentials, browser, request).await
+                let request = login.protocol_of(&browser).default_request(&browser, None);
+                login.begin_at(FlowBinding::ResetCredentials, browser, request).await
             }
-            Ok(None) => view::error_at(&arrival, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
+            Ok(None) => view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
             Err(response) => *response,
         },
         Err(response) => *response,
@@ -24,6 +27,6 @@ pub(crate) async fn show(State(login): State<Login>, arrival: Arrival) -> Respon
 }
 
 /// `POST`: the form of that page.
-pub(crate) async fn submit(submitted: Submitted) -> Response {
-    Box::pin(authenticate::submit_first(Door::ResetCredentials, submitted)).await
+pub(crate) async fn submit(submitted: FormSubmission) -> Response {
+    Box::pin(authenticate::submit_first(FlowBinding::ResetCredentials, submitted)).await
 }

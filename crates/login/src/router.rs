@@ -10,8 +10,8 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_web::{failure, page::NO_STORE};
 
 use crate::{
-    action_link, arrival::Arrival, authenticate, consent, journey::Journey, login::Login, registration,
-    required_action, reset_credentials, view,
+    action_link, auth_context::AuthContext, authenticate, browser_request::BrowserRequest, consent,
+    login::Login, registration, required_action, reset_credentials, view,
 };
 
 /// Returns the routes below `/realms/{realm}/login-actions`.
@@ -32,7 +32,7 @@ pub fn router(login: Login) -> Router {
 }
 
 /// `OPTIONS`: lists the methods of all login endpoints together, as Keycloak does.
-async fn allowed(_: Arrival) -> Response {
+async fn allowed(_: BrowserRequest) -> Response {
     let headers = [
         (header::ALLOW, HeaderValue::from_static("HEAD, POST, GET, OPTIONS")),
         (header::CACHE_CONTROL, NO_STORE),
@@ -41,7 +41,7 @@ async fn allowed(_: Arrival) -> Response {
 }
 
 /// Responds with 404 to a `GET` of a `POST`-only endpoint and vice versa.
-async fn wrong_method(_: Arrival, method: Method, headers: HeaderMap) -> Response {
+async fn wrong_method(_: BrowserRequest, method: Method, headers: HeaderMap) -> Response {
     let is_page = [Method::GET, Method::HEAD, Method::POST].contains(&method);
     let mut response = if is_page {
         failure::no_page(&headers, None, "HTTP 404 Not Found")
@@ -53,10 +53,10 @@ async fn wrong_method(_: Arrival, method: Method, headers: HeaderMap) -> Respons
 }
 
 /// Restarts the client's request in a new tab, without any progress.
-async fn restart(State(login): State<Login>, arrival: Arrival) -> Response {
-    match arrival.asked(&login).await {
-        Ok(Some((client, request))) => Journey::restart(login, arrival.browser(client), request).await,
-        Ok(None) => view::cookies_missing(&arrival, &login).await,
+async fn restart(State(login): State<Login>, req: BrowserRequest) -> Response {
+    match req.login_request(&login).await {
+        Ok(Some((client, request))) => AuthContext::restart(login, req.browser(client), request).await,
+        Ok(None) => view::cookies_missing(&req, &login).await,
         Err(response) => *response,
     }
 }

@@ -2,7 +2,7 @@
 //! password.
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Core, Error, RealmView, client_policies};
+use keyraft_core::{Core, Error, RealmView, realm::client_policies};
 use keyraft_model::{Flow, UnixMs, credential_type};
 
 use crate::flow::{Flows, Progress, levels};
@@ -13,7 +13,7 @@ const NOTE: &str = "otp-given";
 /// Returns the session note for a login with this progress.
 pub fn note(progress: &Progress) -> Option<(String, String)> {
     progress
-        .proven
+        .passed
         .values()
         .any(|kind| kind == credential_type::OTP)
         .then(|| (NOTE.to_owned(), "true".to_owned()))
@@ -28,7 +28,7 @@ pub(crate) async fn note_set_up(core: &Core, session: &UserSession) -> Result<()
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn is_out_of_reach(
+pub async fn needs_step_up(
     core: &Core,
     realm: &RealmView,
     session: Option<&UserSession>,
@@ -38,7 +38,7 @@ pub async fn is_out_of_reach(
         return Ok(false);
     }
     let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
-    let time_to_act = realm.realm.access_code_lifespan_user_action;
+    let time_to_act = realm.access_code_lifespan_user_action;
     let higher: Vec<&Flow> = realm
         .flows
         .iter()
@@ -47,8 +47,8 @@ pub async fn is_out_of_reach(
     if higher.is_empty() {
         return Ok(false);
     }
-    let bound = core.flows_of_clients(&realm.realm.id).await?;
-    let mut usual = client_policies::selected_flows(&realm.realm);
-    usual.extend([realm.realm.browser_flow.clone(), realm.realm.direct_grant_flow.clone()]);
+    let bound = core.flows_of_clients(&realm.id).await?;
+    let mut usual = client_policies::selected_flows(&realm.settings);
+    usual.extend([realm.browser_flow.clone(), realm.direct_grant_flow.clone()]);
     Ok(higher.iter().any(|flow| usual.contains(&flow.alias) || bound.iter().any(|id| id == flow.id.as_str())))
 }

@@ -5,19 +5,19 @@ mod links;
 mod steps;
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{UserRecord, consent_screen::Asked, user_profile::Fault};
+use keyraft_core::{UserRecord, auth::consent_screen::ConsentItem, realm::user_profile::Fault};
 use keyraft_model::{MultiAttributes, client_attribute, user_attribute};
 use keyraft_web::{Frame, Messages, Page, layout, messages::RealmLocales};
 
 use crate::{
-    journey::Journey,
+    auth_context::AuthContext,
     pages::{ConsentPage, ConsentScope},
     protocol::Browser,
 };
 
 pub(crate) use self::{
     errors::{
-        already_member, cookies_missing, disabled, error, error_at, error_with_way_back, no_realm,
+        already_member, cookies_missing, disabled, error, error_at, error_with_back_link, no_realm,
         not_member, other_user, page_expired, step_not_available, unavailable, unavailable_without_realm,
     },
     links::{Confirmation, account_updated, confirm_link, email_verified},
@@ -37,7 +37,7 @@ pub(crate) enum Notice {
     /// The password is wrong.
     WrongPassword,
     /// The OTP is wrong.
-    WrongCode,
+    WrongOtp,
     /// The account is disabled. Shown only after a correct password.
     Disabled,
     /// The reason why an action is due.
@@ -60,41 +60,41 @@ pub(crate) enum Notice {
 
 /// Returns the messages in this browser's language.
 pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages {
-    let mut wishes = browser.locales.clone();
-    wishes.client = wishes.client.or_else(|| ui_locales.map(str::to_owned));
-    Messages::for_locale(&browser.realm.realm, &wishes)
+    let mut locales = browser.locales.clone();
+    locales.client = locales.client.or_else(|| ui_locales.map(str::to_owned));
+    Messages::for_locale(&browser.realm.settings, &locales)
 }
 
-pub(crate) fn texts(journey: &Journey) -> Messages {
-    messages(&journey.browser, journey.request.ui_locales.as_deref())
+pub(crate) fn texts(cx: &AuthContext) -> Messages {
+    messages(&cx.browser, cx.request.ui_locales.as_deref())
 }
 
 /// Returns the messages for an email: in the user's locale, or else in this browser's language.
-pub(crate) fn texts_for(journey: &Journey, user: &UserRecord) -> Messages {
-    let mut wishes = journey.browser.locales.clone();
-    wishes.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);
-    wishes.client = wishes.client.or_else(|| journey.request.ui_locales.clone());
-    Messages::for_locale(&journey.browser.realm.realm, &wishes)
+pub(crate) fn texts_for(cx: &AuthContext, user: &UserRecord) -> Messages {
+    let mut locales = cx.browser.locales.clone();
+    locales.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);
+    locales.client = locales.client.or_else(|| cx.request.ui_locales.clone());
+    Messages::for_locale(&cx.browser.realm.settings, &locales)
 }
 
 pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {
     t.resolve(browser.client.client.title()).into_owned()
 }
 
-pub(crate) fn frame<'a>(journey: &'a Journey, t: &'a Messages, client: &'a str) -> Frame<'a> {
-    let realm = &journey.browser.realm.realm;
-    let frame = Frame::new(t, realm.title(), &journey.browser.origin.root).to(Some(client));
+pub(crate) fn frame<'a>(cx: &'a AuthContext, t: &'a Messages, client: &'a str) -> Frame<'a> {
+    let realm = &cx.browser.realm.settings;
+    let frame = Frame::new(t, realm.title(), &cx.browser.origin.root).to(Some(client));
     let languages = RealmLocales::of(realm).supported;
     // With a single language there are no language links to seal.
     if languages.len() < 2 {
         return frame;
     }
-    frame.in_languages(&languages, &journey.url(journey.endpoint(), None, false))
+    frame.in_languages(&languages, &cx.url(cx.endpoint(), None, false))
 }
 
 /// Returns the user data that a built-in scope discloses. The scope is recognized by its consent text, which would
 /// change along with its claims.
-fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<String> {
+fn disclosed_data(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<String> {
     match text {
         "${profileScopeConsentText}" => Some(
             user.full_name()
@@ -108,36 +108,36 @@ fn handed_over(text: &str, user: &keyraft_model::User, t: &Messages) -> Option<S
 }
 
 /// Renders the consent page.
-pub(crate) fn consent(journey: &Journey, user: &UserRecord, scopes: Vec<Asked<'_>>) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
+pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentItem<'_>>) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
     let scopes: Vec<_> = scopes
         .into_iter()
         .map(|asked| ConsentScope {
             text: t.resolve(asked.text).into_owned(),
-            detail: handed_over(asked.text, &user.user, &t),
+            detail: disclosed_data(asked.text, &user.user, &t),
         })
         .collect();
     // Earlier releases imported these URLs unchecked, so a stored one may be a script.
     let is_web =
         |link: &&str| url::Url::parse(link).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
-    let web_link = |name: &str| journey.browser.client.client.attribute(name).filter(is_web);
-    let host = journey.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
+    let web_link = |name: &str| cx.browser.client.client.attribute(name).filter(is_web);
+    let host = cx.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
     let host = host.as_ref().and_then(|url| url.host_str()).map(str::to_owned);
-    let from_elsewhere = journey.request.demands_consent;
+    let from_elsewhere = cx.request.demands_consent;
     let page = ConsentPage {
         t: &t,
         frame: &frame,
         notice: from_elsewhere
             .then(|| layout::Notice::new(layout::Tone::Warning, t.get("consentFromElsewhere"))),
-        action: &journey.url("consent", None, false),
-        code: &journey.session_code(),
+        action: &cx.url("consent", None, false),
+        code: &cx.session_code(),
         username: &user.user.username,
         client_host: host.as_deref(),
         scopes: &scopes,
         policy: web_link(client_attribute::POLICY_URI),
         terms: web_link(client_attribute::TOS_URI),
     };
-    journey.with_cookies(Page::new(&page, &t).into_response())
+    cx.with_cookies(Page::new(&page, &t).into_response())
 }

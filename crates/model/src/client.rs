@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Attributes, ClientUuid, Rest, ScopeId, Secrets, client_attribute};
+use crate::{Attributes, ClientUuid, JsonObject, ScopeId, Secrets, client_attribute};
 
 /// An application, as Keycloak's `ClientRepresentation`.
 ///
@@ -65,7 +65,7 @@ pub struct Client {
     pub optional_client_scopes: Vec<ScopeId>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl Client {
@@ -115,7 +115,7 @@ impl Client {
 
     /// Registers a cluster node, or renews its registration.
     pub fn register_node(&mut self, host: &str, now_secs: i64) {
-        let nodes = self.rest.entry(Self::REGISTERED_NODES).or_insert_with(|| Rest::new().into());
+        let nodes = self.extra.entry(Self::REGISTERED_NODES).or_insert_with(|| JsonObject::new().into());
         if let Some(nodes) = nodes.as_object_mut() {
             nodes.insert(host.to_owned(), now_secs.into());
         }
@@ -126,7 +126,7 @@ impl Client {
         if let Some(nodes) = self.extra.get_mut(Self::REGISTERED_NODES).and_then(Value::as_object_mut) {
             nodes.shift_remove(host);
             if nodes.is_empty() {
-                self.rest.shift_remove(Self::REGISTERED_NODES);
+                self.extra.shift_remove(Self::REGISTERED_NODES);
             }
         }
     }
@@ -163,7 +163,7 @@ pub struct ProtocolMapper {
     pub config: Attributes,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl ProtocolMapper {

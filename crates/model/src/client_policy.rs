@@ -6,7 +6,7 @@
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use crate::{Realm, Rest};
+use crate::{JsonObject, Realm};
 
 /// One of the two lists that make up a realm's client policies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub struct ClientPolicy {
     pub profiles: Option<Vec<String>>,
     /// The fields that this release does not read.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// A client profile, as Keycloak's `ClientProfileRepresentation`.
@@ -66,7 +66,7 @@ pub struct ClientProfile {
     pub executors: Option<Vec<ProfileExecutor>>,
     /// The fields that this release does not read.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// A condition of a policy, as Keycloak's `ClientPolicyConditionRepresentation`.
@@ -77,7 +77,7 @@ pub struct PolicyCondition {
     pub id: String,
     /// The provider's configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub configuration: Option<Rest>,
+    pub configuration: Option<JsonObject>,
 }
 
 /// An executor of a profile, as Keycloak's `ClientPolicyExecutorRepresentation`.
@@ -88,7 +88,7 @@ pub struct ProfileExecutor {
     pub id: String,
     /// The provider's configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub configuration: Option<Rest>,
+    pub configuration: Option<JsonObject>,
 }
 
 /// A description has no effect, so one of the wrong type must not make the policies refuse.
@@ -136,7 +136,7 @@ impl Realm {
     }
 
     fn set_policy_list<T: Serialize>(&mut self, list: PolicyList, entries: &[T]) {
-        self.rest.insert(list.field().to_owned(), json!({ list.name(): entries }));
+        self.extra.insert(list.field().to_owned(), json!({ list.name(): entries }));
     }
 
     fn parse_policy_list<T: DeserializeOwned>(&self, list: PolicyList) -> Result<Vec<T>, String> {

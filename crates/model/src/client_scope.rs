@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Attributes, ProtocolMapper, Rest, RoleId, ScopeId, scope_attribute};
+use crate::{Attributes, JsonObject, ProtocolMapper, RoleId, ScopeId, scope_attribute};
 
 /// A client scope, as Keycloak's `ClientScopeRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ pub struct ClientScope {
     pub scope_mappings: Vec<RoleId>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl ClientScope {

@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_never_run_backwards() {
+    fn durations_are_never_negative() {
         let noon = UnixMs::from_secs(1_000);
 
         assert_eq!(noon.since(noon.plus(DurationMs(5))), DurationMs::ZERO);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ComponentId, MultiAttributes, Rest, Secrets};
+use crate::{ComponentId, JsonObject, MultiAttributes, Secrets};
 
 /// A component, as Keycloak's `ComponentRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub struct Component {
     pub config: MultiAttributes,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// `providerType` of key providers.
@@ -30,7 +30,7 @@ pub const KEY_PROVIDER: &str = "org.keycloak.keys.KeyProvider";
 pub const USER_PROFILE_PROVIDER: &str = "org.keycloak.userprofile.UserProfileProvider";
 
 /// The configuration keys that never leave the server unmasked.
-const SECRET_MEMBERS: [&str; 8] = [
+const SECRET_KEYS: [&str; 8] = [
     "privateKey",
     "secret",
     "ecdsaPrivateKey",
@@ -48,15 +48,15 @@ impl Component {
     }
 
     /// Whether that configuration key holds a secret.
-    pub fn is_secret_member(name: &str) -> bool {
-        SECRET_MEMBERS.contains(&name)
+    pub fn is_secret_key(name: &str) -> bool {
+        SECRET_KEYS.contains(&name)
     }
 }
 
 impl Secrets for Component {
     fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String)) {
         for (name, values) in &mut self.config {
-            if Self::is_secret_member(name) {
+            if Self::is_secret_key(name) {
                 for value in values {
                     visit(name, value);
                 }

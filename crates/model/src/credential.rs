@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{CredentialId, Rest, Secrets};
+use crate::{CredentialId, JsonObject, Secrets};
 
 /// A stored credential, as Keycloak's `CredentialRepresentation`.
 ///
@@ -30,7 +30,7 @@ pub struct Credential {
     pub priority: i64,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// The fields of a [`Credential`] that decide which steps a login needs. It holds nothing that could check or guess one.

@@ -31,7 +31,7 @@ pub struct EventSettings<'a> {
 impl Realm {
     /// The realm's event settings, with defaults for those that are not set.
     pub fn event_settings(&self) -> EventSettings<'_> {
-        let mut enabled_event_types: Vec<_> = strings(&self.rest, ENABLED_TYPES).collect();
+        let mut enabled_event_types: Vec<_> = strings(&self.extra, ENABLED_TYPES).collect();
         if enabled_event_types.is_empty() {
             enabled_event_types.extend(EventType::STORED_BY_DEFAULT.iter().map(|kind| kind.as_str()));
         }
@@ -48,7 +48,7 @@ impl Realm {
     /// Removes an expiration of zero, and repeated event types.
     pub fn normalize_event_settings(&mut self) {
         if self.extra.get(EXPIRATION).and_then(Value::as_i64) == Some(0) {
-            self.rest.shift_remove(EXPIRATION);
+            self.extra.shift_remove(EXPIRATION);
         }
         if let Some(Value::Array(types)) = self.extra.get_mut(ENABLED_TYPES) {
             *types = std::mem::take(types).into_iter().collect::<IndexSet<_>>().into_iter().collect();

@@ -1,12 +1,12 @@
 //! A user's account at an identity provider.
 //!
-//! The list stays JSON in [`User::rest`], because an import can store entries of any shape and the user must still load.
+//! The list stays JSON in [`User::extra`], because an import can store entries of any shape and the user must still load.
 //! The methods here are the only access to it, and they leave the entries that they do not change as they are.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{Rest, User};
+use crate::{JsonObject, User};
 
 /// A link between a user and an account at an identity provider, as Keycloak's `FederatedIdentityRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct FederatedIdentity {
     pub user_name: Option<String>,
     /// Unknown fields, and known ones whose stored value is not a string.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl FederatedIdentity {
@@ -31,15 +31,15 @@ impl FederatedIdentity {
 
     /// Reads a stored entry; `None` if it names no identity provider.
     fn from_stored(entry: &Value) -> Option<Self> {
-        let mut rest = entry.as_object()?.clone();
+        let mut extra = entry.as_object()?.clone();
         let mut take = |name: &str| {
-            let text = rest.get(name)?.as_str()?.to_owned();
-            rest.shift_remove(name);
+            let text = extra.get(name)?.as_str()?.to_owned();
+            extra.shift_remove(name);
             Some(text)
         };
         let identity_provider = take("identityProvider")?;
         let (user_id, user_name) = (take("userId"), take("userName"));
-        Some(Self { identity_provider, user_id, user_name, rest })
+        Some(Self { identity_provider, user_id, user_name, extra })
     }
 }
 
@@ -52,7 +52,7 @@ impl User {
 
     /// Appends a federated identity.
     pub fn add_federated_identity(&mut self, identity: &FederatedIdentity) {
-        if let Value::Array(entries) = self.rest.entry(FederatedIdentity::FIELD).or_insert_with(|| json!([]))
+        if let Value::Array(entries) = self.extra.entry(FederatedIdentity::FIELD).or_insert_with(|| json!([]))
         {
             entries.push(json!(identity));
         }
@@ -63,7 +63,7 @@ impl User {
         let Some(Value::Array(entries)) = self.extra.get_mut(FederatedIdentity::FIELD) else { return };
         entries.retain(|entry| entry["identityProvider"] != alias);
         if entries.is_empty() {
-            self.rest.shift_remove(FederatedIdentity::FIELD);
+            self.extra.shift_remove(FederatedIdentity::FIELD);
         }
     }
 }
@@ -87,7 +87,7 @@ mod tests {
         });
         assert_eq!(user.federated_identities().count(), 2);
         user.remove_federated_identity("new");
-        assert_eq!(json!(user.rest).to_string(), stored.to_string());
+        assert_eq!(json!(user.extra).to_string(), stored.to_string());
     }
 
     #[test]
@@ -97,6 +97,6 @@ mod tests {
 
         user.remove_federated_identity("idp");
 
-        assert!(user.rest.is_empty());
+        assert!(user.extra.is_empty());
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Attributes, FlowId, Rest, Secrets};
+use crate::{Attributes, FlowId, JsonObject, Secrets};
 
 /// A flow or sub-flow, as Keycloak's `AuthenticationFlowRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub struct Flow {
     pub executions: Vec<Execution>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// One step of a flow: an authenticator, or a sub-flow.
@@ -51,7 +51,7 @@ pub struct Execution {
     pub user_setup_allowed: bool,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// The requirement of an execution.
@@ -81,12 +81,12 @@ pub struct AuthenticatorConfig {
     pub config: Attributes,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl AuthenticatorConfig {
     /// Whether that configuration key holds a secret, as the reCAPTCHA keys do.
-    pub fn is_secret_member(name: &str) -> bool {
+    pub fn is_secret_key(name: &str) -> bool {
         matches!(name, "secret" | "secret.key" | "api.key")
     }
 }
@@ -94,7 +94,7 @@ impl AuthenticatorConfig {
 impl Secrets for AuthenticatorConfig {
     fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String)) {
         for (name, secret) in &mut self.config {
-            if Self::is_secret_member(name) {
+            if Self::is_secret_key(name) {
                 visit(name, secret);
             }
         }

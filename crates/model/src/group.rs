@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{GroupId, MultiAttributes, Rest, RoleId};
+use crate::{GroupId, JsonObject, MultiAttributes, RoleId};
 
 /// A group; its path follows from its parents' names.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,5 +25,5 @@ pub struct Group {
     pub roles: Vec<RoleId>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Attributes, JsonList, OrganizationId, Realm, Rest,
+    Attributes, JsonList, JsonObject, OrganizationId, Realm,
     json_list::{entries, lenient, lenient_map, parse},
 };
 
@@ -44,7 +44,7 @@ pub struct IdentityProvider {
     pub config: Option<Attributes>,
     /// The fields that Keyraft stores but does not read.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl IdentityProvider {
@@ -58,7 +58,7 @@ impl IdentityProvider {
     pub const SECRETS: [&str; 2] = [Self::CLIENT_SECRET, "signingKey"];
 
     /// The identity providers of a realm representation, for changing them.
-    pub fn list_in(representation: &mut Rest) -> JsonList<'_, Self> {
+    pub fn list_in(representation: &mut JsonObject) -> JsonList<'_, Self> {
         JsonList::new(representation, Self::LIST)
     }
 
@@ -103,7 +103,7 @@ pub struct IdentityProviderMapper {
     pub config: Option<Attributes>,
     /// The fields that Keyraft stores but does not read.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl IdentityProviderMapper {
@@ -124,28 +124,28 @@ impl IdentityProviderMapper {
 impl Realm {
     /// The realm's identity providers, in stored order.
     pub fn identity_providers(&self) -> impl Iterator<Item = IdentityProvider> + use<'_> {
-        entries(&self.rest, IdentityProvider::LIST).filter_map(parse)
+        entries(&self.extra, IdentityProvider::LIST).filter_map(parse)
     }
 
     /// The identity provider with that alias. The others are not parsed.
     pub fn identity_provider(&self, alias: &str) -> Option<IdentityProvider> {
-        let entries = entries(&self.rest, IdentityProvider::LIST);
+        let entries = entries(&self.extra, IdentityProvider::LIST);
         entries.filter(|entry| entry["alias"].as_str().unwrap_or_default() == alias).find_map(parse)
     }
 
     /// The realm's identity providers, for changing them.
     pub fn identity_providers_mut(&mut self) -> JsonList<'_, IdentityProvider> {
-        IdentityProvider::list_in(&mut self.rest)
+        IdentityProvider::list_in(&mut self.extra)
     }
 
     /// The mappers of all identity providers, in stored order.
     pub fn identity_provider_mappers(&self) -> impl Iterator<Item = IdentityProviderMapper> + use<'_> {
-        entries(&self.rest, IdentityProviderMapper::LIST).filter_map(parse)
+        entries(&self.extra, IdentityProviderMapper::LIST).filter_map(parse)
     }
 
     /// The mappers of all identity providers, for changing them.
     pub fn identity_provider_mappers_mut(&mut self) -> JsonList<'_, IdentityProviderMapper> {
-        JsonList::new(&mut self.rest, IdentityProviderMapper::LIST)
+        JsonList::new(&mut self.extra, IdentityProviderMapper::LIST)
     }
 }
 
@@ -181,7 +181,7 @@ mod tests {
         }));
 
         assert_eq!(
-            realm.rest[IdentityProvider::LIST].to_string(),
+            realm.extra[IdentityProvider::LIST].to_string(),
             r#"[null,7,[],{"x":1,"enabled":"yes","alias":"a","config":{"n":null,"k":"v"},"linkOnly":true},{"alias":"b"}]"#
         );
     }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{Realm, Rest};
+use crate::{JsonObject, Realm};
 
 /// The realm's field for the tokens. The underscore keeps it out of representations and exports.
 const FIELD: &str = "_initialAccess";
@@ -24,7 +24,7 @@ pub struct InitialAccess {
     pub remaining_count: i64,
     /// The fields that this release does not read.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl InitialAccess {
@@ -44,7 +44,7 @@ impl Realm {
 
     /// Replaces the initial access tokens.
     pub fn set_initial_access_tokens(&mut self, tokens: &[InitialAccess]) {
-        self.rest.insert(FIELD.to_owned(), json!(tokens));
+        self.extra.insert(FIELD.to_owned(), json!(tokens));
     }
 }
 
@@ -71,10 +71,10 @@ mod tests {
     fn initial_access_tokens_keep_their_stored_form_and_skip_damaged_entries() {
         let stored = json!({"id": "a", "timestamp": 1, "expiration": 2, "count": 3, "remainingCount": 2});
         let mut realm = Realm::default();
-        realm.rest.insert(FIELD.to_owned(), json!([null, stored, {"id": 7}]));
+        realm.extra.insert(FIELD.to_owned(), json!([null, stored, {"id": 7}]));
 
         realm.set_initial_access_tokens(&realm.initial_access_tokens());
 
-        assert_eq!(realm.rest[FIELD].to_string(), json!([stored]).to_string());
+        assert_eq!(realm.extra[FIELD].to_string(), json!([stored]).to_string());
     }
 }

@@ -8,18 +8,18 @@ use std::marker::PhantomData;
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::{Attributes, Rest};
+use crate::{Attributes, JsonObject};
 
 /// A mutable view of the list in one field of a JSON object.
 #[derive(Debug)]
 pub struct JsonList<'a, T> {
-    fields: &'a mut Rest,
+    fields: &'a mut JsonObject,
     name: &'static str,
     entity: PhantomData<T>,
 }
 
 impl<'a, T: Serialize + DeserializeOwned> JsonList<'a, T> {
-    pub(crate) fn new(fields: &'a mut Rest, name: &'static str) -> Self {
+    pub(crate) fn new(fields: &'a mut JsonObject, name: &'static str) -> Self {
         Self { fields, name, entity: PhantomData }
     }
 
@@ -72,19 +72,25 @@ impl<'a, T: Serialize + DeserializeOwned> JsonList<'a, T> {
 }
 
 /// The elements of the list in a field; none if the field is not a list.
-pub(crate) fn entries<'a>(fields: &'a Rest, name: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+pub(crate) fn entries<'a>(fields: &'a JsonObject, name: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
     fields.get(name).and_then(Value::as_array).into_iter().flatten()
 }
 
 /// The strings of the list in a field.
-pub(crate) fn strings<'a>(fields: &'a Rest, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+pub(crate) fn strings<'a>(fields: &'a JsonObject, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     entries(fields, name).filter_map(Value::as_str)
 }
 
-/// The string entries of a JSON object; `None` for any other value.
+/// The scalar entries of a JSON object as strings; `None` for any other value. Format 1 stored imported booleans and numbers
+/// as they were.
 pub(crate) fn string_map(value: &Value) -> Option<Attributes> {
     let entries = value.as_object()?.iter();
-    Some(entries.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect())
+    let text = |value: &Value| match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        _ => None,
+    };
+    Some(entries.filter_map(|(name, value)| Some((name.clone(), text(value)?))).collect())
 }
 
 /// The entity of an entry; `None` if the entry is not an object.
@@ -92,10 +98,10 @@ pub(crate) fn parse<T: DeserializeOwned>(entry: &Value) -> Option<T> {
     T::deserialize(entry).ok()
 }
 
-pub(crate) fn to_fields(entity: &impl Serialize) -> Rest {
+pub(crate) fn to_fields(entity: &impl Serialize) -> JsonObject {
     match serde_json::to_value(entity) {
         Ok(Value::Object(fields)) => fields,
-        _ => Rest::new(),
+        _ => JsonObject::new(),
     }
 }
 
@@ -111,4 +117,18 @@ pub(crate) fn lenient_map<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<Attributes>, D::Error> {
     Ok(string_map(&Value::deserialize(deserializer)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn string_map_keeps_booleans_and_numbers() {
+        let map = string_map(&json!({"a": "x", "b": true, "c": 1, "d": null})).expect("an object");
+
+        assert_eq!(json!(map), json!({"a": "x", "b": "true", "c": "1"}));
+    }
 }

@@ -70,7 +70,7 @@ pub use user::User;
 pub use webauthn_policy::{WebAuthnPolicy, WebAuthnPolicyKind};
 
 /// A JSON object, such as a representation or an entity's unknown fields.
-pub type Rest = serde_json::Map<String, serde_json::Value>;
+pub type JsonObject = serde_json::Map<String, serde_json::Value>;
 
 /// The hasher for maps of ids and names. It is fast, because each token needs several lookups, and randomly seeded
 /// against hash flooding.

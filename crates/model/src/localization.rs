@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::{
-    Attributes, Realm, Rest,
+    Attributes, JsonObject, Realm,
     json_list::{string_map, to_fields},
 };
 
@@ -14,7 +14,7 @@ impl Realm {
     /// The locales for which the realm has texts, sorted.
     pub fn localized_locales(&self) -> Vec<&str> {
         let all = self.extra.get(Self::LOCALIZATION_TEXTS).and_then(Value::as_object);
-        let mut locales: Vec<_> = all.into_iter().flat_map(Rest::keys).map(String::as_str).collect();
+        let mut locales: Vec<_> = all.into_iter().flat_map(JsonObject::keys).map(String::as_str).collect();
         locales.sort_unstable();
         locales
     }
@@ -26,8 +26,8 @@ impl Realm {
 
     /// Replaces the realm's texts for a locale. `None` removes the locale.
     pub fn set_localization_texts(&mut self, locale: &str, texts: Option<&Attributes>) {
-        let stored = self.rest.entry(Self::LOCALIZATION_TEXTS).or_insert(Value::Null);
-        let mut all = if let Value::Object(all) = stored.take() { all } else { Rest::new() };
+        let stored = self.extra.entry(Self::LOCALIZATION_TEXTS).or_insert(Value::Null);
+        let mut all = if let Value::Object(all) = stored.take() { all } else { JsonObject::new() };
         match texts {
             Some(texts) => all.insert(locale.to_owned(), to_fields(texts).into()),
             None => all.shift_remove(locale),

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{InvitationId, MultiAttributes, OrganizationId, Rest, UnixMs};
+use crate::{InvitationId, JsonObject, MultiAttributes, OrganizationId, UnixMs};
 
 /// An organization, as Keycloak's `OrganizationRepresentation` without its related entities.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub struct Organization {
     pub domains: Vec<Domain>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 /// An email domain.

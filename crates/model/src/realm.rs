@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Attributes, ClientUuid, DurationMs, GroupId, IdentityProvider, RealmId, Rest, RoleId, Secrets,
+    Attributes, ClientUuid, DurationMs, GroupId, IdentityProvider, JsonObject, RealmId, RoleId, Secrets,
     realm_attribute,
 };
 
@@ -21,7 +21,8 @@ use crate::{
 )]
 pub struct Realm {
     pub id: RealmId,
-    pub realm: String,
+    #[serde(rename = "realm")]
+    pub name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub display_name: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -113,7 +114,7 @@ pub struct Realm {
     /// The remaining fields, in the order and form in which they arrived. Code reads them only through typed accessors,
     /// such as [`Self::event_settings`] and [`Self::identity_providers`].
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl Realm {
@@ -159,7 +160,7 @@ impl Realm {
 
     /// Returns the idle timeout of a user session.
     pub fn session_idle(&self, remembered: bool) -> DurationMs {
-        DurationMs::from_secs(either(
+        DurationMs::from_secs(with_remember_me(
             remembered,
             self.sso_session_idle_timeout_remember_me,
             set_or(self.sso_session_idle_timeout, 30 * 60),
@@ -168,7 +169,7 @@ impl Realm {
 
     /// Returns the maximum lifespan of a user session.
     pub fn session_max(&self, remembered: bool) -> DurationMs {
-        DurationMs::from_secs(either(
+        DurationMs::from_secs(with_remember_me(
             remembered,
             self.sso_session_max_lifespan_remember_me,
             set_or(self.sso_session_max_lifespan, 10 * 3_600),
@@ -183,10 +184,10 @@ impl Realm {
     /// Returns the realm's display name, or else its name.
     pub fn title(&self) -> &str {
         // API clients expect this display name in a new `master`, but pages must not show another product's name.
-        if self.realm == "master" && self.display_name.as_deref() == Some("Keycloak") {
+        if self.name == "master" && self.display_name.as_deref() == Some("Keycloak") {
             return "Keyraft";
         }
-        self.display_name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(&self.realm)
+        self.display_name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(&self.name)
     }
 }
 
@@ -196,7 +197,7 @@ fn set_or(secs: i64, usual: i64) -> i64 {
 }
 
 /// Selects a timeout. Remember-me never shortens it.
-fn either(remembered: bool, special: i64, normal: i64) -> i64 {
+fn with_remember_me(remembered: bool, special: i64, normal: i64) -> i64 {
     if remembered { special.max(normal) } else { normal }
 }
 
@@ -222,9 +223,9 @@ impl Secrets for Realm {
             }
         }
         // Identity providers are stored in `extra`, and their secrets must be sealed too.
-        for broker in items(self.extra.get_mut(IdentityProvider::LIST)) {
+        for idp in items(self.extra.get_mut(IdentityProvider::LIST)) {
             for name in IdentityProvider::SECRETS {
-                if let Some(Value::String(secret)) = broker.pointer_mut(&format!("/config/{name}")) {
+                if let Some(Value::String(secret)) = idp.pointer_mut(&format!("/config/{name}")) {
                     visit(&format!("identityProviders.{name}"), secret);
                 }
             }

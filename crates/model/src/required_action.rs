@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Attributes, Rest};
+use crate::{Attributes, JsonObject};
 
 /// A required action of a realm, as Keycloak's `RequiredActionProviderRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -21,5 +21,5 @@ pub struct RequiredAction {
     pub config: Attributes,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClientUuid, MultiAttributes, Rest, RoleId};
+use crate::{ClientUuid, JsonObject, MultiAttributes, RoleId};
 
 /// A role. `client` is set for a client's role.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,5 +25,5 @@ pub struct Role {
     pub composites: Vec<RoleId>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }

@@ -50,13 +50,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn search_folds_what_identity_keeps_apart() {
+    fn search_key_folds_more_than_lower() {
         assert_eq!(search_key("ﬁlm"), "film");
         assert_eq!(lower("ﬁLM"), "ﬁlm");
     }
 
     #[test]
-    fn patterns_mean_what_they_mean_to_a_database() {
+    fn like_patterns_match_as_in_sql() {
         for (text, pattern) in [
             ("alice", "al%"),
             ("alice", "%lic%"),
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_finds_parts_and_knows_wildcards() {
+    fn search_matches_substrings_and_wildcards() {
         assert!(holds("View-Users", "w-u") && holds("view-users", "VIEW_") && holds("a!b", "!"));
         assert!(!holds("view-users", "view!") && !holds("", "_"));
     }

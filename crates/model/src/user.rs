@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClientUuid, Membership, MultiAttributes, OrganizationId, Rest, UserId};
+use crate::{ClientUuid, JsonObject, Membership, MultiAttributes, OrganizationId, UserId};
 
 /// A user, as Keycloak's `UserRepresentation` without its related entities.
 ///
@@ -40,7 +40,7 @@ pub struct User {
     pub organizations: Vec<Membership>,
     /// Unknown fields, kept for export.
     #[serde(flatten)]
-    pub rest: Rest,
+    pub extra: JsonObject,
 }
 
 impl User {

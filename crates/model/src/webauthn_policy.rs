@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::{
-    Realm, Rest,
+    JsonObject, Realm,
     json_list::{strings, to_fields},
 };
 
@@ -67,7 +67,7 @@ impl WebAuthnPolicy {
     pub const FIELD_PREFIX: &str = "webAuthnPolicy";
 
     /// Reads a policy from the fields of a realm representation. Missing and empty fields get Keycloak's defaults.
-    pub fn from_fields(kind: WebAuthnPolicyKind, fields: &Rest) -> Self {
+    pub fn from_fields(kind: WebAuthnPolicyKind, fields: &JsonObject) -> Self {
         let field = |name: &str| format!("{}{name}", kind.prefix());
         let value = |name: &str| fields.get(&field(name));
         let string = |name: &str, default: &str| {
@@ -98,7 +98,7 @@ impl WebAuthnPolicy {
     }
 
     /// The policy as fields of a realm representation.
-    pub fn to_fields(&self, kind: WebAuthnPolicyKind) -> Rest {
+    pub fn to_fields(&self, kind: WebAuthnPolicyKind) -> JsonObject {
         to_fields(self).into_iter().map(|(name, value)| (format!("{}{name}", kind.prefix()), value)).collect()
     }
 }
@@ -106,7 +106,7 @@ impl WebAuthnPolicy {
 impl Realm {
     /// One of the realm's WebAuthn policies.
     pub fn webauthn_policy(&self, kind: WebAuthnPolicyKind) -> WebAuthnPolicy {
-        WebAuthnPolicy::from_fields(kind, &self.rest)
+        WebAuthnPolicy::from_fields(kind, &self.extra)
     }
 }
 

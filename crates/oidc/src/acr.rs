@@ -9,12 +9,12 @@ use keyraft_model::{Client, Realm, client_attribute, realm_attribute};
 use keyraft_wire::oauth::AuthorizationRequest;
 use serde::Deserialize;
 
-use crate::authorize::gates::AuthorizeError;
+use crate::authorize::checks::AuthorizeError;
 
 /// The names of levels, in their configured order.
-struct Names(IndexMap<String, i64>);
+struct LevelNames(IndexMap<String, i64>);
 
-impl Names {
+impl LevelNames {
     /// Returns the client's names, or else the realm's.
     fn of(realm: &Realm, client: &Client) -> Self {
         let text = client
@@ -44,18 +44,18 @@ impl Names {
     }
 
     /// Returns the `acr` of a level: a requested name, or else any name, or else the number.
-    fn call(&self, level: i64, asked: &[String]) -> String {
+    fn name_of(&self, level: i64, requested: &[String]) -> String {
         if self.0.is_empty() {
             return level.to_string();
         }
-        let name = self.best(asked.iter(), level).or_else(|| self.best(self.0.keys(), level));
+        let name = self.best(requested.iter(), level).or_else(|| self.best(self.0.keys(), level));
         name.cloned().unwrap_or_else(|| level.to_string())
     }
 }
 
 /// Returns a realm's `acr` values for its discovery document: the named levels, `0` and `1`.
 pub(crate) fn known(realm: &Realm) -> Vec<String> {
-    let mut named: Vec<String> = Names::of(realm, &Client::default()).0.into_keys().collect();
+    let mut named: Vec<String> = LevelNames::of(realm, &Client::default()).0.into_keys().collect();
     named.sort();
     ["0".to_owned(), "1".to_owned()]
         .into_iter()
@@ -85,7 +85,7 @@ struct AcrClaim {
 
 /// The requested level of authentication.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct RequestedLevel {
     /// The level.
     pub(crate) level: Option<i64>,
     /// Whether the level is essential.
@@ -101,12 +101,12 @@ pub(crate) struct Wanted {
 ///
 /// An essential `acr` has no level. As in Keycloak, an unknown voluntary `acr` means level 0, and unreadable claims are
 /// ignored.
-pub(crate) fn wanted(
+pub(crate) fn requested_level(
     realm: &Realm,
     client: &Client,
     request: &AuthorizationRequest,
-) -> Result<Wanted, AuthorizeError> {
-    let known = Names::of(realm, client);
+) -> Result<RequestedLevel, AuthorizeError> {
+    let known = LevelNames::of(realm, client);
     let claims: ClaimsRequest =
         request.claims.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let claim = claims.id_token.acr.unwrap_or_default();
@@ -126,8 +126,8 @@ pub(crate) fn wanted(
         let own = client.attribute(client_attribute::DEFAULT_ACR_VALUES).unwrap_or_default().split("##");
         names.extend(own.filter(|name| !name.is_empty()).map(str::to_owned));
     }
-    let asked = names.iter().map(|name| known.level(name).unwrap_or(0)).min();
-    Ok(Wanted { level: asked.max(least), is_essential, names })
+    let requested = names.iter().map(|name| known.level(name).unwrap_or(0)).min();
+    Ok(RequestedLevel { level: requested.max(least), is_essential, names })
 }
 
 /// The `acr` values that client policies see: `names` and `acr_values` without those below the client's minimum, or
@@ -138,7 +138,7 @@ pub(crate) fn requested(
     request: &AuthorizationRequest,
     names: &[String],
 ) -> Vec<String> {
-    let (known, least) = (Names::of(realm, client), minimum(realm, client));
+    let (known, least) = (LevelNames::of(realm, client), minimum(realm, client));
     let words = request.acr_values.as_deref().unwrap_or_default().split_whitespace();
     let all = names.iter().map(String::as_str).chain(words);
     let mut requested: Vec<String> =
@@ -153,19 +153,19 @@ pub(crate) fn requested(
 pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
     client
         .attribute(client_attribute::MINIMUM_ACR_VALUE)
-        .and_then(|name| Names::of(realm, client).level(name))
+        .and_then(|name| LevelNames::of(realm, client).level(name))
 }
 
 /// Returns the `acr` for a finished login. If the flow has no levels, authentication is level 1 and single sign-on is
 /// level 0.
-pub(crate) fn reached(realm: &Realm, client: &Client, asked: &[String], finished: &Finished) -> String {
+pub(crate) fn reached(realm: &Realm, client: &Client, requested: &[String], finished: &Finished) -> String {
     let level = finished.level.unwrap_or_else(|| i64::from(finished.is_fresh));
-    Names::of(realm, client).call(level, asked)
+    LevelNames::of(realm, client).name_of(level, requested)
 }
 
 /// Returns the `acr` for a direct grant that reached this level.
 pub(crate) fn of_password(realm: &Realm, client: &Client, level: i64) -> String {
-    Names::of(realm, client).call(level, &[])
+    LevelNames::of(realm, client).name_of(level, &[])
 }
 
 #[cfg(test)]
@@ -186,10 +186,11 @@ mod tests {
     }
 
     #[test]
-    fn a_wish_may_be_unknown_and_a_demand_may_not() {
+    fn unknown_acr_is_allowed_unless_essential() {
         let mut realm = Realm::default();
         realm.attributes.insert("acr.loa.map".into(), r#"{"gold":2}"#.into());
-        let level = |request| wanted(&realm, &Client::default(), &request).ok().map(|wanted| wanted.level);
+        let level =
+            |request| requested_level(&realm, &Client::default(), &request).ok().map(|wanted| wanted.level);
         let claim = |essential: bool, acr: &str| {
             format!(r#"{{"id_token":{{"acr":{{"essential":{essential},"values":["{acr}"]}}}}}}"#)
         };
@@ -204,9 +205,9 @@ mod tests {
     }
 
     #[test]
-    fn a_client_may_ask_by_its_settings() {
+    fn client_settings_can_request_a_level() {
         let level = |attributes: &[(&str, &str)], acr_values| {
-            let wanted = wanted(&Realm::default(), &client(attributes), &asks(acr_values, None));
+            let wanted = requested_level(&Realm::default(), &client(attributes), &asks(acr_values, None));
             wanted.expect("no claims").level
         };
 
@@ -218,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn levels_have_the_names_that_the_realm_gives_them() {
+    fn acr_uses_the_realms_level_names() {
         let mut realm = Realm::default();
         realm.attributes.insert("acr.loa.map".into(), r#"{"gold":"2"}"#.into());
         assert_eq!(known(&realm), ["0", "1", "gold"]);
@@ -226,19 +227,19 @@ mod tests {
     }
 
     #[test]
-    fn a_level_is_called_by_the_name_that_was_asked_for() {
+    fn acr_prefers_the_requested_level_name() {
         let names =
-            Names::of(&Realm::default(), &client(&[("acr.loa.map", r#"{"low":1,"mid":1,"high":2}"#)]));
-        let call = |level, asked: &[&str]| {
-            names.call(level, &asked.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
+            LevelNames::of(&Realm::default(), &client(&[("acr.loa.map", r#"{"low":1,"mid":1,"high":2}"#)]));
+        let name_of = |level, requested: &[&str]| {
+            names.name_of(level, &requested.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
         };
 
-        assert_eq!(call(1, &[]), "low");
-        assert_eq!(call(1, &["mid", "low"]), "mid");
-        assert_eq!(call(1, &["high", "1"]), "1");
-        assert_eq!(call(2, &["2"]), "2");
-        assert_eq!(call(1, &["nope"]), "low");
-        assert_eq!(call(0, &[]), "0");
-        assert_eq!(Names::of(&Realm::default(), &Client::default()).call(1, &["0".into()]), "1");
+        assert_eq!(name_of(1, &[]), "low");
+        assert_eq!(name_of(1, &["mid", "low"]), "mid");
+        assert_eq!(name_of(1, &["high", "1"]), "1");
+        assert_eq!(name_of(2, &["2"]), "2");
+        assert_eq!(name_of(1, &["nope"]), "low");
+        assert_eq!(name_of(0, &[]), "0");
+        assert_eq!(LevelNames::of(&Realm::default(), &Client::default()).name_of(1, &["0".into()]), "1");
     }
 }

@@ -8,7 +8,7 @@ use keyraft_wire::oidc::claims::Claims;
 use crate::Oidc;
 use crate::bearer::Bearer;
 use crate::mappers::{self, Target};
-use crate::tokens::{GrantedScopes, Moment, Subject};
+use crate::tokens::{GrantedScopes, RequestValues, Subject};
 
 impl Bearer {
     /// Whether the token's audience includes this client.
@@ -26,10 +26,10 @@ impl Bearer {
         let now = oidc.core.sessions.view().await?.now();
         let scopes = GrantedScopes::of(realm, client, token.text("scope")).permitted(realm, user);
         let subject = Subject::gather(oidc.sources(), realm, client, user, scopes).await?;
-        let (issuer, none) = (origin.issuer(&realm.realm), Notes::new());
-        let context = subject.context(Moment {
+        let (issuer, none) = (origin.issuer(&realm.settings), Notes::new());
+        let context = subject.context(RequestValues {
             issuer: &issuer,
-            base_url: origin.realm_base(&realm.realm),
+            base_url: origin.realm_base(&realm.settings),
             sid: token.text("sid"),
             session_notes: self.session.as_ref().map_or(&none, |session| &session.notes),
             acr: None,

@@ -1,7 +1,7 @@
 //! Sends logout tokens (OpenID Connect Back-Channel Logout 1.0). [`keyraft_login::logout`] schedules the deliveries.
 
-use keyraft_cluster::command::Notice;
-use keyraft_core::{ClientView, Core, Error, RealmView, outbound::UrlSource};
+use keyraft_cluster::command::LogoutNotification;
+use keyraft_core::{ClientView, Core, Error, RealmView, services::outbound::UrlSource};
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, UnixMs, client_attribute};
 use keyraft_wire::{
@@ -20,9 +20,9 @@ const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
 /// Returns a client's back-channel logout URL. It is used even if the client has a front-channel URL, because browsers
 /// block cookies in frames.
-fn address(client: &ClientView) -> Option<String> {
+fn logout_url(client: &ClientView) -> Option<String> {
     let client = &client.client;
-    let url = keyraft_core::logout::backchannel_url(client)?;
+    let url = keyraft_core::auth::logout::backchannel_url(client)?;
     if !url.starts_with('/') {
         return Some(url.to_owned());
     }
@@ -36,11 +36,11 @@ pub(crate) async fn post_logout_token(
     core: &Core,
     realm: &RealmView,
     client: &ClientView,
-    notice: &Notice,
+    notification: &LogoutNotification,
     now: UnixMs,
 ) -> Result<(), Error> {
-    let Some(url) = address(client) else { return Ok(()) };
-    let token = logout_token(realm, client, notice, now)?;
+    let Some(url) = logout_url(client) else { return Ok(()) };
+    let token = logout_token(realm, client, notification, now)?;
     let source = UrlSource::of_client(&client.client);
     let posted = core.outbound.post_form(&url, source, &[("logout_token", token.as_str())]).await;
     posted.map(drop).map_err(|error| Error::Unavailable(Box::new(error)))
@@ -50,7 +50,7 @@ pub(crate) async fn post_logout_token(
 fn logout_token(
     realm: &RealmView,
     client: &ClientView,
-    notice: &Notice,
+    notification: &LogoutNotification,
     now: UnixMs,
 ) -> Result<String, Error> {
     let settings = &client.client;
@@ -66,11 +66,11 @@ fn logout_token(
         exp: Some(now.plus(LIFESPAN).secs()),
         iat: Some(now.secs()),
         jti: Some(random::uuid().into()),
-        iss: Some(notice.issuer.as_str().into()),
+        iss: Some(notification.issuer.as_str().into()),
         aud: vec![settings.client_id.as_str().into()],
-        sub: Some(subject::at_client(realm, &notice.issuer, client, &notice.user).into()),
+        sub: Some(subject::at_client(realm, &notification.issuer, client, &notification.user).into()),
         typ: Some("Logout".into()),
-        sid: names_session.then(|| notice.sid.as_str().into()),
+        sid: names_session.then(|| notification.sid.as_str().into()),
         events: Some(events),
         ..Claims::default()
     };

@@ -12,9 +12,9 @@ use keyraft_crypto::jose;
 use keyraft_web::RequestOrigin;
 
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::dpop::{self, ProofError};
-use crate::live::{self, Dead};
+use crate::live::{self, Inactive};
+use crate::realm_request::RealmRequest;
 use crate::tokens::verify::{Kind, Token};
 use crate::tokens::web_origins;
 
@@ -57,7 +57,7 @@ pub enum BearerError {
 /// See [`BearerError`].
 pub async fn bearer(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) -> Result<Bearer, BearerError> {
     let presented = token_in(headers, "bearer").ok_or(BearerError::Unauthorized)?;
-    behind(oidc, origin, headers, Kind::Access, presented).await
+    authenticate(oidc, origin, headers, Kind::Access, presented).await
 }
 
 /// Like [`bearer`], but also accepts a bound token with a `DPoP` proof for this method and path (RFC 9449 section 7.1).
@@ -71,9 +71,9 @@ pub async fn bearer_or_holder(
     (method, path): (&Method, &str),
 ) -> Result<Bearer, BearerError> {
     let Some(presented) = token_in(headers, "dpop") else { return bearer(oidc, origin, headers).await };
-    let holder = behind(oidc, origin, headers, Kind::BoundAccess, presented).await?;
-    let realm = &holder.realm.realm;
-    let asked = Asked {
+    let holder = authenticate(oidc, origin, headers, Kind::BoundAccess, presented).await?;
+    let realm = &holder.realm.settings;
+    let req = RealmRequest {
         realm: Arc::clone(&holder.realm),
         origin: origin.clone(),
         issuer: origin.issuer(realm),
@@ -84,7 +84,7 @@ pub async fn bearer_or_holder(
         let bases = [origin.admin(), &origin.base, origin.realm_base(realm)];
         bases.into_iter().chain(origin.backchannel.as_deref()).map(|base| format!("{base}{path}")).collect()
     };
-    match dpop::proof_at(oidc, &asked, method, addresses, Some(presented)).await {
+    match dpop::proof_at(oidc, &req, method, addresses, Some(presented)).await {
         Ok(Some(proven)) if holder.token.key() == Some(&proven) => Ok(holder),
         Err(ProofError::Failure(error)) => Err(error.into()),
         Ok(_) | Err(_) => Err(BearerError::Unauthorized),
@@ -92,7 +92,7 @@ pub async fn bearer_or_holder(
 }
 
 /// Verifies a token of this kind and loads its user, client and session.
-async fn behind(
+async fn authenticate(
     oidc: &Oidc,
     origin: &RequestOrigin,
     headers: &HeaderMap,
@@ -101,21 +101,21 @@ async fn behind(
 ) -> Result<Bearer, BearerError> {
     let realm = issuer_of(oidc, origin, presented).await?.ok_or(BearerError::Unauthorized)?;
     let view = oidc.core.sessions.view().await?;
-    let token = oidc.signatures.verify(kind, &realm, &origin.issuer(&realm.realm), presented, view.now());
+    let token = oidc.signatures.verify(kind, &realm, &origin.issuer(&realm.settings), presented, view.now());
     let token = token.map_err(|cause| rejected(&cause))?;
     let live = match live::check(oidc, &realm, &view, &token).await {
         Ok(live) => live,
-        Err(Dead::Failure(error)) => return Err(error.into()),
+        Err(Inactive::Failure(error)) => return Err(error.into()),
         Err(
-            cause @ (Dead::Revoked
-            | Dead::RealmDisabled
-            | Dead::ClientDisabled
-            | Dead::UserDisabled
-            | Dead::NoSession),
+            cause @ (Inactive::Revoked
+            | Inactive::RealmDisabled
+            | Inactive::ClientDisabled
+            | Inactive::UserDisabled
+            | Inactive::NoSession),
         ) => return Err(rejected(&cause)),
     };
     if let Some(asked_from) = foreign_origin(origin, headers) {
-        let allowed = web_origins(&live.client, origin.realm_base(&realm.realm));
+        let allowed = web_origins(&live.client, origin.realm_base(&realm.settings));
         if !allowed.iter().any(|one| *one == "*" || one.as_bytes() == asked_from.as_bytes()) {
             return Err(BearerError::ForeignOrigin);
         }
@@ -162,5 +162,5 @@ async fn issuer_of(
     let Some((_, name)) = issuer.rsplit_once("/realms/") else { return Ok(None) };
     let name = percent_encoding::percent_decode_str(name).decode_utf8().unwrap_or_default();
     let realm = oidc.core.realm(&name).await?;
-    Ok(realm.filter(|realm| origin.issuer(&realm.realm) == issuer))
+    Ok(realm.filter(|realm| origin.issuer(&realm.settings) == issuer))
 }

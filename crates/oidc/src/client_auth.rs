@@ -15,8 +15,8 @@ use keyraft_model::UnixMs;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::Oidc;
-use crate::asked::Asked;
-use crate::refusal::Refusal;
+use crate::error_response::ErrorResponse;
+use crate::realm_request::RealmRequest;
 pub use assertion::AssertionError;
 
 const GENERIC: &str = "Invalid client or Invalid client credentials";
@@ -36,7 +36,7 @@ pub enum ClientAuthError {
     NotServed(String),
     /// The client exists, but its credentials are wrong, missing or another client's.
     #[error("client credentials are wrong or missing")]
-    WrongProof,
+    WrongCredentials,
     /// The client is authenticated but uses another protocol.
     #[error("client is not one of OpenID Connect")]
     WrongProtocol,
@@ -56,11 +56,11 @@ pub enum ClientAuthError {
 
 impl ClientAuthError {
     /// Returns the event's `error`, which may distinguish cases that the response must not.
-    pub fn word(&self) -> String {
+    pub fn event_error(&self) -> String {
         match self {
             Self::NoClient => "client_not_found".to_owned(),
             Self::Disabled => "client_disabled".to_owned(),
-            Self::WrongProof => "invalid_client_credentials".to_owned(),
+            Self::WrongCredentials => "invalid_client_credentials".to_owned(),
             Self::WrongProtocol
             | Self::NotServed(_)
             | Self::WrongMethod(_)
@@ -71,16 +71,18 @@ impl ClientAuthError {
     }
 
     /// Returns the error response for every endpoint except introspection.
-    pub fn refusal(&self) -> Refusal {
+    pub fn error_response(&self) -> ErrorResponse {
         match self {
             Self::NoClient | Self::Disabled | Self::NotServed(_) => {
-                Refusal::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, GENERIC)
+                ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, GENERIC)
             }
-            Self::WrongProof => {
-                Refusal::new(StatusCode::UNAUTHORIZED, ErrorCode::UnauthorizedClient, GENERIC)
+            Self::WrongCredentials => {
+                ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::UnauthorizedClient, GENERIC)
             }
-            Self::WrongProtocol => Refusal::bad_request(ErrorCode::InvalidClient, "Wrong client protocol."),
-            Self::WrongMethod(method) => Refusal::new(
+            Self::WrongProtocol => {
+                ErrorResponse::bad_request(ErrorCode::InvalidClient, "Wrong client protocol.")
+            }
+            Self::WrongMethod(method) => ErrorResponse::new(
                 StatusCode::UNAUTHORIZED,
                 ErrorCode::UnauthorizedClient,
                 format!(
@@ -88,11 +90,12 @@ impl ClientAuthError {
                      client secret from the request"
                 ),
             ),
-            Self::AssertionMissing => {
-                Refusal::bad_request(ErrorCode::InvalidClient, "Parameter client_assertion_type is missing")
-            }
-            Self::Assertion(error) => Refusal::bad_request(error.code(), error.to_string()),
-            Self::Failure(error) => Refusal::failure(error),
+            Self::AssertionMissing => ErrorResponse::bad_request(
+                ErrorCode::InvalidClient,
+                "Parameter client_assertion_type is missing",
+            ),
+            Self::Assertion(error) => ErrorResponse::bad_request(error.code(), error.to_string()),
+            Self::Failure(error) => ErrorResponse::failure(error),
         }
     }
 }
@@ -107,9 +110,9 @@ struct Presented<'a> {
 }
 
 /// Returns the unauthenticated `client_id` of a request, for events.
-pub fn named(asked: &Asked, params: &Params) -> Option<String> {
+pub fn claimed_client_id(req: &RealmRequest, params: &Params) -> Option<String> {
     let in_header = || {
-        let header = asked.header(header::AUTHORIZATION).ok().flatten();
+        let header = req.header(header::AUTHORIZATION).ok().flatten();
         header.and_then(secret::Basic::parse).map(|basic| basic.client_id)
     };
     params.standard("client_id").map(str::to_owned).or_else(in_header)
@@ -120,8 +123,8 @@ pub fn named(asked: &Asked, params: &Params) -> Option<String> {
 /// # Errors
 ///
 /// See [`ClientAuthError`].
-pub async fn by_header(oidc: &Oidc, asked: &Asked) -> Result<Arc<ClientView>, ClientAuthError> {
-    authenticate(oidc, asked, &Params::default()).await
+pub async fn by_header(oidc: &Oidc, req: &RealmRequest) -> Result<Arc<ClientView>, ClientAuthError> {
+    authenticate(oidc, req, &Params::default()).await
 }
 
 /// Identifies and authenticates the client of a request.
@@ -131,16 +134,16 @@ pub async fn by_header(oidc: &Oidc, asked: &Asked) -> Result<Arc<ClientView>, Cl
 /// See [`ClientAuthError`].
 pub async fn authenticate(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     params: &Params,
 ) -> Result<Arc<ClientView>, ClientAuthError> {
     if let Some(assertion) = params.get("client_assertion")
         && params.get("client_assertion_type") == Some(JWT_BEARER)
     {
         // Boxed: keys may have to be fetched, and few clients use assertions.
-        return Box::pin(assertion::authenticate(oidc, asked, params, assertion)).await;
+        return Box::pin(assertion::authenticate(oidc, req, params, assertion)).await;
     }
-    let basic = match asked.header(header::AUTHORIZATION) {
+    let basic = match req.header(header::AUTHORIZATION) {
         Ok(value) => value.and_then(secret::Basic::parse),
         Err(_) => return Err(ClientAuthError::NoClient),
     };
@@ -159,28 +162,28 @@ pub async fn authenticate(
             _ => "client_secret_post",
         },
     };
-    let client = find(oidc, asked, presented.client_id).await?;
-    prove(&client, &presented, asked.origin.at)?;
+    let client = find(oidc, req, presented.client_id).await?;
+    verify(&client, &presented, req.origin.at)?;
     Ok(client)
 }
 
 /// Returns the enabled client with this id, if the realm's flow allows its authenticator.
-async fn find(oidc: &Oidc, asked: &Asked, client_id: &str) -> Result<Arc<ClientView>, ClientAuthError> {
-    let client = oidc.core.client(&asked.realm, client_id).await?;
+async fn find(oidc: &Oidc, req: &RealmRequest, client_id: &str) -> Result<Arc<ClientView>, ClientAuthError> {
+    let client = oidc.core.client(&req.realm, client_id).await?;
     let client = client.ok_or(ClientAuthError::NoClient)?;
     if !client.client.enabled {
         return Err(ClientAuthError::Disabled);
     }
-    flow::check(&asked.realm, &client.client)?;
+    flow::check(&req.realm, &client.client)?;
     Ok(client)
 }
 
 /// Verifies the credentials with the authenticator in the client's settings.
-fn prove(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result<(), ClientAuthError> {
+fn verify(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result<(), ClientAuthError> {
     let client = &client.client;
     if !client.public_client {
         match client.client_authenticator_type.as_str() {
-            "client-secret" | "" => secret::prove(client, presented).and(secret::check_age(client, now))?,
+            "client-secret" | "" => secret::verify(client, presented).and(secret::check_age(client, now))?,
             "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
             // X.509 certificates and federated client authentication are not supported.
             other => return Err(ClientAuthError::NotServed(other.to_owned())),

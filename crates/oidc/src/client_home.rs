@@ -7,24 +7,28 @@ use keyraft_wire::oauth::redirect_uri;
 use serde::Deserialize;
 
 use crate::Oidc;
-use crate::asked::Asked;
-use crate::refusal::Refusal;
+use crate::error_response::ErrorResponse;
+use crate::realm_request::RealmRequest;
 
 /// The client in the path.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Of {
+pub(crate) struct ClientPath {
     client_id: String,
 }
 
 /// Responds with 303 to the client's registered base URL, or 204 if it has none or does not exist.
-pub(crate) async fn redirect(State(oidc): State<Oidc>, asked: Asked, Path(of): Path<Of>) -> Response {
-    let client = match oidc.core.client(&asked.realm, &of.client_id).await {
+pub(crate) async fn redirect(
+    State(oidc): State<Oidc>,
+    req: RealmRequest,
+    Path(path): Path<ClientPath>,
+) -> Response {
+    let client = match oidc.core.client(&req.realm, &path.client_id).await {
         Ok(client) => client,
-        Err(error) => return Refusal::failure(&error).into_response(),
+        Err(error) => return ErrorResponse::failure(&error).into_response(),
     };
     let home = client.and_then(|view| {
         let (root, base) = (view.client.root_url.as_deref(), view.client.base_url.as_deref());
-        redirect_uri::home(root, base, asked.base_url())
+        redirect_uri::home(root, base, req.base_url())
     });
     match home {
         Some(home) => (StatusCode::SEE_OTHER, [(header::LOCATION, home)]).into_response(),

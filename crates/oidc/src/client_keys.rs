@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_core::{Core, outbound::UrlSource};
+use keyraft_core::{Core, services::outbound::UrlSource};
 use keyraft_crypto::jose;
 use keyraft_crypto::keys::{Algorithm, VerifyingKey};
 use keyraft_model::{Client, RealmId, client_attribute};
@@ -16,9 +16,9 @@ use crate::Oidc;
 /// Algorithms whose key is the client's secret.
 pub(crate) const SYMMETRIC: [Algorithm; 3] = [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512];
 
-const KEEP: Duration = Duration::from_mins(1);
+const CACHE_TTL: Duration = Duration::from_mins(1);
 /// The delay before refetching a key set that lacks the requested key.
-const AGAIN: Duration = Duration::from_secs(10);
+const REFETCH_DELAY: Duration = Duration::from_secs(10);
 const MAX_CLIENTS: usize = 1_000;
 
 /// Returns a client's public keys from its JWK Set, by URL or inline, or from its certificate; `None` if none can be
@@ -61,11 +61,11 @@ pub(crate) fn by_secret(client: &Client) -> Vec<VerifyingKey> {
 ///
 /// Clearing the realm's caches drops a compromised key at once. The source keeps one client's rejected fetch from being
 /// cached for another.
-type Place = (u64, String, UrlSource);
+type CacheKey = (u64, String, UrlSource);
 
 /// The cache of fetched JWK Sets.
 #[derive(Debug)]
-pub(crate) struct ClientKeys(Cache<Place, (Instant, Option<Vec<VerifyingKey>>)>);
+pub(crate) struct ClientKeys(Cache<CacheKey, (Instant, Option<Vec<VerifyingKey>>)>);
 
 impl Default for ClientKeys {
     fn default() -> Self {
@@ -83,8 +83,8 @@ impl ClientKeys {
         source: UrlSource,
         kid: Option<&str>,
     ) -> Option<Vec<VerifyingKey>> {
-        let place = (core.caches.generation(realm), url.to_owned(), source);
-        if let Some((at, keys)) = self.0.get(&place)
+        let cache_key = (core.caches.generation(realm), url.to_owned(), source);
+        if let Some((at, keys)) = self.0.get(&cache_key)
             && at.elapsed() < lifespan(keys.as_deref().unwrap_or_default(), kid)
         {
             return keys;
@@ -96,14 +96,14 @@ impl ClientKeys {
                 None
             }
         };
-        self.0.insert(place, (Instant::now(), keys.clone()));
+        self.0.insert(cache_key, (Instant::now(), keys.clone()));
         keys
     }
 }
 
 /// Returns the time for which fetched keys stay valid for a caller that needs `kid`.
 fn lifespan(keys: &[VerifyingKey], kid: Option<&str>) -> Duration {
-    if keys.iter().any(|key| kid.is_none() || key.kid() == kid) { KEEP } else { AGAIN }
+    if keys.iter().any(|key| kid.is_none() || key.kid() == kid) { CACHE_TTL } else { REFETCH_DELAY }
 }
 
 #[cfg(test)]
@@ -111,11 +111,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_without_the_needed_key_is_fetched_sooner() {
+    fn key_set_without_the_requested_kid_is_refetched_sooner() {
         let set = r#"{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","kid":"old","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
         let keys = jose::parse_jwks(set).expect("the key of RFC 8037");
 
-        assert_eq!([Some("old"), None, Some("new")].map(|kid| lifespan(&keys, kid)), [KEEP, KEEP, AGAIN]);
-        assert_eq!(lifespan(&[], None), AGAIN);
+        assert_eq!(
+            [Some("old"), None, Some("new")].map(|kid| lifespan(&keys, kid)),
+            [CACHE_TTL, CACHE_TTL, REFETCH_DELAY]
+        );
+        assert_eq!(lifespan(&[], None), REFETCH_DELAY);
     }
 }

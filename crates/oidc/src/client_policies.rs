@@ -1,19 +1,19 @@
 //! Runs the realm's client policies on protocol requests and reports their violations.
 
 use http::HeaderName;
-use keyraft_core::client_policies::{Context, Effects, Event, Parameters, Violation};
+use keyraft_core::realm::client_policies::{Context, Effects, Event, Parameters, Violation};
 use keyraft_model::{Client, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
-use crate::asked::Asked;
-use crate::refusal::Refusal;
-use crate::{Oidc, told};
+use crate::error_response::ErrorResponse;
+use crate::realm_request::RealmRequest;
+use crate::{Oidc, events};
 
 const DPOP: HeaderName = HeaderName::from_static("dpop");
 
 /// The policy checks of one request.
 pub(crate) struct PolicyCheck<'a> {
-    asked: &'a Asked,
+    req: &'a RealmRequest,
     client: &'a Client,
     params: &'a Params,
     /// The effects of the executors that have run so far.
@@ -21,13 +21,13 @@ pub(crate) struct PolicyCheck<'a> {
 }
 
 impl<'a> PolicyCheck<'a> {
-    pub(crate) fn new(asked: &'a Asked, client: &'a Client, params: &'a Params) -> Self {
-        Self { asked, client, params, effects: Effects::default() }
+    pub(crate) fn new(req: &'a RealmRequest, client: &'a Client, params: &'a Params) -> Self {
+        Self { req, client, params, effects: Effects::default() }
     }
 
     /// Whether the realm has policies. If not, the caller need not prepare an event.
     pub(crate) fn is_needed(&self) -> bool {
-        !self.asked.realm.client_policies().is_empty()
+        !self.req.realm.client_policies().is_empty()
     }
 
     /// Runs the policies on an event; `scope` is that of the request or of its client session.
@@ -38,13 +38,13 @@ impl<'a> PolicyCheck<'a> {
         if !self.is_needed() {
             return Ok(());
         }
-        let realm = &self.asked.realm;
+        let realm = &self.req.realm;
         let parameters: Vec<_> = self.params.iter().collect();
         let cx = Context {
             scope,
-            issuer: &self.asked.issuer,
+            issuer: &self.req.issuer,
             parameters: Parameters(&parameters),
-            has_dpop_proof: self.asked.headers.get(DPOP).is_some_and(|proof| !proof.is_empty()),
+            has_dpop_proof: self.req.headers.get(DPOP).is_some_and(|proof| !proof.is_empty()),
             ..Context::new(realm, event, Some(self.client))
         };
         realm.client_policies().run(&cx, &mut self.effects)
@@ -72,19 +72,19 @@ pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
 }
 
 /// The JSON error response.
-pub(crate) fn refusal(violation: &Violation) -> Refusal {
-    Refusal::bad_request(error_code(violation), violation.description.clone())
+pub(crate) fn error_response(violation: &Violation) -> ErrorResponse {
+    ErrorResponse::bad_request(error_code(violation), violation.description.clone())
 }
 
 /// Emits the error event of type `kind`.
 pub(crate) fn emit(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     kind: EventType,
     client_id: Option<&str>,
     violation: &Violation,
 ) {
-    let mut event = told::event(asked, kind, client_id);
+    let mut event = events::event(req, kind, client_id);
     event.error = Some(violation.error.to_owned());
     event.details.extend(violation.details());
     oidc.core.events.emit(&event);

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_names_its_session_and_hides_itself() {
+    fn code_names_its_session_and_is_redacted_in_debug_output() {
         let (text, hash) = new("AAAAAAAAAAAAAAAAAAAAAAAA", &"c".into());
 
         let code = Code::parse(&text).unwrap();

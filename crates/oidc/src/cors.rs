@@ -8,8 +8,8 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use keyraft_core::ClientView;
 
-use crate::asked::Asked;
-use crate::refusal::json;
+use crate::error_response::json;
+use crate::realm_request::RealmRequest;
 use crate::tokens::web_origins;
 
 const ALLOWED_HEADERS: HeaderValue = HeaderValue::from_static(
@@ -35,18 +35,18 @@ pub(crate) struct ForeignOrigin;
 
 impl Cors {
     /// Creates the state for an endpoint that exposes `Access-Control-Allow-Methods`.
-    pub(crate) fn new(asked: &Asked) -> Self {
-        Self { origin: foreign_origin(asked), exposed: Some(EXPOSED) }
+    pub(crate) fn new(req: &RealmRequest) -> Self {
+        Self { origin: foreign_origin(req), exposed: Some(EXPOSED) }
     }
 
     /// Creates the state for the userinfo endpoint, which also exposes its challenge.
-    pub(crate) fn with_challenge(asked: &Asked) -> Self {
-        Self { origin: foreign_origin(asked), exposed: Some(EXPOSED_WITH_CHALLENGE) }
+    pub(crate) fn with_challenge(req: &RealmRequest) -> Self {
+        Self { origin: foreign_origin(req), exposed: Some(EXPOSED_WITH_CHALLENGE) }
     }
 
     /// Creates the state for a public document.
-    pub(crate) fn public(asked: &Asked) -> Self {
-        Self { origin: foreign_origin(asked), exposed: None }
+    pub(crate) fn public(req: &RealmRequest) -> Self {
+        Self { origin: foreign_origin(req), exposed: None }
     }
 
     /// Checks that the client allows this origin.
@@ -54,9 +54,9 @@ impl Cors {
     /// # Errors
     ///
     /// [`ForeignOrigin`].
-    pub(crate) fn check(&self, asked: &Asked, client: &ClientView) -> Result<(), ForeignOrigin> {
+    pub(crate) fn check(&self, req: &RealmRequest, client: &ClientView) -> Result<(), ForeignOrigin> {
         let Some(origin) = &self.origin else { return Ok(()) };
-        let allowed = web_origins(client, asked.base_url());
+        let allowed = web_origins(client, req.base_url());
         let is_allowed = |one: &str| one == "*" || one.as_bytes() == origin.as_bytes();
         if allowed.iter().any(|one| is_allowed(one)) { Ok(()) } else { Err(ForeignOrigin) }
     }
@@ -99,9 +99,9 @@ pub(crate) fn allow(methods: &'static str) -> Response {
 }
 
 /// Returns the `Origin` of a cross-origin request.
-fn foreign_origin(asked: &Asked) -> Option<HeaderValue> {
-    let origin = asked.headers.get(header::ORIGIN)?;
-    let own = keyraft_wire::oauth::redirect_uri::origin(&asked.origin.base);
+fn foreign_origin(req: &RealmRequest) -> Option<HeaderValue> {
+    let origin = req.headers.get(header::ORIGIN)?;
+    let own = keyraft_wire::oauth::redirect_uri::origin(&req.origin.base);
     own.is_none_or(|own| own.as_bytes() != origin.as_bytes()).then(|| origin.clone())
 }
 

@@ -10,7 +10,7 @@ pub(crate) mod page;
 
 use keyraft_cluster::command::{DeviceDecision, Hash};
 use keyraft_core::{Core, Error};
-use keyraft_login::protocol::{Browser, Refused};
+use keyraft_login::protocol::{AbortReason, Browser};
 use keyraft_model::{Client, client_attribute};
 
 pub(crate) use codes::DeviceCode;
@@ -22,7 +22,7 @@ pub(crate) fn is_allowed(client: &Client) -> bool {
 
 /// Returns the URL of the status page after the user approved.
 pub(crate) fn approved(browser: &Browser, waited: bool) -> String {
-    page::ended_at(&browser.origin.issuer(&browser.realm.realm), (!waited).then_some("expired_token"))
+    page::status_url(&browser.origin.issuer(&browser.realm.settings), (!waited).then_some("expired_token"))
 }
 
 /// Returns the URL of the status page after an aborted login. Only an explicit denial reaches the device; otherwise the
@@ -31,17 +31,17 @@ pub(crate) async fn refuse(
     core: &Core,
     browser: &Browser,
     user_code: Hash,
-    why: Refused,
+    why: AbortReason,
 ) -> Result<String, Error> {
-    let realm = &browser.realm.realm;
+    let realm = &browser.realm.settings;
     let error = match why {
-        Refused::AccessDenied | Refused::TermsDeclined => {
+        AbortReason::AccessDenied | AbortReason::TermsDeclined => {
             core.sessions.decide_device(&realm.id, user_code, DeviceDecision::Deny).await?;
             "access_denied"
         }
-        Refused::Expired => "expired_token",
-        Refused::NotAllowed => "access_denied",
-        Refused::LoginRequired | Refused::InteractionRequired => "login_required",
+        AbortReason::Expired => "expired_token",
+        AbortReason::NotAllowed => "access_denied",
+        AbortReason::LoginRequired | AbortReason::InteractionRequired => "login_required",
     };
-    Ok(page::ended_at(&browser.origin.issuer(realm), Some(error)))
+    Ok(page::status_url(&browser.origin.issuer(realm), Some(error)))
 }

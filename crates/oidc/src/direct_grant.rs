@@ -4,29 +4,30 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::Notes;
-use keyraft_core::user_profile::{Change, Editor};
+use keyraft_core::realm::user_profile::{Change, Editor};
 use keyraft_core::{
-    Error, UserRecord, attempts::RightAttempt, conditions::NamedRoles, federation,
-    flows::providers::Authenticator, policies::password::PasswordPolicy, proof::Proof,
-    required_actions::Action, user_profile,
+    Error, UserRecord,
+    admin::flows::providers::Authenticator,
+    auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, credential_check::CredentialCheck},
+    realm::{federation, policies::password::PasswordPolicy, required_actions::Action, user_profile},
 };
 use keyraft_crypto::Secret;
 use keyraft_login::authenticators::{
     organization,
     session_limits::{LimitedLogin, SessionLimits},
 };
-use keyraft_login::flow::{self, Completion, Facts, Flows, Progress, Refusal, Step};
+use keyraft_login::flow::{self, Completion, Facts, FlowFailure, Flows, Progress, Step};
 use keyraft_login::second_factor;
 use keyraft_model::{Credential, action_id, credential_type};
 
 use crate::{
     acr,
-    grants::{GrantError, Redemption},
+    grants::{GrantContext, GrantError},
     tokens::GrantedScopes,
 };
 
 /// The user that a direct grant authenticated.
-pub(crate) struct Proven {
+pub(crate) struct Authenticated {
     pub(crate) user: Arc<UserRecord>,
     /// The level of authentication; 1 if the flow has no levels.
     pub(crate) level: i64,
@@ -35,31 +36,27 @@ pub(crate) struct Proven {
     session_limits: Vec<SessionLimits>,
 }
 
-impl Proven {
-    fn limited<'a>(&'a self, request: &Redemption<'a>) -> LimitedLogin<'a> {
+impl Authenticated {
+    fn limited<'a>(&'a self, cx: &GrantContext<'a>) -> LimitedLogin<'a> {
         LimitedLogin {
             limits: &self.session_limits,
-            realm: &request.asked.realm.realm.id,
+            realm: &cx.req.realm.id,
             user: &self.user.user.id,
-            client: &request.client.client.id,
+            client: &cx.client.client.id,
             joined: None,
         }
     }
 
     /// Ends the sessions that `user-session-limits` gives up for the new session `sid`.
-    pub(crate) async fn end_displaced_sessions(
-        &self,
-        request: &Redemption<'_>,
-        sid: &str,
-    ) -> Result<(), Error> {
-        let (login, core, asked) = (self.limited(request), &request.oidc.core, request.asked);
+    pub(crate) async fn end_displaced_sessions(&self, cx: &GrantContext<'_>, sid: &str) -> Result<(), Error> {
+        let (login, core, req) = (self.limited(cx), &cx.oidc.core, cx.req);
         let displaced = login.displaced(core, sid).await?;
         if !displaced.is_empty() {
-            Box::pin(keyraft_core::logout::end_several(core, (&asked.realm, &asked.issuer), &displaced))
+            Box::pin(keyraft_core::auth::logout::end_several(core, (&req.realm, &req.issuer), &displaced))
                 .await?;
         }
         for (sid, _) in &displaced {
-            core.events.emit(&login.logout_event(sid, &request.client.client.client_id, asked.ip()));
+            core.events.emit(&login.logout_event(sid, &cx.client.client.client_id, req.ip()));
         }
         Ok(())
     }
@@ -72,22 +69,28 @@ impl Proven {
 ///
 /// The missing or wrong credential. An unknown user and a wrong password have the same response and timing.
 pub(crate) async fn authenticate(
-    request: Redemption<'_>,
-    attempt: &mut RightAttempt,
-) -> Result<Proven, GrantError> {
-    let realm = &request.asked.realm;
-    let roles = request.oidc.core.roles_of_conditions(realm).await?;
+    cx: GrantContext<'_>,
+    attempt: &mut SuccessfulAttempt,
+) -> Result<Authenticated, GrantError> {
+    let realm = &cx.req.realm;
+    let roles = cx.oidc.core.roles_of_conditions(realm).await?;
     // Otherwise this grant would bypass the second factor that the client's minimum level requires.
-    let level = acr::minimum(&realm.realm, &request.client.client);
-    let mut walk =
-        Walk { request, roles, level, attempt, person: Person::default(), progress: Progress::default() };
-    let alias = flow_alias(&request, Flows::of(realm));
+    let level = acr::minimum(&realm.settings, &cx.client.client);
+    let mut run = FlowRun {
+        cx,
+        roles,
+        level,
+        attempt,
+        identified: UserState::default(),
+        progress: Progress::default(),
+    };
+    let alias = flow_alias(&cx, Flows::of(realm));
     // Each turn answers another execution, so the loop ends.
     let completion = loop {
-        let step = walk.step(alias).map_err(|refusal| refused(&refusal, alias));
-        if step.is_err() && walk.progress.proven.values().all(String::is_empty) {
+        let step = run.step(alias).map_err(|refusal| refused(&refusal, alias));
+        if step.is_err() && run.progress.passed.values().all(String::is_empty) {
             // A flow without a password ends here for an unknown username. The abuse limit must not reveal that.
-            request.oidc.core.reject_otp_of_unknown_user(realm, otp(&request), &request.asked.ip()).await?;
+            cx.oidc.core.reject_otp_of_unknown_user(realm, otp(&cx), &cx.req.ip()).await?;
         }
         match step? {
             Step::Done(completion) => break completion,
@@ -95,48 +98,48 @@ pub(crate) async fn authenticate(
                 return Err(GrantError::StepNotBuilt("identity-provider-redirector".to_owned()));
             }
             Step::Ask(prompt) => {
-                let kind = walk.ask(prompt.authenticator).await?;
-                walk.progress.proven.insert(prompt.execution, kind.to_owned());
+                let kind = run.answer_step(prompt.authenticator).await?;
+                run.progress.passed.insert(prompt.execution, kind.to_owned());
             }
         }
     };
-    let notes = second_factor::note(&walk.progress).into_iter().collect();
-    let user = walk.finish(&completion).await?;
+    let notes = second_factor::note(&run.progress).into_iter().collect();
+    let user = run.finish(&completion).await?;
     if completion.requires_membership {
         organization::check_membership(realm, &user, &[]).map_err(|refusal| refused(&refusal, alias))?;
     }
-    let proven = Proven {
+    let passed = Authenticated {
         user,
         notes,
         level: completion.level.unwrap_or(1),
         session_limits: completion.session_limits,
     };
-    match proven.limited(&request).refusal(&request.oidc.core).await? {
+    match passed.limited(&cx).denial(&cx.oidc.core).await? {
         Some(refusal) => Err(refused(&refusal, alias)),
-        None => Ok(proven),
+        None => Ok(passed),
     }
 }
 
-fn otp<'a>(request: &Redemption<'a>) -> &'a str {
-    request.params.standard("totp").or_else(|| request.params.standard("otp")).unwrap_or_default()
+fn otp<'a>(cx: &GrantContext<'a>) -> &'a str {
+    cx.params.standard("totp").or_else(|| cx.params.standard("otp")).unwrap_or_default()
 }
 
 /// Returns the client's flow override, or else the realm's flow. An override that no longer exists fails, because the
 /// realm's flow might require less.
-fn flow_alias<'a>(request: &Redemption<'a>, flows: Flows<'a>) -> &'a str {
-    let own = request.client.client.authentication_flow_binding_overrides.get("direct_grant");
+fn flow_alias<'a>(cx: &GrantContext<'a>, flows: Flows<'a>) -> &'a str {
+    let own = cx.client.client.authentication_flow_binding_overrides.get("direct_grant");
     match own.filter(|id| !id.is_empty()) {
         Some(id) => flows.find(&id.as_str().into()).map_or(id, |flow| &flow.alias),
-        None => &request.asked.realm.realm.direct_grant_flow,
+        None => &cx.req.realm.direct_grant_flow,
     }
 }
 
 /// Maps a flow failure to a grant error. A broken flow is an internal error, not wrong credentials.
-fn refused(refusal: &Refusal, flow: &str) -> GrantError {
-    if let Refusal::Broken(_) = refusal {
+fn refused(refusal: &FlowFailure, flow: &str) -> GrantError {
+    if let FlowFailure::Broken(_) = refusal {
         return Error::Internal(format!("the direct-grant flow {flow:?} is missing or broken")).into();
     }
-    if let Refusal::NotBuilt(name) = refusal {
+    if let FlowFailure::NotBuilt(name) = refusal {
         tracing::warn!(%refusal, flow, "the direct grant flow has a step that is not built");
         GrantError::StepNotBuilt(name.clone())
     } else {
@@ -151,31 +154,32 @@ fn unchecked(error: Error) -> GrantError {
 }
 
 #[derive(Default)]
-struct Person {
+struct UserState {
     name: String,
     user: Option<Arc<UserRecord>>,
     credentials: Vec<Credential>,
 }
 
-struct Walk<'a> {
-    request: Redemption<'a>,
+struct FlowRun<'a> {
+    cx: GrantContext<'a>,
     /// The roles that conditions of the realm's flows name.
     roles: NamedRoles,
     /// The client's minimum level of authentication.
     level: Option<i64>,
-    attempt: &'a mut RightAttempt,
-    person: Person,
+    attempt: &'a mut SuccessfulAttempt,
+    identified: UserState,
     progress: Progress,
 }
 
-impl Walk<'_> {
-    fn step(&self, alias: &str) -> Result<Step, Refusal> {
+impl FlowRun<'_> {
+    fn step(&self, alias: &str) -> Result<Step, FlowFailure> {
         // A scope that the client may not request was rejected earlier.
-        let asked = self.request.requested_scopes();
+        let requested = self.cx.requested_scopes();
         let scopes: Vec<&str> =
-            asked.iter().flat_map(GrantedScopes::iter).map(|scope| scope.name.as_str()).collect();
-        let credentials: Vec<&str> = self.person.credentials.iter().map(|held| held.kind.as_str()).collect();
-        let (realm, user) = (&*self.request.asked.realm, self.person.user.as_deref());
+            requested.iter().flat_map(GrantedScopes::iter).map(|scope| scope.name.as_str()).collect();
+        let credentials: Vec<&str> =
+            self.identified.credentials.iter().map(|held| held.kind.as_str()).collect();
+        let (realm, user) = (&*self.cx.req.realm, self.identified.user.as_deref());
         let facts = Facts {
             user,
             credentials: &credentials,
@@ -189,14 +193,14 @@ impl Walk<'_> {
     }
 
     /// Answers one step from the request's parameters and returns the credential type.
-    async fn ask(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
+    async fn answer_step(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
         if authenticator != Authenticator::DirectOtp {
-            self.attempt.settle(&self.request.oidc.core.sessions).await?;
+            self.attempt.settle(&self.cx.oidc.core.sessions).await?;
         }
         match authenticator {
             Authenticator::DirectUsername => self.username().await.map(|()| ""),
             Authenticator::DirectPassword => self.password().await.map(|()| credential_type::PASSWORD),
-            Authenticator::DirectOtp => self.code().await.map(|()| credential_type::OTP),
+            Authenticator::DirectOtp => self.verify_otp().await.map(|()| credential_type::OTP),
             other => {
                 tracing::warn!(?other, "the direct grant flow has a step that a token request cannot answer");
                 Err(GrantError::Credentials)
@@ -205,72 +209,74 @@ impl Walk<'_> {
     }
 
     async fn username(&mut self) -> Result<(), GrantError> {
-        let Redemption { oidc, asked, params, about, .. } = self.request;
+        let GrantContext { oidc, req, params, about, .. } = self.cx;
         let name = params.get("username").ok_or(GrantError::UsernameMissing)?;
-        name.clone_into(&mut self.person.name);
+        name.clone_into(&mut self.identified.name);
         // Unlike on a login page, whitespace is not trimmed: from a program it means another username.
         if name.trim() == name {
-            self.person.user = oidc.core.find_user(&asked.realm, name).await?;
+            self.identified.user = oidc.core.find_user(&req.realm, name).await?;
         }
-        if let Some(user) = &self.person.user {
+        if let Some(user) = &self.identified.user {
             // It is set only once, because a flow asks for the username once.
             let _ = about.set(user.user.id.clone());
-            self.person.credentials = oidc.core.credentials(&asked.realm.realm.id, &user.user.id).await?;
+            self.identified.credentials = oidc.core.credentials(&req.realm.id, &user.user.id).await?;
         }
         Ok(())
     }
 
     async fn password(&mut self) -> Result<(), GrantError> {
-        let Redemption { oidc, asked, params, .. } = self.request;
+        let GrantContext { oidc, req, params, .. } = self.cx;
         let password = Secret::new(params.get("password").unwrap_or_default());
-        let user = self.person.user.as_deref();
+        let user = self.identified.user.as_deref();
         match oidc
             .core
-            .check_password(&asked.realm, user, &self.person.name, password, &asked.ip())
+            .check_password(&req.realm, user, &self.identified.name, password, &req.ip())
             .await
             .map_err(unchecked)?
         {
-            Proof::Valid(attempt) => {
+            CredentialCheck::Valid(attempt) => {
                 *self.attempt = attempt;
                 // A disabled account is revealed only after a correct password.
-                if user.is_some_and(|user| self.request.is_eligible(user)) {
+                if user.is_some_and(|user| self.cx.is_eligible(user)) {
                     Ok(())
                 } else {
                     Err(GrantError::AccountDisabled)
                 }
             }
-            Proof::Invalid | Proof::Locked if user.is_some_and(|user| !self.request.is_eligible(user)) => {
+            CredentialCheck::Invalid | CredentialCheck::Locked
+                if user.is_some_and(|user| !self.cx.is_eligible(user)) =>
+            {
                 Err(GrantError::CredentialsOfDisabled)
             }
-            Proof::Invalid | Proof::Locked => Err(GrantError::Credentials),
+            CredentialCheck::Invalid | CredentialCheck::Locked => Err(GrantError::Credentials),
         }
     }
 
-    async fn code(&mut self) -> Result<(), GrantError> {
-        let Redemption { oidc, asked, .. } = self.request;
-        let code = otp(&self.request);
-        let Some(user) = self.person.user.as_deref() else {
-            oidc.core.reject_otp_of_unknown_user(&asked.realm, code, &asked.ip()).await?;
+    async fn verify_otp(&mut self) -> Result<(), GrantError> {
+        let GrantContext { oidc, req, .. } = self.cx;
+        let code = otp(&self.cx);
+        let Some(user) = self.identified.user.as_deref() else {
+            oidc.core.reject_otp_of_unknown_user(&req.realm, code, &req.ip()).await?;
             return Err(GrantError::Credentials);
         };
         let before = std::mem::take(self.attempt);
         match oidc
             .core
-            .check_otp(&asked.realm, user, (None, code), &asked.ip(), before)
+            .check_otp(&req.realm, user, (None, code), &req.ip(), before)
             .await
             .map_err(unchecked)?
         {
-            Proof::Valid(attempt) => {
+            CredentialCheck::Valid(attempt) => {
                 *self.attempt = attempt;
                 Ok(())
             }
-            Proof::Invalid | Proof::Locked => Err(GrantError::Credentials),
+            CredentialCheck::Invalid | CredentialCheck::Locked => Err(GrantError::Credentials),
         }
     }
 
     async fn finish(self, completion: &Completion) -> Result<Arc<UserRecord>, GrantError> {
-        let user = self.person.user.ok_or(GrantError::Credentials)?;
-        if !self.request.is_eligible(&user) {
+        let user = self.identified.user.ok_or(GrantError::Credentials)?;
+        if !self.cx.is_eligible(&user) {
             return Err(GrantError::AccountDisabled);
         }
         if completion.is_below(self.level) {
@@ -279,12 +285,12 @@ impl Walk<'_> {
         if let Some(alias) = user.user.required_actions.iter().find(|alias| Action::parse(alias).is_none()) {
             return Err(GrantError::ActionNotBuilt(alias.clone()));
         }
-        let policy = PasswordPolicy::of(self.request.asked.realm.realm.password_policy.as_deref());
+        let policy = PasswordPolicy::of(self.cx.req.realm.password_policy.as_deref());
         let has_expired = policy.expires_after_days().is_some()
             && policy
-                .has_expired(&self.person.credentials, self.request.oidc.core.sessions.view().await?.now());
+                .has_expired(&self.identified.credentials, self.cx.oidc.core.sessions.view().await?.now());
         let needs_page = !completion.enrolments.is_empty() || !completion.resets.is_empty();
-        if needs_page || is_incomplete(&self.request, &user, has_expired) {
+        if needs_page || is_incomplete(&self.cx, &user, has_expired) {
             return Err(GrantError::AccountIncomplete);
         }
         Ok(user)
@@ -292,33 +298,32 @@ impl Walk<'_> {
 }
 
 /// Whether a browser login would require an action first, which a direct grant cannot perform.
-fn is_incomplete(request: &Redemption<'_>, user: &UserRecord, has_expired: bool) -> bool {
-    let realm = &request.asked.realm;
+fn is_incomplete(cx: &GrantContext<'_>, user: &UserRecord, has_expired: bool) -> bool {
+    let realm = &cx.req.realm;
     let is_enabled =
         |alias: &str| realm.required_actions.iter().any(|action| action.alias == alias && action.enabled);
     // As in Keycloak, this includes actions that the realm has disabled.
     let is_due =
         !user.user.required_actions.is_empty() || (has_expired && is_enabled(action_id::UPDATE_PASSWORD));
     let is_unverified =
-        realm.realm.verify_email && !user.user.email_verified && is_enabled(action_id::VERIFY_EMAIL);
+        realm.verify_email && !user.user.email_verified && is_enabled(action_id::VERIFY_EMAIL);
     is_due
         || is_unverified
         || (is_enabled(action_id::VERIFY_PROFILE)
             && !federation::is_read_only(realm, &user.user)
-            && has_faults(request, user))
+            && has_faults(cx, user))
 }
 
-fn has_faults(request: &Redemption<'_>, user: &UserRecord) -> bool {
-    let realm = &request.asked.realm;
+fn has_faults(cx: &GrantContext<'_>, user: &UserRecord) -> bool {
+    let realm = &cx.req.realm;
     let values = user_profile::values_of(&user.user);
-    let scopes =
-        request.requested_scopes().map(|scopes| scopes.iter().map(|scope| scope.name.clone()).collect());
+    let scopes = cx.requested_scopes().map(|scopes| scopes.iter().map(|scope| scope.name.clone()).collect());
     let change = Change {
         editor: Editor::User,
         stored: Some(&values),
         submitted: &values,
-        username_editable: realm.realm.edit_username_allowed,
-        email_as_username: realm.realm.registration_email_as_username,
+        username_editable: realm.edit_username_allowed,
+        email_as_username: realm.registration_email_as_username,
         scopes: &scopes.unwrap_or_else(|_| Vec::new()),
     };
     realm.profile().check(&change).is_err()

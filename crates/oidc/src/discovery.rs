@@ -6,15 +6,15 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{ClientScope, scope_attribute};
-use keyraft_wire::oidc::discovery::{Discovery, Offer};
+use keyraft_wire::oidc::discovery::{Discovery, RealmMetadata};
 use serde::Deserialize;
 
 use crate::Oidc;
 use crate::acr;
-use crate::asked::Asked;
 use crate::cors::Cors;
 use crate::dpop;
-use crate::refusal::{Refusal, json};
+use crate::error_response::{ErrorResponse, json};
+use crate::realm_request::RealmRequest;
 use crate::session_iframe::NEVER_STORED;
 
 /// The path parameters of the root form.
@@ -24,36 +24,33 @@ pub(crate) struct RootPath {
 }
 
 /// Serves a realm's discovery document.
-pub(crate) async fn document(asked: Asked) -> Response {
+pub(crate) async fn document(req: RealmRequest) -> Response {
     let algorithms: Vec<&str> = Algorithm::ALL.iter().map(|algorithm| algorithm.as_str()).collect();
     let proofs = dpop::ALGORITHMS.map(Algorithm::as_str);
-    let acr_values = acr::known(&asked.realm.realm);
+    let acr_values = acr::known(&req.realm.settings);
     let acr_values: Vec<&str> = acr_values.iter().map(String::as_str).collect();
-    let scopes: Vec<&str> = asked
-        .realm
-        .scopes
-        .values()
-        .filter(|scope| is_listed(scope))
-        .map(|scope| scope.name.as_str())
-        .collect();
-    let backend = asked.origin.backchannel_issuer(&asked.realm.realm);
-    let document = Discovery::new(&Offer {
-        issuer: &asked.issuer,
-        frontend: &asked.issuer,
+    let scopes: Vec<&str> =
+        req.realm.scopes.values().filter(|scope| is_listed(scope)).map(|scope| scope.name.as_str()).collect();
+    let backend = req.origin.backchannel_issuer(&req.realm.settings);
+    let document = Discovery::new(&RealmMetadata {
+        issuer: &req.issuer,
+        frontend: &req.issuer,
         backend: &backend,
         signing: &algorithms,
         proofs: &proofs,
         acr_values: &acr_values,
         scopes: &scopes,
-        registration: asked.realm.realm.registration_allowed,
+        registration: req.realm.registration_allowed,
     });
     match serde_json::to_vec(&document) {
         Ok(body) => {
             let mut response = json(StatusCode::OK, body);
             response.headers_mut().insert(header::CACHE_CONTROL, NEVER_STORED);
-            Cors::public(&asked).open(response)
+            Cors::public(&req).open(response)
         }
-        Err(error) => Refusal::failure(&keyraft_core::Error::Internal(error.to_string())).into_response(),
+        Err(error) => {
+            ErrorResponse::failure(&keyraft_core::Error::Internal(error.to_string())).into_response()
+        }
     }
 }
 
@@ -62,12 +59,12 @@ pub(crate) async fn root(
     State(_): State<Oidc>,
     Path(path): Path<RootPath>,
     headers: HeaderMap,
-    asked: Asked,
+    req: RealmRequest,
 ) -> Response {
     if path.provider == "oauth-authorization-server" {
-        return document(asked).await;
+        return document(req).await;
     }
-    keyraft_web::failure::no_page(&headers, asked.id, "HTTP 404 Not Found")
+    keyraft_web::failure::no_page(&headers, req.id, "HTTP 404 Not Found")
 }
 
 /// Whether a scope is listed; it can opt out with an attribute.

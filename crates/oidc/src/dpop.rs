@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use url::Url;
 
 use crate::Oidc;
-use crate::asked::Asked;
+use crate::realm_request::RealmRequest;
 use crate::tokens::verify::Token;
 
 /// The lifetime of a proof, in seconds.
@@ -66,7 +66,7 @@ pub(crate) enum ProofError {
     Method,
     /// The proof is for another URL.
     #[error("DPoP HTTP URL mismatch")]
-    Address,
+    Uri,
     /// The proof has expired or is not valid yet.
     #[error("DPoP proof is not active")]
     NotActive,
@@ -92,18 +92,18 @@ pub(crate) enum ProofError {
 /// See [`ProofError`].
 pub(crate) async fn proof(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     method: &Method,
     endpoint: &str,
     token: Option<&str>,
 ) -> Result<Option<String>, ProofError> {
-    let addresses = || {
-        let backchannel = asked.origin.backchannel_issuer(&asked.realm.realm);
-        [asked.issuer.as_str(), &backchannel]
+    let urls = || {
+        let backchannel = req.origin.backchannel_issuer(&req.realm.settings);
+        [req.issuer.as_str(), &backchannel]
             .map(|issuer| format!("{issuer}/protocol/openid-connect/{endpoint}"))
             .into()
     };
-    proof_at(oidc, asked, method, addresses, token).await
+    proof_at(oidc, req, method, urls, token).await
 }
 
 /// Like [`proof`] for any resource of this server; `urls` are the resource's URLs.
@@ -113,12 +113,12 @@ pub(crate) async fn proof(
 /// See [`ProofError`].
 pub(crate) async fn proof_at(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     method: &Method,
-    addresses: impl FnOnce() -> Vec<String>,
+    urls: impl FnOnce() -> Vec<String>,
     token: Option<&str>,
 ) -> Result<Option<String>, ProofError> {
-    let Some(proof) = asked.header(HEADER).map_err(|_| ProofError::Malformed)? else { return Ok(None) };
+    let Some(proof) = req.header(HEADER).map_err(|_| ProofError::Malformed)? else { return Ok(None) };
     if proof.is_empty() {
         return Err(ProofError::Missing);
     }
@@ -133,8 +133,8 @@ pub(crate) async fn proof_at(
     if htm != method.as_str() {
         return Err(ProofError::Method);
     }
-    if !addresses().iter().any(|own| is_same(htu, own)) {
-        return Err(ProofError::Address);
+    if !urls().iter().any(|own| is_same(htu, own)) {
+        return Err(ProofError::Uri);
     }
     if issued > now + SKEW_SECS || issued < now - LIFETIME_SECS - SKEW_SECS {
         return Err(ProofError::NotActive);
@@ -145,7 +145,7 @@ pub(crate) async fn proof_at(
     }
     let key = OnceKey {
         kind: OnceKind::DpopProof,
-        realm: asked.realm.realm.id.clone(),
+        realm: req.realm.id.clone(),
         owner: thumbprint.clone(),
         id: digest::sha256(jti.as_bytes()),
     };
@@ -195,12 +195,12 @@ fn is_same(claimed: &str, own: &str) -> bool {
 /// See [`ProofError`].
 pub(crate) async fn check_holder(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     method: &Method,
     endpoint: &str,
     (token, presented): (&Token, &str),
 ) -> Result<(), ProofError> {
-    let proven = proof(oidc, asked, method, endpoint, Some(presented)).await?.ok_or(ProofError::Missing)?;
+    let proven = proof(oidc, req, method, endpoint, Some(presented)).await?.ok_or(ProofError::Missing)?;
     if token.key() == Some(&proven) { Ok(()) } else { Err(ProofError::OtherKey) }
 }
 
@@ -222,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proof_is_for_one_address_however_it_is_spelt() {
+    fn proof_url_matches_after_normalization() {
         let own = "https://id.test/realms/a/protocol/openid-connect/token";
 
         for same in [own, "HTTPS://ID.test:443/realms/a/protocol/openid-connect/token?x=1#y"] {
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_example_of_rfc_9449_is_signed_by_the_key_in_it() {
+    fn rfc_9449_example_proof_verifies() {
         // Section 4.1.
         let proof = concat!(
             "eyJ0eXAiOiJkcG9wK2p3dCIsImFsZyI6IkVTMjU2IiwiandrIjp7Imt0eSI6IkVDIiwieCI6Imw4dEZyaHgtMzR0VjNoUklDUkRZOXpDa0RscEJoRjQyVVFVZldWQVdCR",

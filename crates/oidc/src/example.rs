@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{handle, session::Notes};
-use keyraft_core::{ClientView, Error, RealmView, UserRecord, limits};
+use keyraft_core::{ClientView, Error, RealmView, UserRecord, realm::limits};
 use keyraft_crypto::random;
 use serde_json::Value;
 
 use crate::Oidc;
-use crate::tokens::{AccessTokenType, GrantedScopes, Hashes, Moment, Subject, TokenBuilder};
+use crate::tokens::{AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder};
 
 /// The kind of example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub enum Example {
 
 /// The user and client of an example.
 #[derive(Clone, Copy, Debug)]
-pub struct Case<'a> {
+pub struct ExampleRequest<'a> {
     /// The realm.
     pub realm: &'a Arc<RealmView>,
     /// The realm's issuer.
@@ -44,14 +44,14 @@ pub struct Case<'a> {
 /// # Errors
 ///
 /// [`Error::Unavailable`]; [`Error::Internal`] when claims do not serialise.
-pub async fn example(oidc: &Oidc, case: Case<'_>, kind: Example) -> Result<Value, Error> {
-    let Case { realm, client, user, .. } = case;
+pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Value, Error> {
+    let ExampleRequest { realm, client, user, .. } = case;
     let scopes = GrantedScopes::of(realm, client, case.scope).permitted(realm, user);
     let is_offline = scopes.is_offline();
     let subject = Subject::gather(oidc.sources(), realm, client, user, scopes).await?;
     let now = oidc.core.sessions.view().await?.now();
-    let (sid, notes) = (handle::new_sid(&realm.realm.id, &user.user.id), Notes::new());
-    let moment = Moment {
+    let (sid, notes) = (handle::new_sid(&realm.id, &user.user.id), Notes::new());
+    let moment = RequestValues {
         issuer: case.issuer,
         base_url: case.base_url,
         sid: Some(&sid),
@@ -62,7 +62,7 @@ pub async fn example(oidc: &Oidc, case: Case<'_>, kind: Example) -> Result<Value
     };
     let builder = TokenBuilder::new(subject.context(moment));
     let visible = subject.scopes().visible();
-    let end = limits::access_token_end(&realm.realm, &client.client, None, now);
+    let end = limits::access_token_end(&realm.settings, &client.client, None, now);
     let kind_of_token = AccessTokenType { session: if is_offline { "of" } else { "on" }, grant: "na" };
     let claims = match kind {
         Example::AccessToken => {

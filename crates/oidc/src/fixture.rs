@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use keyraft_core::group_index::Groups;
-use keyraft_core::keys::KeyRing;
-use keyraft_core::role_index::Roles;
+use keyraft_core::realm::group_index::Groups;
+use keyraft_core::realm::keys::KeyRing;
+use keyraft_core::realm::role_index::Roles;
 use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Client, ClientScope, Group, ProtocolMapper, Realm, Role, RoleId, User};
 use serde_json::{Value, json};
@@ -144,7 +144,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
     let mut staff = Group { id: "staff".into(), name: "staff".into(), ..Group::default() };
     staff.attributes.insert("nickname".into(), vec!["crew".into()]);
     Arc::new(RealmView {
-        realm: Arc::new(Realm { id: "r".into(), realm: "tok".into(), enabled: true, ..Realm::default() }),
+        settings: Arc::new(Realm { id: "r".into(), name: "tok".into(), enabled: true, ..Realm::default() }),
         ver: 1,
         flows: Vec::new(),
         configs: Vec::new(),
@@ -155,8 +155,8 @@ pub(crate) fn realm() -> Arc<RealmView> {
         optional_scopes: Vec::new(),
         roles: Roles::new(roles()),
         groups: Groups::new(vec![staff]),
-        organization_groups: keyraft_core::group_index::Groups::default(),
-        organizations: keyraft_core::organization_index::Organizations::default(),
+        organization_groups: keyraft_core::realm::group_index::Groups::default(),
+        organizations: keyraft_core::realm::organization_index::Organizations::default(),
         organization_scopes: Vec::new(),
         keys: KeyRing::default(),
         profile: std::sync::OnceLock::new(),

@@ -11,24 +11,24 @@ pub mod token_exchange;
 use std::sync::{Arc, OnceLock};
 
 use http::StatusCode;
-use keyraft_core::{ClientView, UserRecord, eligibility};
+use keyraft_core::{ClientView, UserRecord, auth::eligibility};
 use keyraft_model::UserId;
 pub use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::Oidc;
-use crate::asked::Asked;
-use crate::refusal::Refusal;
+use crate::error_response::ErrorResponse;
+use crate::realm_request::RealmRequest;
 use crate::tokens::{GrantedScopes, InvalidScope};
 use token_exchange::ExchangeError;
 
 /// The input of a grant: an authenticated client and its request.
 #[derive(Clone, Copy, Debug)]
-pub struct Redemption<'a> {
+pub struct GrantContext<'a> {
     /// The OpenID Connect service.
     pub oidc: &'a Oidc,
     /// The realm and the HTTP request.
-    pub asked: &'a Asked,
+    pub req: &'a RealmRequest,
     /// The authenticated client.
     pub client: &'a Arc<ClientView>,
     /// The request's parameters.
@@ -154,7 +154,7 @@ pub enum GrantError {
 
 impl GrantError {
     /// Returns the error response: RFC 6749 section 5.2, with Keycloak's statuses.
-    pub fn refusal(&self) -> Refusal {
+    pub fn error_response(&self) -> ErrorResponse {
         let code = match self {
             Self::CodeMissing
             | Self::CodeWithoutProof
@@ -204,8 +204,8 @@ impl GrantError {
             Self::ConsentRequired => ErrorCode::InvalidClient,
             Self::OfflineNotAllowed => ErrorCode::NotAllowed,
             Self::ConsentGone | Self::Scope(_) => ErrorCode::InvalidScope,
-            Self::Exchange(error) => return error.refusal(),
-            Self::Failure(error) => return Refusal::failure(error),
+            Self::Exchange(error) => return error.error_response(),
+            Self::Failure(error) => return ErrorResponse::failure(error),
         };
         let status = match self {
             Self::UsernameMissing
@@ -215,29 +215,29 @@ impl GrantError {
             | Self::ServiceAccountDisabled(_) => StatusCode::UNAUTHORIZED,
             _ => StatusCode::BAD_REQUEST,
         };
-        Refusal::new(status, code, self.to_string())
+        ErrorResponse::new(status, code, self.to_string())
     }
 }
 
-impl<'a> Redemption<'a> {
+impl<'a> GrantContext<'a> {
     /// Returns the requested scopes, if the client may request them.
     ///
     /// # Errors
     ///
     /// See [`InvalidScope`].
     pub fn requested_scopes(&self) -> Result<GrantedScopes<'a>, InvalidScope> {
-        GrantedScopes::request(&self.asked.realm, self.client, self.params.standard("scope"))
+        GrantedScopes::request(&self.req.realm, self.client, self.params.standard("scope"))
     }
 
     /// Returns the user with this id, if they may get tokens.
     async fn enabled_user(&self, id: &keyraft_model::UserId) -> Result<Arc<UserRecord>, GrantError> {
-        let user = self.oidc.core.user(&self.asked.realm, id).await?;
+        let user = self.oidc.core.user(&self.req.realm, id).await?;
         user.filter(|user| self.is_eligible(user)).ok_or(GrantError::UserDisabled)
     }
 
     /// Whether this client may get tokens for the user now. Each grant has its own error for a refusal.
     pub(crate) fn is_eligible(&self, user: &UserRecord) -> bool {
-        eligibility::check(&self.asked.realm, self.client, user)
+        eligibility::check(&self.req.realm, self.client, user)
             .inspect_err(|cause| tracing::debug!(%cause, "grant refused"))
             .is_ok()
     }

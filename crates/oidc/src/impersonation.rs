@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    actor::{Actor, Principal},
+    admin::actor::{Actor, Principal},
 };
 use keyraft_login::identity;
 use keyraft_web::{CookieJar, RequestOrigin};
@@ -20,7 +20,7 @@ pub async fn sign_in(
     origin: &RequestOrigin,
     cookies: &mut CookieJar,
 ) -> Result<(), Error> {
-    let issuer = origin.issuer(&realm.realm);
+    let issuer = origin.issuer(&realm.settings);
     let current = identity::find(&oidc.core, realm, &issuer, cookies).await?;
     let current = current.as_ref().map(|identity| identity.session.sid.as_str());
     let (session, now) = oidc.core.impersonate(actor, realm, user, principal, current).await?;

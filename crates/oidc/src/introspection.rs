@@ -13,8 +13,8 @@ use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::{View, session::Notes};
 use keyraft_core::{
     ClientView,
-    client_policies::{self, Violation},
-    eligibility,
+    auth::eligibility,
+    realm::client_policies::{self, Violation},
 };
 use keyraft_model::{Event, EventType, client_attribute};
 use keyraft_web::Form;
@@ -25,25 +25,25 @@ use keyraft_wire::{
 
 use crate::{
     Oidc,
-    asked::Asked,
     client_auth::{self, ClientAuthError},
     client_policies::PolicyCheck,
-    live::{self, Dead, Live},
+    error_response::{ErrorResponse, json},
+    events::event,
+    live::{self, ActiveToken, Inactive},
     mappers::{self, Target},
     notes,
-    refusal::{Refusal, json},
+    realm_request::RealmRequest,
     tokens::{
-        GrantedScopes, Moment, Subject, Use, sign,
+        GrantedScopes, RequestValues, Subject, Use, sign,
         verify::{Kind, Token},
     },
-    told::event,
 };
 
 /// An error of the introspection endpoint.
 #[derive(Debug, thiserror::Error)]
 enum IntrospectionError {
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     #[error("realm is disabled")]
     RealmDisabled,
     #[error(transparent)]
@@ -63,16 +63,18 @@ enum IntrospectionError {
 }
 
 impl IntrospectionError {
-    fn refusal(&self) -> Refusal {
+    fn error_response(&self) -> ErrorResponse {
         match self {
-            Self::Plain => Refusal::https_required(),
-            Self::RealmDisabled => Refusal::realm_disabled(),
+            Self::HttpsRequired => ErrorResponse::https_required(),
+            Self::RealmDisabled => ErrorResponse::realm_disabled(),
             // This endpoint has its own error for wrong client credentials.
-            Self::Client(ClientAuthError::WrongProof | ClientAuthError::WrongMethod(_)) => Refusal::new(
-                StatusCode::UNAUTHORIZED,
-                ErrorCode::InvalidClient,
-                "Client authentication failed.",
-            ),
+            Self::Client(ClientAuthError::WrongCredentials | ClientAuthError::WrongMethod(_)) => {
+                ErrorResponse::new(
+                    StatusCode::UNAUTHORIZED,
+                    ErrorCode::InvalidClient,
+                    "Client authentication failed.",
+                )
+            }
             Self::Client(
                 error @ (ClientAuthError::NoClient
                 | ClientAuthError::Disabled
@@ -81,14 +83,14 @@ impl IntrospectionError {
                 | ClientAuthError::WrongProtocol
                 | ClientAuthError::Assertion(_)
                 | ClientAuthError::Failure(_)),
-            ) => error.refusal(),
+            ) => error.error_response(),
             Self::PublicClient => {
-                Refusal::new(StatusCode::FORBIDDEN, ErrorCode::InvalidRequest, "Client not allowed.")
+                ErrorResponse::new(StatusCode::FORBIDDEN, ErrorCode::InvalidRequest, "Client not allowed.")
             }
             Self::Duplicated | Self::NoToken | Self::TokenType | Self::Policy(_) => {
-                Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string())
+                ErrorResponse::bad_request(ErrorCode::InvalidRequest, self.to_string())
             }
-            Self::Failure(error) => Refusal::failure(error),
+            Self::Failure(error) => ErrorResponse::failure(error),
         }
     }
 }
@@ -97,28 +99,33 @@ const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
 const INACTIVE: &str = r#"{"active":false}"#;
 
 /// Handles an introspection request.
-pub(crate) async fn introspect(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
+pub(crate) async fn introspect(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
     let params = Params::new(form.into_pairs());
-    let answer = answer(&oidc, &asked, &params).await;
-    tell(&oidc, &asked, &params, &answer);
+    let answer = answer(&oidc, &req, &params).await;
+    emit_event(&oidc, &req, &params, &answer);
     match answer {
         Ok(body) => {
             let mut response = json(StatusCode::OK, body.unwrap_or_else(|| INACTIVE.into()));
             response.headers_mut().insert(header::CACHE_CONTROL, NO_CACHE);
             response
         }
-        Err(error) => error.refusal().into_response(),
+        Err(error) => error.error_response().into_response(),
     }
 }
 
 /// Emits the event only if something consumes it, because these events outnumber all others.
-fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<u8>>, IntrospectionError>) {
+fn emit_event(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    params: &Params,
+    answer: &Result<Option<Vec<u8>>, IntrospectionError>,
+) {
     let error = match answer {
         Err(IntrospectionError::Policy(violation)) => {
-            let client_id = client_auth::named(asked, params);
+            let client_id = client_auth::claimed_client_id(req, params);
             return crate::client_policies::emit(
                 oidc,
-                asked,
+                req,
                 EventType::IntrospectTokenError,
                 client_id.as_deref(),
                 violation,
@@ -126,26 +133,31 @@ fn tell(oidc: &Oidc, asked: &Asked, params: &Params, answer: &Result<Option<Vec<
         }
         Ok(Some(_)) => None,
         Ok(None) => Some("invalid_token".to_owned()),
-        Err(IntrospectionError::Client(error)) => Some(error.word()),
+        Err(IntrospectionError::Client(error)) => Some(error.event_error()),
         Err(
             IntrospectionError::PublicClient | IntrospectionError::Duplicated | IntrospectionError::NoToken,
         ) => Some("invalid_request".to_owned()),
         Err(error) => Some(error.to_string()),
     };
     let kind = if error.is_some() { EventType::IntrospectTokenError } else { EventType::IntrospectToken };
-    let event = || Event { error, ..event(asked, kind, client_auth::named(asked, params).as_deref()) };
-    oidc.core.events.passed(&asked.realm.realm, kind, event);
+    let event =
+        || Event { error, ..event(req, kind, client_auth::claimed_client_id(req, params).as_deref()) };
+    oidc.core.events.passed(&req.realm.settings, kind, event);
 }
 
 /// Returns the response body; `None` if the token is not active, at all or for this client.
-async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Vec<u8>>, IntrospectionError> {
-    if !asked.is_secure_enough() {
-        return Err(IntrospectionError::Plain);
+async fn answer(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    params: &Params,
+) -> Result<Option<Vec<u8>>, IntrospectionError> {
+    if !req.is_secure_enough() {
+        return Err(IntrospectionError::HttpsRequired);
     }
-    if eligibility::check_realm(&asked.realm).is_err() {
+    if eligibility::check_realm(&req.realm).is_err() {
         return Err(IntrospectionError::RealmDisabled);
     }
-    let client = client_auth::authenticate(oidc, asked, params).await?;
+    let client = client_auth::authenticate(oidc, req, params).await?;
     if client.client.public_client {
         return Err(IntrospectionError::PublicClient);
     }
@@ -160,37 +172,41 @@ async fn answer(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Option<Ve
         Some("requesting_party_token") => &[],
         Some(_) => return Err(IntrospectionError::TokenType),
     };
-    PolicyCheck::new(asked, &client.client, params).run(client_policies::Event::Introspection, None)?;
+    PolicyCheck::new(req, &client.client, params).run(client_policies::Event::Introspection, None)?;
     let is_hinted = kinds.len() == 1;
     let view = oidc.core.sessions.view().await?;
     let mut found = kinds.iter().filter_map(|kind| {
-        oidc.signatures.verify(*kind, &asked.realm, &asked.issuer, presented, view.now()).ok()
+        oidc.signatures.verify(*kind, &req.realm, &req.issuer, presented, view.now()).ok()
     });
     let Some(token) = found.next() else { return Ok(None) };
-    let live = match live::check(oidc, &asked.realm, &view, &token).await {
+    let live = match live::check(oidc, &req.realm, &view, &token).await {
         Ok(live) => live,
-        Err(Dead::Failure(error)) => return Err(error.into()),
+        Err(Inactive::Failure(error)) => return Err(error.into()),
         Err(
-            Dead::Revoked | Dead::RealmDisabled | Dead::ClientDisabled | Dead::UserDisabled | Dead::NoSession,
+            Inactive::Revoked
+            | Inactive::RealmDisabled
+            | Inactive::ClientDisabled
+            | Inactive::UserDisabled
+            | Inactive::NoSession,
         ) => return Ok(None),
     };
-    let question = Question { oidc, asked, client: &client, token: &token, live: &live, view: &view };
+    let question = Introspection { oidc, req, client: &client, token: &token, live: &live, view: &view };
     Ok(question.answer(is_hinted).await?)
 }
 
-struct Question<'a> {
+struct Introspection<'a> {
     oidc: &'a Oidc,
-    asked: &'a Asked,
+    req: &'a RealmRequest,
     client: &'a Arc<ClientView>,
     token: &'a Token,
-    live: &'a Live,
+    live: &'a ActiveToken,
     view: &'a View,
 }
 
-impl Question<'_> {
+impl Introspection<'_> {
     /// Whether a refresh token has reached the realm's reuse limit.
     fn is_spent(&self) -> bool {
-        let (realm, jti) = (&self.asked.realm.realm, self.token.text("jti").unwrap_or_default());
+        let (realm, jti) = (&self.req.realm.settings, self.token.text("jti").unwrap_or_default());
         let held =
             self.live.session.as_ref().and_then(|session| session.clients.get(&self.live.client.client.id));
         let chain = held.and_then(|held| held.chains.get(self.token.text("reuse_id").unwrap_or(jti)));
@@ -205,25 +221,25 @@ impl Question<'_> {
         }
         // Checked separately, because an access token's `scope` may omit it.
         let may_be_offline = || {
-            GrantedScopes::of(&self.asked.realm, &self.live.client, Some("offline_access"))
-                .permitted(&self.asked.realm, &self.live.user)
+            GrantedScopes::of(&self.req.realm, &self.live.client, Some("offline_access"))
+                .permitted(&self.req.realm, &self.live.user)
                 .is_offline()
         };
         let scope = self.token.text("scope").unwrap_or_default();
-        let scopes = GrantedScopes::of(&self.asked.realm, &self.live.client, Some(scope));
-        let scopes = scopes.permitted(&self.asked.realm, &self.live.user);
+        let scopes = GrantedScopes::of(&self.req.realm, &self.live.client, Some(scope));
+        let scopes = scopes.permitted(&self.req.realm, &self.live.user);
         if self.token.is_offline() && !self.token.is_guest() && !may_be_offline() {
             return Ok(None);
         }
-        let realm = &self.asked.realm;
+        let realm = &self.req.realm;
         let subject =
             Subject::gather(self.oidc.sources(), realm, &self.live.client, &self.live.user, scopes).await?;
         let none = Notes::new();
         let session = self.live.session.as_deref();
         let held = session.and_then(|session| session.clients.get(&self.live.client.client.id));
-        let context = subject.context(Moment {
-            issuer: &self.asked.issuer,
-            base_url: self.asked.base_url(),
+        let context = subject.context(RequestValues {
+            issuer: &self.req.issuer,
+            base_url: self.req.base_url(),
             sid: self.token.text("sid"),
             session_notes: session.map_or(&none, |session| &session.notes),
             acr: held.and_then(|held| held.notes.get(notes::ACR)).map_or(Some("1"), |acr| Some(acr)),
@@ -232,7 +248,7 @@ impl Question<'_> {
         });
         let mut claims = self.claims();
         mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
-        self.keep_narrow(&mut claims);
+        self.restrict_audience(&mut claims);
         let is_addressed = is_refresh_token
             || self.client.client.is_attribute(client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK)
             || self.is_for_client(&claims);
@@ -258,7 +274,7 @@ impl Question<'_> {
 
     /// Removes the audiences that an exchange excluded, and their roles, because a gateway that introspects for others
     /// trusts `aud`.
-    fn keep_narrow(&self, mapped: &mut Claims<'_>) {
+    fn restrict_audience(&self, mapped: &mut Claims<'_>) {
         let named = self.token.texts("aud");
         if !self.token.is_exchanged() || self.token.is_lightweight() || named.is_empty() {
             return;
@@ -294,7 +310,7 @@ impl Question<'_> {
     /// Whether the client may and does request the claims as a signed JWT too.
     fn wants_jwt(&self) -> bool {
         let may = self.client.client.is_attribute(client_attribute::INTROSPECTION_JWT_CLAIM_ENABLED);
-        let accept = self.asked.headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
+        let accept = self.req.headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
         may && accept.flat_map(|line| line.split(',')).any(|kind| kind.trim() == "application/jwt")
     }
 

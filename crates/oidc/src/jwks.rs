@@ -5,22 +5,22 @@ use http::{HeaderValue, StatusCode, header};
 use keyraft_crypto::keys::Algorithm;
 
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::cors::Cors;
-use crate::refusal::json;
+use crate::error_response::json;
+use crate::realm_request::RealmRequest;
 
 /// Serves the public key set. It always contains the key that signs the realm's next token, so a client that caches it
 /// does not reject that token.
-pub(crate) async fn certs(State(oidc): State<Oidc>, asked: Asked) -> Response {
-    let algorithm = asked.realm.realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
-    let keys = match oidc.core.with_signing_key(&asked.realm, algorithm).await {
+pub(crate) async fn certs(State(oidc): State<Oidc>, req: RealmRequest) -> Response {
+    let algorithm = req.realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
+    let keys = match oidc.core.with_signing_key(&req.realm, algorithm).await {
         Ok(realm) => realm.keys.key_set(),
         Err(error) => {
-            tracing::warn!(%error, realm = %asked.realm.realm.realm, "the realm has no active signing key");
-            asked.realm.keys.key_set()
+            tracing::warn!(%error, realm = %req.realm.name, "the realm has no active signing key");
+            req.realm.keys.key_set()
         }
     };
     let mut response = json(StatusCode::OK, keys);
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    Cors::public(&asked).open(response)
+    Cors::public(&req).open(response)
 }

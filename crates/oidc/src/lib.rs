@@ -5,7 +5,6 @@
 //! ([`tokens::verify`]). This crate contains no SQL or Raft code, and leaves user authentication to `login`.
 
 mod acr;
-pub mod asked;
 mod audience;
 pub mod authorize;
 mod backchannel;
@@ -21,6 +20,8 @@ pub(crate) mod device;
 mod direct_grant;
 mod discovery;
 mod dpop;
+mod error_response;
+mod events;
 pub mod example;
 #[cfg(test)]
 mod fixture;
@@ -36,7 +37,7 @@ mod pages;
 mod par;
 mod protection;
 mod realm_info;
-mod refusal;
+pub mod realm_request;
 mod revocation;
 mod router;
 mod session_iframe;
@@ -44,7 +45,6 @@ mod session_iframe;
 mod tests;
 mod token;
 pub mod tokens;
-mod told;
 mod unbuilt;
 mod userinfo;
 
@@ -69,10 +69,10 @@ const MAX_SERVICE_ACCOUNTS: usize = 10_000;
 
 /// The state that the endpoints share: one per server, and cheap to clone.
 #[derive(Clone)]
-pub struct Oidc(Arc<Parts>);
+pub struct Oidc(Arc<Services>);
 
 /// See [`Oidc`].
-pub struct Parts {
+pub struct Services {
     /// The operations on identities.
     pub core: Core,
     /// The login service.
@@ -89,7 +89,7 @@ pub struct Parts {
 impl Oidc {
     /// Creates the service. `login` must use the [`OpenIdConnect`] protocol.
     pub fn new(core: Core, login: Login) -> Self {
-        Self(Arc::new(Parts {
+        Self(Arc::new(Services {
             core,
             login,
             plans: Plans::default(),
@@ -106,7 +106,7 @@ impl Oidc {
         realm: &RealmView,
         client: &ClientUuid,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        let key = (realm.realm.id.clone(), client.clone());
+        let key = (realm.id.clone(), client.clone());
         if let Some(id) = self.service_accounts.get(&key)
             && let Some(user) = self.core.user(realm, &id).await?
             && user.user.service_account_client.as_ref() == Some(client)
@@ -121,7 +121,7 @@ impl Oidc {
     }
 }
 
-impl Parts {
+impl Services {
     /// Returns the dependencies for building tokens.
     pub(crate) fn sources(&self) -> Sources<'_> {
         Sources { core: &self.core, plans: &self.plans }
@@ -129,9 +129,9 @@ impl Parts {
 }
 
 impl Deref for Oidc {
-    type Target = Parts;
+    type Target = Services;
 
-    fn deref(&self) -> &Parts {
+    fn deref(&self) -> &Services {
         &self.0
     }
 }

@@ -8,9 +8,12 @@ use std::sync::Arc;
 
 use keyraft_cluster::View;
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::eligibility::{self, Ineligible};
+use keyraft_core::auth::eligibility::{self, Ineligible};
 use keyraft_core::{
-    ClientView, Error, RealmView, UserRecord, consent_screen, limits, mappers::pairwise, sessions,
+    ClientView, Error, RealmView, UserRecord,
+    admin::mappers::pairwise,
+    auth::{consent_screen, sessions},
+    realm::limits,
 };
 use keyraft_model::UserId;
 
@@ -21,7 +24,7 @@ use crate::tokens::verify::Token;
 
 /// The client, user and session of a valid token.
 #[derive(Clone, Debug)]
-pub(crate) struct Live {
+pub(crate) struct ActiveToken {
     /// The client that the token was issued to.
     pub client: Arc<ClientView>,
     /// The token's user.
@@ -32,7 +35,7 @@ pub(crate) struct Live {
 
 /// The reason why a token is no longer valid. The messages are sent in `WWW-Authenticate`.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Dead {
+pub(crate) enum Inactive {
     /// The token is revoked, predates a `notBefore`, belongs to a deleted client or is no longer covered by consent.
     #[error("Token verification failed")]
     Revoked,
@@ -53,7 +56,7 @@ pub(crate) enum Dead {
     Failure(#[from] Error),
 }
 
-impl From<Ineligible> for Dead {
+impl From<Ineligible> for Inactive {
     fn from(cause: Ineligible) -> Self {
         tracing::debug!(%cause, "token rejected");
         match cause {
@@ -71,19 +74,19 @@ impl From<Ineligible> for Dead {
 ///
 /// # Errors
 ///
-/// See [`Dead`].
+/// See [`Inactive`].
 pub(crate) async fn check(
     oidc: &Oidc,
     realm: &Arc<RealmView>,
     view: &View,
     token: &Token,
-) -> Result<Live, Dead> {
-    let azp = token.text("azp").ok_or(Dead::Revoked)?;
-    let client = oidc.core.client(realm, azp).await?.ok_or(Dead::Revoked)?;
+) -> Result<ActiveToken, Inactive> {
+    let azp = token.text("azp").ok_or(Inactive::Revoked)?;
+    let client = oidc.core.client(realm, azp).await?.ok_or(Inactive::Revoked)?;
     eligibility::check_client(realm, &client)?;
-    let jti = token.text("jti").ok_or(Dead::Revoked)?;
-    if is_of_lost_epoch(view, token) || view.is_revoked(&realm.realm.id, jti) {
-        return Err(Dead::Revoked);
+    let jti = token.text("jti").ok_or(Inactive::Revoked)?;
+    if is_of_lost_epoch(view, token) || view.is_revoked(&realm.id, jti) {
+        return Err(Inactive::Revoked);
     }
     let (user, session) = match token.text("sid") {
         Some(sid) => {
@@ -97,17 +100,17 @@ pub(crate) async fn check(
         }
         None => (own_account(oidc, realm, &client, token).await?, None),
     };
-    let user = user.ok_or(Dead::UserDisabled)?;
+    let user = user.ok_or(Inactive::UserDisabled)?;
     eligibility::check_user(realm, &user)?;
     // An exchanged token of a service account must not outlive the account's own client.
     if let Some(owner) = user.user.service_account_client.as_ref().filter(|id| **id != client.client.id) {
-        let owner = oidc.core.client_by_id(realm, owner).await?.ok_or(Dead::Revoked)?;
+        let owner = oidc.core.client_by_id(realm, owner).await?.ok_or(Inactive::Revoked)?;
         eligibility::check_client(realm, &owner)?;
     }
     if token.issued() < not_before(realm, &client, &user) || !has_consent(realm, &client, &user, token) {
-        return Err(Dead::Revoked);
+        return Err(Inactive::Revoked);
     }
-    Ok(Live { client, user, session })
+    Ok(ActiveToken { client, user, session })
 }
 
 /// Whether the user's consent still covers the token.
@@ -118,15 +121,15 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
     if !client.client.consent_required || user.user.service_account_client.is_some() {
         return true;
     }
-    let given = user.consents.iter().find(|consent| consent.client == client.client.id);
+    let stored_consent = user.consents.iter().find(|consent| consent.client == client.client.id);
     let scopes = GrantedScopes::of(realm, client, token.text("scope"));
     // A default scope that was added later is not in the token, so it needs no consent yet.
     let words = token.text("scope").unwrap_or_default().split(' ');
     let is_named =
         |name: &str| words.clone().any(|word| word == name || word.split(':').next() == Some(name));
     let granted = scopes.iter().filter(|scope| !scope.is_in_token_scope() || is_named(&scope.name));
-    let asked = consent_screen::asked_for(realm, &client.client, user, granted);
-    (given.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&asked, given)
+    let items = consent_screen::asked_for(realm, &client.client, user, granted);
+    (stored_consent.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&items, stored_consent)
 }
 
 /// Returns the token's session, whose client session must predate the token.
@@ -135,7 +138,7 @@ async fn find(
     realm: &RealmView,
     view: &View,
     (client, token, sid): (&ClientView, &Token, &str),
-) -> Result<Arc<UserSession>, Dead> {
+) -> Result<Arc<UserSession>, Inactive> {
     // An ID token does not say which of the two sessions of its `sid` it came with.
     let kinds: &[Kind] = match token.text("typ") {
         _ if token.is_offline() => &[Kind::Offline],
@@ -153,14 +156,14 @@ async fn find(
             break;
         }
     }
-    let session = session.ok_or(Dead::NoSession)?;
+    let session = session.ok_or(Inactive::NoSession)?;
     if token.is_guest() {
         let is_of_it = token.issued() >= session.started.secs();
-        return if is_of_it { Ok(session) } else { Err(Dead::NoSession) };
+        return if is_of_it { Ok(session) } else { Err(Inactive::NoSession) };
     }
-    let held = session.clients.get(&client.client.id).ok_or(Dead::NoSession)?;
-    let is_alive = view.now() < limits::client_session_end(&realm.realm, &client.client, &session, held);
-    if is_alive && token.issued() >= held.started.secs() { Ok(session) } else { Err(Dead::NoSession) }
+    let held = session.clients.get(&client.client.id).ok_or(Inactive::NoSession)?;
+    let is_alive = view.now() < limits::client_session_end(&realm.settings, &client.client, &session, held);
+    if is_alive && token.issued() >= held.started.secs() { Ok(session) } else { Err(Inactive::NoSession) }
 }
 
 /// Whether the token predates the current epoch, so that its revocation may have been lost with the old log. The client
@@ -176,9 +179,9 @@ async fn own_account(
     realm: &RealmView,
     client: &ClientView,
     token: &Token,
-) -> Result<Option<Arc<UserRecord>>, Dead> {
+) -> Result<Option<Arc<UserRecord>>, Inactive> {
     if !client.client.service_accounts_enabled || client.client.public_client {
-        return Err(Dead::NoSession);
+        return Err(Inactive::NoSession);
     }
     let user = oidc.service_account(realm, &client.client.id).await?;
     let is_his = |user: &Arc<UserRecord>| match token.text("sub") {

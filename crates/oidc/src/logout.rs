@@ -24,11 +24,11 @@ use keyraft_wire::oauth::{ErrorCode, Params, RedirectUris, redirect_uri};
 
 use crate::{
     Oidc,
-    asked::Asked,
-    pages::{self, Sentence},
-    refusal::Refusal,
+    error_response::ErrorResponse,
+    events::{details, event},
+    pages::{self, ErrorMessage},
+    realm_request::RealmRequest,
     tokens::verify::{Kind, Token},
-    told::{details, event},
 };
 
 pub(crate) use confirm::{confirm, confirm_directly};
@@ -47,32 +47,32 @@ enum LogoutError {
     #[error("the logout confirmation has expired or belongs to another session")]
     NotConfirmed,
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
 
 impl LogoutError {
-    fn respond(&self, asked: &Asked, query: &Fields) -> Response {
+    fn respond(&self, req: &RealmRequest, query: &Fields) -> Response {
         let sentence = match self {
-            Self::HintMissing => Sentence::about("missingParameterMessage", "id_token_hint"),
+            Self::HintMissing => ErrorMessage::about("missingParameterMessage", "id_token_hint"),
             Self::HintInvalid | Self::HintOfOther => {
-                Sentence::about("invalidParameterMessage", "id_token_hint")
+                ErrorMessage::about("invalidParameterMessage", "id_token_hint")
             }
-            Self::RedirectUri { .. } => Sentence::bad_request("invalidRedirectUriMessage"),
-            Self::NotConfirmed => Sentence::bad_request("logoutFailed"),
-            Self::Plain => {
-                Sentence { status: StatusCode::FORBIDDEN, key: "httpsRequiredMessage", argument: "" }
+            Self::RedirectUri { .. } => ErrorMessage::bad_request("invalidRedirectUriMessage"),
+            Self::NotConfirmed => ErrorMessage::bad_request("logoutFailed"),
+            Self::HttpsRequired => {
+                ErrorMessage { status: StatusCode::FORBIDDEN, key: "httpsRequiredMessage", argument: "" }
             }
-            Self::Failure(error) => return pages::failure(asked, query, error),
+            Self::Failure(error) => return pages::failure(req, query, error),
         };
-        pages::error(asked, query, sentence)
+        pages::error(req, query, sentence)
     }
 
     /// Emits the error event.
-    fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params) {
+    fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params) {
         let client_id = params.standard("client_id");
-        let (word, client_id, detail) = match self {
+        let (error_name, client_id, detail) = match self {
             Self::HintMissing => ("invalid_request", None, ("reason", HINT_MISSING)),
             Self::HintInvalid => ("invalid_token", client_id, ("reason", "Invalid IDToken")),
             Self::HintOfOther => ("invalid_token", client_id, ("reason", HINT_OF_OTHER)),
@@ -80,10 +80,10 @@ impl LogoutError {
                 let uri = params.standard("post_logout_redirect_uri").unwrap_or_default();
                 ("invalid_redirect_uri", client_id.as_deref(), ("redirect_uri", uri))
             }
-            Self::NotConfirmed | Self::Plain | Self::Failure(_) => return,
+            Self::NotConfirmed | Self::HttpsRequired | Self::Failure(_) => return,
         };
-        let mut event = event(asked, EventType::LogoutError, client_id);
-        event.error = Some(word.to_owned());
+        let mut event = event(req, EventType::LogoutError, client_id);
+        event.error = Some(error_name.to_owned());
         event.details = details([detail]);
         oidc.core.events.emit(&event);
     }
@@ -94,7 +94,7 @@ const HINT_MISSING: &str = "Either the parameter 'client_id' or the parameter 'i
 const HINT_OF_OTHER: &str = "Parameter client_id is different than the client for which ID Token was issued.";
 
 /// A validated logout request.
-struct Wish {
+struct LogoutRequest {
     client: Option<Arc<ClientView>>,
     /// The validated post-logout redirect URI.
     next: Option<String>,
@@ -103,9 +103,9 @@ struct Wish {
 }
 
 /// The browser that signs out, and its session.
-struct Leaving<'a> {
+struct LogoutContext<'a> {
     oidc: &'a Oidc,
-    asked: &'a Asked,
+    req: &'a RealmRequest,
     query: &'a Fields,
     cookies: CookieJar,
     session: Option<Arc<UserSession>>,
@@ -113,45 +113,45 @@ struct Leaving<'a> {
 }
 
 /// Handles a logout request in the query.
-pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
+pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
     // As in Keycloak, empty parameters count as absent in a query but not in a form.
     let pairs = query.clone().into_pairs().into_iter().filter(|(_, value)| !value.is_empty());
     let params = Params::new(pairs.collect());
-    leave(&oidc, &asked, &query, &params).await
+    log_out(&oidc, &req, &query, &params).await
 }
 
 /// Handles a logout form from a browser or, with a refresh token, from a client.
 pub(crate) async fn post(
     State(oidc): State<Oidc>,
-    asked: Asked,
+    req: RealmRequest,
     Query(query): Query,
     Form(form): Form,
 ) -> Response {
     let has_token = form.has("refresh_token");
     let params = Params::new(form.into_pairs());
     if has_token {
-        legacy::post(&oidc, &asked, &params).await
+        legacy::post(&oidc, &req, &params).await
     } else {
-        leave(&oidc, &asked, &query, &params).await
+        log_out(&oidc, &req, &query, &params).await
     }
 }
 
-async fn leave(oidc: &Oidc, asked: &Asked, query: &Fields, params: &Params) -> Response {
-    let answer = answer(oidc, asked, query, params).await;
+async fn log_out(oidc: &Oidc, req: &RealmRequest, query: &Fields, params: &Params) -> Response {
+    let answer = answer(oidc, req, query, params).await;
     uncached(answer.unwrap_or_else(|error| {
-        error.tell(oidc, asked, params);
-        error.respond(asked, query)
+        error.emit_event(oidc, req, params);
+        error.respond(req, query)
     }))
 }
 
 /// Rejects a back-channel logout from an upstream identity provider: none is supported, so its token cannot be
 /// verified.
-pub(crate) async fn from_upstream(_: Asked, Form(form): Form) -> Response {
+pub(crate) async fn from_upstream(_: RealmRequest, Form(form): Form) -> Response {
     let description = match form.get("logout_token") {
         None => "No logout token",
         Some(_) => "The decode of the logoutToken failed",
     };
-    Refusal::bad_request(ErrorCode::InvalidRequest, description).into_response()
+    ErrorResponse::bad_request(ErrorCode::InvalidRequest, description).into_response()
 }
 
 /// Adds the `Cache-Control` header that Keycloak sends with every response here.
@@ -162,28 +162,28 @@ fn uncached(mut response: Response) -> Response {
 
 async fn answer(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     query: &Fields,
     params: &Params,
 ) -> Result<Response, LogoutError> {
-    if !asked.is_secure_enough() {
-        return Err(LogoutError::Plain);
+    if !req.is_secure_enough() {
+        return Err(LogoutError::HttpsRequired);
     }
-    let wish = Wish::read(oidc, asked, params).await?;
-    let leaving = Leaving::find(oidc, asked, query).await?;
-    let hinted = wish.hint.as_ref().and_then(|hint| hint.text("sid")).map(str::to_owned);
-    match (&leaving.session, hinted) {
+    let request = LogoutRequest::read(oidc, req, params).await?;
+    let cx = LogoutContext::find(oidc, req, query).await?;
+    let hinted = request.hint.as_ref().and_then(|hint| hint.text("sid")).map(str::to_owned);
+    match (&cx.session, hinted) {
         // The ID token belongs to this session, or the browser has none, so the token alone identifies the session.
-        (Some(session), Some(sid)) if session.sid == sid => leaving.end(&wish, Some(sid)).await,
-        (None, Some(sid)) => leaving.end(&wish, Some(sid)).await,
-        (None, None) if wish.hint.is_some() || wish.next.is_some() => leaving.end(&wish, None).await,
+        (Some(session), Some(sid)) if session.sid == sid => cx.end(&request, Some(sid)).await,
+        (None, Some(sid)) => cx.end(&request, Some(sid)).await,
+        (None, None) if request.hint.is_some() || request.next.is_some() => cx.end(&request, None).await,
         // Neither the browser's session nor the hinted one ends without confirmation.
-        (Some(_), _) | (None, None) => leaving.ask(&wish).await,
+        (Some(_), _) | (None, None) => cx.ask_confirmation(&request).await,
     }
 }
 
-impl Wish {
-    async fn read(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Self, LogoutError> {
+impl LogoutRequest {
+    async fn read(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Result<Self, LogoutError> {
         let next = params.standard("post_logout_redirect_uri");
         let client_id = params.standard("client_id");
         let hint = params.standard("id_token_hint");
@@ -191,19 +191,19 @@ impl Wish {
             return Err(LogoutError::HintMissing);
         }
         let now = oidc.core.sessions.view().await?.now();
-        let hint =
-            hint.map(|hint| oidc.signatures.verify(Kind::IdHint, &asked.realm, &asked.issuer, hint, now));
+        let hint = hint.map(|hint| oidc.signatures.verify(Kind::IdHint, &req.realm, &req.issuer, hint, now));
         let hint = hint.transpose().map_err(|_| LogoutError::HintInvalid)?;
         let azp = hint.as_ref().and_then(|hint| hint.text("azp"));
         if client_id.is_some() && azp.is_some() && client_id != azp {
             return Err(LogoutError::HintOfOther);
         }
         let client = match client_id.or(azp) {
-            Some(id) => oidc.core.client(&asked.realm, id).await?,
+            Some(id) => oidc.core.client(&req.realm, id).await?,
             None => None,
         };
-        let may_go = |uri: &str| client.as_ref().is_some_and(|client| may_go(asked, &client.client, uri));
-        if next.is_some_and(|uri| !may_go(uri)) {
+        let is_post_logout_uri =
+            |uri: &str| client.as_ref().is_some_and(|client| is_post_logout_uri(req, &client.client, uri));
+        if next.is_some_and(|uri| !is_post_logout_uri(uri)) {
             return Err(LogoutError::RedirectUri { client_id: client_id.or(azp).map(str::to_owned) });
         }
         Ok(Self {
@@ -217,7 +217,7 @@ impl Wish {
 
 /// Whether a URI matches the client's `post.logout.redirect.uris`, where `+` (the default) means its redirect URIs and
 /// `-` means none.
-fn may_go(asked: &Asked, client: &Client, uri: &str) -> bool {
+fn is_post_logout_uri(req: &RealmRequest, client: &Client, uri: &str) -> bool {
     let mut patterns = Vec::new();
     for pattern in client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or("+").split("##") {
         match pattern {
@@ -226,15 +226,19 @@ fn may_go(asked: &Asked, client: &Client, uri: &str) -> bool {
             pattern => patterns.push(pattern.to_owned()),
         }
     }
-    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), asked.base_url());
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.base_url());
     RedirectUris { patterns: &patterns, root_url: &root_url }.allow_redirect(uri)
 }
 
-impl<'a> Leaving<'a> {
-    async fn find(oidc: &'a Oidc, asked: &'a Asked, query: &'a Fields) -> Result<Self, keyraft_core::Error> {
-        let cookies = CookieJar::read(&asked.headers, &asked.origin, &asked.realm.realm);
-        let identity = identity::find(&oidc.core, &asked.realm, &asked.issuer, &cookies).await?;
+impl<'a> LogoutContext<'a> {
+    async fn find(
+        oidc: &'a Oidc,
+        req: &'a RealmRequest,
+        query: &'a Fields,
+    ) -> Result<Self, keyraft_core::Error> {
+        let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
+        let identity = identity::find(&oidc.core, &req.realm, &req.issuer, &cookies).await?;
         let now = oidc.core.sessions.view().await?.now();
-        Ok(Self { oidc, asked, query, cookies, session: identity.map(|identity| identity.session), now })
+        Ok(Self { oidc, req, query, cookies, session: identity.map(|identity| identity.session), now })
     }
 }

@@ -13,7 +13,7 @@ mod roles;
 pub(crate) mod subject;
 mod user;
 
-use keyraft_core::{UserRecord, mappers::pairwise};
+use keyraft_core::{UserRecord, admin::mappers::pairwise};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::tokens::TokenContext;
@@ -41,7 +41,7 @@ pub enum Target {
     clippy::struct_excessive_bools,
     reason = "each kind of token has its own option in the configuration"
 )]
-struct Places {
+struct Targets {
     access: bool,
     lightweight: bool,
     id: bool,
@@ -51,7 +51,7 @@ struct Places {
     response: bool,
 }
 
-impl Places {
+impl Targets {
     const fn has(self, target: Target) -> bool {
         match target {
             Target::AccessToken => self.access,
@@ -70,7 +70,7 @@ pub struct Mapper {
     claim: ClaimPath,
     json_type: JsonType,
     multivalued: bool,
-    places: Places,
+    targets: Targets,
     /// Lower values run first: roles are renamed, then added, then resolved to audiences, then written.
     priority: u8,
 }
@@ -106,7 +106,7 @@ pub use roles::Access;
 
 /// Runs the mappers that take part in `target`, in their order.
 pub fn apply<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>, target: Target, claims: &mut Claims<'a>) {
-    for mapper in mappers.iter().filter(|mapper| mapper.places.has(target)) {
+    for mapper in mappers.iter().filter(|mapper| mapper.targets.has(target)) {
         mapper.apply(context, target, claims);
     }
     roles::adopt(claims);
@@ -114,8 +114,8 @@ pub fn apply<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>, target: Targ
 
 /// Returns the fields that mappers add to the token response. Keycloak does not expand `${client_id}` there, and
 /// mappers cannot overwrite standard fields.
-pub fn beside_tokens<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) -> Object<'a> {
-    const OWN: [&str; 9] = [
+pub fn response_fields<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) -> Object<'a> {
+    const STANDARD_FIELDS: [&str; 9] = [
         "access_token",
         "expires_in",
         "refresh_expires_in",
@@ -127,10 +127,11 @@ pub fn beside_tokens<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) -> O
         "scope",
     ];
     let mut beside = Object::default();
-    for mapper in mappers.iter().filter(|mapper| mapper.places.response) {
-        let is_own = mapper.claim.words().first().is_some_and(|name| OWN.contains(&name.as_str()));
+    for mapper in mappers.iter().filter(|mapper| mapper.targets.response) {
+        let is_own =
+            mapper.claim.segments().first().is_some_and(|name| STANDARD_FIELDS.contains(&name.as_str()));
         if let Some(claim) = mapper.own_value(context).filter(|_| !is_own) {
-            beside.put_at(mapper.claim.words().iter().map(String::as_str), claim);
+            beside.put_at(mapper.claim.segments().iter().map(String::as_str), claim);
         }
     }
     beside
@@ -168,11 +169,11 @@ impl Mapper {
                 self.put(claims, user::groups(context.realm, record, *full_path));
             }
             Source::Organizations(details) => {
-                let his = context.scopes.organizations(context.realm, record);
+                let memberships = context.scopes.organizations(context.realm, record);
                 let claim = if details.as_objects {
-                    organizations::described(&his, *details, record.user.email.as_deref())
+                    organizations::described(&memberships, *details, record.user.email.as_deref())
                 } else {
-                    let mut aliases = his.iter().map(|one| Claim::Text(one.alias.as_str().into()));
+                    let mut aliases = memberships.iter().map(|one| Claim::Text(one.alias.as_str().into()));
                     if self.multivalued { list(aliases) } else { aliases.next() }
                 };
                 self.put(claims, claim);
@@ -229,9 +230,9 @@ impl Mapper {
     /// not set it.
     fn put<'a>(&'a self, claims: &mut Claims<'a>, claim: Option<Claim<'a>>) {
         let Some(claim) = claim else { return };
-        match Reserved::of(self.claim.words()) {
+        match Reserved::of(self.claim.segments()) {
             None => {
-                let path = self.claim.words();
+                let path = self.claim.segments();
                 let claim = if self.multivalued { added(claims.other.get_at(path), claim) } else { claim };
                 claims.other.put_at(path.iter().map(String::as_str), claim);
             }

@@ -12,7 +12,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_core::ClientView;
-use keyraft_core::client_policies::{Event, Parameters, Violation};
+use keyraft_core::realm::client_policies::{Event, Parameters, Violation};
 use keyraft_crypto::{encoding, random};
 use keyraft_model::{DurationMs, EventType, Realm, realm_attribute};
 use keyraft_web::Form;
@@ -20,20 +20,20 @@ use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
 
 use crate::Oidc;
-use crate::asked::Asked;
-use crate::authorize::gates::{self, AuthorizeError};
+use crate::authorize::checks::{self, AuthorizeError};
 use crate::authorize::request_object::{self, RequestObjectError};
 use crate::client_auth::{self, ClientAuthError};
 use crate::client_policies::{self, PolicyCheck};
 use crate::cors::Cors;
 use crate::dpop::{self, ProofError};
-use crate::refusal::{Refusal, json};
+use crate::error_response::{ErrorResponse, json};
+use crate::realm_request::RealmRequest;
 pub(crate) use ticket::Ticket;
 
 /// The prefix of a pushed request's `request_uri`.
 const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
 /// The client authentication parameters, which are not part of the authorization request.
-const PROOFS: [&str; 3] = ["client_secret", "client_assertion", "client_assertion_type"];
+const CREDENTIAL_PARAMS: [&str; 3] = ["client_secret", "client_assertion", "client_assertion_type"];
 /// The realm attribute for the lifespan of a `request_uri` in seconds, and its default.
 const LIFESPAN: (&str, i64) = (realm_attribute::PAR_REQUEST_URI_LIFESPAN, 60);
 /// Marks a stored request that came as a request object. A plain request cannot have this parameter.
@@ -45,7 +45,7 @@ const MAX_REQUEST: usize = 32 << 10;
 #[derive(Debug, thiserror::Error)]
 enum PushError {
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     #[error("realm is disabled")]
     RealmDisabled,
     #[error("Authentication failed.")]
@@ -69,40 +69,40 @@ enum PushError {
 }
 
 impl PushError {
-    fn refusal(&self) -> Refusal {
-        let invalid = |text: String| Refusal::bad_request(ErrorCode::InvalidRequest, text);
+    fn error_response(&self) -> ErrorResponse {
+        let invalid = |text: String| ErrorResponse::bad_request(ErrorCode::InvalidRequest, text);
         match self {
-            Self::Plain => Refusal::https_required(),
-            Self::RealmDisabled => Refusal::realm_disabled(),
+            Self::HttpsRequired => ErrorResponse::https_required(),
+            Self::RealmDisabled => ErrorResponse::realm_disabled(),
             Self::Client(ClientAuthError::Failure(error))
             | Self::Request(AuthorizeError::Failure(error))
             | Self::Proof(ProofError::Failure(error))
-            | Self::Failure(error) => Refusal::failure(error),
-            Self::Policy(violation) => client_policies::refusal(violation),
+            | Self::Failure(error) => ErrorResponse::failure(error),
+            Self::Policy(violation) => client_policies::error_response(violation),
             Self::Client(_) => {
-                Refusal::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest, self.to_string())
+                ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest, self.to_string())
             }
             Self::Request(AuthorizeError::RedirectUri) => {
                 invalid("Invalid parameter: redirect_uri".to_owned())
             }
-            Self::Request(AuthorizeError::Told(_, ErrorCode::UnsupportedResponseType, None)) => {
+            Self::Request(AuthorizeError::Redirect(_, ErrorCode::UnsupportedResponseType, None)) => {
                 invalid("Unsupported response type".to_owned())
             }
-            Self::Request(AuthorizeError::Told(_, code @ ErrorCode::UnauthorizedClient, Some(text))) => {
-                Refusal::new(StatusCode::UNAUTHORIZED, *code, text.to_string())
+            Self::Request(AuthorizeError::Redirect(_, code @ ErrorCode::UnauthorizedClient, Some(text))) => {
+                ErrorResponse::new(StatusCode::UNAUTHORIZED, *code, text.to_string())
             }
             Self::Request(
-                AuthorizeError::Told(_, _, Some(text)) | AuthorizeError::Unprotected(_, Some(text)),
+                AuthorizeError::Redirect(_, _, Some(text)) | AuthorizeError::Unprotected(_, Some(text)),
             ) => invalid(text.to_string()),
             Self::Request(AuthorizeError::RequestObject(RequestObjectError::Failure(error))) => {
-                Refusal::failure(error)
+                ErrorResponse::failure(error)
             }
             Self::Request(AuthorizeError::RequestObject(error)) => {
                 let code = match error {
                     RequestObjectError::Required(_) => ErrorCode::InvalidRequest,
                     _ => ErrorCode::InvalidRequestObject,
                 };
-                Refusal::bad_request(code, error.to_string())
+                ErrorResponse::bad_request(code, error.to_string())
             }
             Self::Duplicated
             | Self::Nested
@@ -122,65 +122,74 @@ struct Pushed {
 }
 
 /// Handles a pushed authorization request.
-pub(crate) async fn push(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
+pub(crate) async fn push(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
     let params = Params::new(form.into_pairs());
-    let cors = Cors::new(&asked);
-    let client = match let_in(&oidc, &asked, &params).await {
+    let cors = Cors::new(&req);
+    let client = match authenticate_client(&oidc, &req, &params).await {
         Ok(client) => client,
-        Err(error) => return cors.open(error.refusal().into_response()),
+        Err(error) => return cors.open(error.error_response().into_response()),
     };
-    if let Err(foreign) = cors.check(&asked, &client) {
+    if let Err(foreign) = cors.check(&req, &client) {
         return foreign.into_response();
     }
-    let pushed = keep(&oidc, &asked, &client, &params).await;
+    let pushed = store(&oidc, &req, &client, &params).await;
     let body = pushed.and_then(|pushed| {
         serde_json::to_vec(&pushed).map_err(|error| keyraft_core::Error::Internal(error.to_string()).into())
     });
     cors.open(match body {
         Ok(body) => json(StatusCode::CREATED, body),
-        Err(error) => error.refusal().into_response(),
+        Err(error) => error.error_response().into_response(),
     })
 }
 
-async fn let_in(oidc: &Oidc, asked: &Asked, params: &Params) -> Result<Arc<ClientView>, PushError> {
-    if !asked.is_secure_enough() {
-        return Err(PushError::Plain);
+async fn authenticate_client(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    params: &Params,
+) -> Result<Arc<ClientView>, PushError> {
+    if !req.is_secure_enough() {
+        return Err(PushError::HttpsRequired);
     }
-    if !asked.realm.realm.enabled {
+    if !req.realm.enabled {
         return Err(PushError::RealmDisabled);
     }
-    client_auth::authenticate(oidc, asked, params).await.map_err(PushError::Client)
+    client_auth::authenticate(oidc, req, params).await.map_err(PushError::Client)
 }
 
-async fn keep(oidc: &Oidc, asked: &Asked, client: &ClientView, params: &Params) -> Result<Pushed, PushError> {
+async fn store(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &ClientView,
+    params: &Params,
+) -> Result<Pushed, PushError> {
     if params.has_duplicates() {
         return Err(PushError::Duplicated);
     }
     if params.get("request_uri").is_some() {
         return Err(PushError::Nested);
     }
-    let unpacked = request_object::unpack_pushed(oidc, asked, &client.client, params).await;
+    let unpacked = request_object::unpack_pushed(oidc, req, &client.client, params).await;
     let unpacked = unpacked.map_err(AuthorizeError::RequestObject)?;
-    let mut wishes = wishes(unpacked.as_ref().unwrap_or(params), client);
+    let mut request_params = request_params(unpacked.as_ref().unwrap_or(params), client);
     if unpacked.as_ref().is_some_and(|claims| !is_from_object(claims)) {
-        wishes.push((OBJECT_MARKER.to_owned(), String::new()));
+        request_params.push((OBJECT_MARKER.to_owned(), String::new()));
     }
-    if let Some(key) = dpop::proof(oidc, asked, &Method::POST, "ext/par/request", None).await? {
-        bind(&mut wishes, key)?;
+    if let Some(key) = dpop::proof(oidc, req, &Method::POST, "ext/par/request", None).await? {
+        bind(&mut request_params, key)?;
     }
-    let value =
-        serde_json::to_vec(&wishes).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
+    let value = serde_json::to_vec(&request_params)
+        .map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
     if value.len() > MAX_REQUEST {
         return Err(PushError::TooLong);
     }
-    let wishes = Params::new(wishes);
-    let request = AuthorizationRequest::read(&wishes).map_err(AuthorizeError::Unreadable)?;
-    check_policies(oidc, asked, client, params, &wishes)?;
-    gates::check_client(&client.client)?;
-    gates::pass(asked, client, &AuthorizationRequest { pushed: true, ..request })?;
+    let request_params = Params::new(request_params);
+    let request = AuthorizationRequest::read(&request_params).map_err(AuthorizeError::ParseError)?;
+    check_policies(oidc, req, client, params, &request_params)?;
+    checks::check_client(&client.client)?;
+    checks::validate(req, client, &AuthorizationRequest { pushed: true, ..request })?;
 
-    let lifespan = lifespan_secs(&asked.realm.realm);
-    let (realm, until) = (&asked.realm.realm.id, DurationMs::from_secs(lifespan));
+    let lifespan = lifespan_secs(&req.realm.settings);
+    let (realm, until) = (&req.realm.id, DurationMs::from_secs(lifespan));
     let name = random::uuid();
     let handle =
         handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is not a UUID")))?;
@@ -197,12 +206,12 @@ fn lifespan_secs(realm: &Realm) -> i64 {
 /// Runs client policies; `request` holds the parameters in effect.
 fn check_policies(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &ClientView,
     params: &Params,
     request: &Params,
 ) -> Result<(), PushError> {
-    let mut check = PolicyCheck::new(asked, &client.client, params);
+    let mut check = PolicyCheck::new(req, &client.client, params);
     if !check.is_needed() {
         return Ok(());
     }
@@ -210,7 +219,7 @@ fn check_policies(
     check.run(Event::PushedAuthorization(Parameters(&effective)), request.standard("scope")).map_err(
         |violation| {
             let kind = EventType::PushedAuthorizationRequestError;
-            client_policies::emit(oidc, asked, kind, Some(&client.client.client_id), &violation);
+            client_policies::emit(oidc, req, kind, Some(&client.client.client_id), &violation);
             PushError::Policy(violation)
         },
     )
@@ -222,11 +231,11 @@ pub(crate) fn is_from_object(pushed: &Params) -> bool {
 }
 
 /// Binds the code to the proof's key, so that a stolen code cannot be redeemed (RFC 9449 section 10.1).
-fn bind(wishes: &mut Vec<(String, String)>, key: String) -> Result<(), PushError> {
-    match wishes.iter().find(|(name, _)| name == "dpop_jkt") {
+fn bind(request_params: &mut Vec<(String, String)>, key: String) -> Result<(), PushError> {
+    match request_params.iter().find(|(name, _)| name == "dpop_jkt") {
         Some((_, named)) if *named != key => return Err(PushError::OtherKey),
         Some(_) => {}
-        None => wishes.push(("dpop_jkt".to_owned(), key)),
+        None => request_params.push(("dpop_jkt".to_owned(), key)),
     }
     Ok(())
 }
@@ -238,11 +247,16 @@ fn handle(uuid: &str) -> Option<String> {
 }
 
 /// Returns the authorization parameters, with the authenticated `client_id` and without credentials.
-pub(crate) fn wishes(params: &Params, client: &ClientView) -> Vec<(String, String)> {
-    let is_wish = |(name, _): &(&str, &str)| *name != "client_id" && !PROOFS.contains(name);
-    let wishes = params.iter().filter(is_wish);
+pub(crate) fn request_params(params: &Params, client: &ClientView) -> Vec<(String, String)> {
+    let is_request_param =
+        |(name, _): &(&str, &str)| *name != "client_id" && !CREDENTIAL_PARAMS.contains(name);
+    let request_params = params.iter().filter(is_request_param);
     let client = [("client_id", client.client.client_id.as_str())];
-    client.into_iter().chain(wishes).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    client
+        .into_iter()
+        .chain(request_params)
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
 }
 
 /// A pushed request that a browser has opened.
@@ -255,18 +269,18 @@ pub(crate) struct Stored {
 ///
 /// # Errors
 /// [`AuthorizeError::PushedGone`] if it was used, has expired or belongs to another client.
-pub(crate) async fn named(
+pub(crate) async fn find_pushed(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     params: &Params,
 ) -> Result<Option<Stored>, AuthorizeError> {
     let Some(name) = params.get("request_uri").and_then(|name| name.strip_prefix(PREFIX)) else {
         return Ok(None);
     };
-    let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::Unreadable)?;
-    let client = oidc.core.client(&asked.realm, client_id).await?.ok_or(AuthorizeError::ClientUnknown)?;
+    let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::ParseError)?;
+    let client = oidc.core.client(&req.realm, client_id).await?.ok_or(AuthorizeError::ClientUnknown)?;
     let handle = handle(name).ok_or(AuthorizeError::PushedGone)?;
-    let (realm, client) = (&asked.realm.realm, &client.client.id);
+    let (realm, client) = (&req.realm.settings, &client.client.id);
     let view = oidc.core.sessions.view().await?;
     let ticket = Ticket::new(&handle, view.now());
     let value =

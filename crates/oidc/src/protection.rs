@@ -1,7 +1,7 @@
 //! Denies tokens to clients that are configured with a protection that is not implemented, and explains why.
 
-use keyraft_core::token_protection::{self, Protected};
-use keyraft_core::{ClientView, RealmView, mappers};
+use keyraft_core::realm::token_protection::{self, Protected};
+use keyraft_core::{ClientView, RealmView, admin::mappers};
 use keyraft_wire::oauth::scope;
 
 use crate::tokens::GrantedScopes;

@@ -3,14 +3,14 @@
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_core::Error;
-use keyraft_core::keys::RealmKey;
+use keyraft_core::realm::keys::RealmKey;
 use keyraft_web::accept;
 use serde::Serialize;
 
-use crate::asked::Asked;
 use crate::cors::Cors;
-use crate::pages::{self, Sentence};
-use crate::refusal::{Refusal, json};
+use crate::error_response::{ErrorResponse, json};
+use crate::pages::{self, ErrorMessage};
+use crate::realm_request::RealmRequest;
 
 /// The response, with fields in Keycloak's order.
 #[derive(Serialize)]
@@ -27,42 +27,39 @@ struct RealmInfo<'a> {
 }
 
 /// Serves the document, which is available only as JSON.
-pub(crate) async fn realm(asked: Asked) -> Response {
-    if accept::names_html(&asked.headers)
-        && !accept::prefers_json(&asked.headers)
-        && !accepts_anything(&asked)
-    {
-        let sentence = Sentence { status: StatusCode::NOT_ACCEPTABLE, key: "pageNotFound", argument: "" };
-        return Cors::public(&asked).open(pages::error(&asked, &keyraft_web::Fields::default(), sentence));
+pub(crate) async fn realm(req: RealmRequest) -> Response {
+    if accept::names_html(&req.headers) && !accept::prefers_json(&req.headers) && !accepts_anything(&req) {
+        let sentence = ErrorMessage { status: StatusCode::NOT_ACCEPTABLE, key: "pageNotFound", argument: "" };
+        return Cors::public(&req).open(pages::error(&req, &keyraft_web::Fields::default(), sentence));
     }
-    match body(&asked) {
+    match body(&req) {
         Ok(body) => {
             let mut response = json(StatusCode::OK, body);
             let headers = response.headers_mut();
             headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json;charset=UTF-8"));
             headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-            Cors::public(&asked).open(response)
+            Cors::public(&req).open(response)
         }
-        Err(error) => Refusal::failure(&error).into_response(),
+        Err(error) => ErrorResponse::failure(&error).into_response(),
     }
 }
 
-fn body(asked: &Asked) -> Result<Vec<u8>, Error> {
-    let issuer = &asked.issuer;
+fn body(req: &RealmRequest) -> Result<Vec<u8>, Error> {
+    let issuer = &req.issuer;
     let signs = |key: &&RealmKey| key.enabled && key.active && key.algorithm == "RS256";
-    let key = asked.realm.keys.iter().find(signs).map(|key| key.material.public_key_base64());
+    let key = req.realm.keys.iter().find(signs).map(|key| key.material.public_key_base64());
     let public_key = key.transpose().map_err(|error| Error::Internal(error.to_string()))?.flatten();
     let info = RealmInfo {
-        realm: &asked.realm.realm.realm,
+        realm: &req.realm.name,
         public_key,
         token_service: format!("{issuer}/protocol/openid-connect"),
         account_service: format!("{issuer}/account"),
-        tokens_not_before: asked.realm.realm.not_before,
+        tokens_not_before: req.realm.not_before,
     };
     serde_json::to_vec(&info).map_err(|error| Error::Internal(error.to_string()))
 }
 
-fn accepts_anything(asked: &Asked) -> bool {
-    let lines = asked.headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
+fn accepts_anything(req: &RealmRequest) -> bool {
+    let lines = req.headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).any(|range| range.trim().starts_with("*/*"))
 }

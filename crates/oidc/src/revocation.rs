@@ -12,26 +12,26 @@ use http::{Method, StatusCode};
 use keyraft_cluster::command::{RevokeGrant, RevokedToken};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
-use keyraft_core::client_policies::{Event, Violation};
+use keyraft_core::realm::client_policies::{Event, Violation};
 use keyraft_model::{Client, DurationMs, EventType, UnixMs};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
 use crate::client_policies::{self, PolicyCheck};
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
-use crate::refusal::Refusal;
+use crate::error_response::ErrorResponse;
+use crate::events::{ErrorEvent, client_auth_method, details, event};
+use crate::realm_request::RealmRequest;
 use crate::tokens::verify::{Kind, Token};
-use crate::told::{Refused, client_auth_method, details, event};
 
 /// An error of the revocation endpoint.
 #[derive(Debug, thiserror::Error)]
 enum RevocationError {
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     #[error("realm is disabled")]
     RealmDisabled,
     #[error(transparent)]
@@ -57,40 +57,43 @@ enum RevocationError {
 }
 
 impl RevocationError {
-    fn refusal(&self) -> Refusal {
+    fn error_response(&self) -> ErrorResponse {
         let text = self.to_string();
         match self {
-            Self::Plain => Refusal::https_required(),
-            Self::RealmDisabled => Refusal::realm_disabled(),
-            Self::Client(error) => error.refusal(),
-            Self::BearerOnly => Refusal::bad_request(ErrorCode::InvalidClient, text),
+            Self::HttpsRequired => ErrorResponse::https_required(),
+            Self::RealmDisabled => ErrorResponse::realm_disabled(),
+            Self::Client(error) => error.error_response(),
+            Self::BearerOnly => ErrorResponse::bad_request(ErrorCode::InvalidClient, text),
             Self::Duplicated | Self::NoToken | Self::OtherClient => {
-                Refusal::bad_request(ErrorCode::InvalidRequest, text)
+                ErrorResponse::bad_request(ErrorCode::InvalidRequest, text)
             }
             // An unusable token needs no revocation (RFC 7009 section 2.2): 200, with Keycloak's body.
-            Self::Invalid | Self::NoSession => Refusal::new(StatusCode::OK, ErrorCode::InvalidToken, text),
-            Self::TokenType => Refusal::bad_request(ErrorCode::UnsupportedTokenType, text),
-            Self::Policy(violation) => client_policies::refusal(violation),
-            Self::Failure(error) => Refusal::failure(error),
+            Self::Invalid | Self::NoSession => {
+                ErrorResponse::new(StatusCode::OK, ErrorCode::InvalidToken, text)
+            }
+            Self::TokenType => ErrorResponse::bad_request(ErrorCode::UnsupportedTokenType, text),
+            Self::Policy(violation) => client_policies::error_response(violation),
+            Self::Failure(error) => ErrorResponse::failure(error),
         }
     }
 
     /// Emits the error event, if this error has one.
-    fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params, client: Option<&Client>) {
-        let (word, has_reason) = match self {
-            Self::Client(error) => (error.word(), false),
+    fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params, client: Option<&Client>) {
+        let (error_name, has_reason) = match self {
+            Self::Client(error) => (error.event_error(), false),
             Self::Duplicated | Self::NoToken | Self::OtherClient => ("invalid_request".to_owned(), true),
             Self::Invalid => ("invalid_token".to_owned(), false),
             Self::NoSession => ("user_session_not_found".to_owned(), false),
             Self::TokenType => ("invalid_token_type".to_owned(), true),
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
-                return client_policies::emit(oidc, asked, EventType::RevokeGrantError, client_id, violation);
+                return client_policies::emit(oidc, req, EventType::RevokeGrantError, client_id, violation);
             }
-            Self::Plain | Self::RealmDisabled | Self::BearerOnly | Self::Failure(_) => return,
+            Self::HttpsRequired | Self::RealmDisabled | Self::BearerOnly | Self::Failure(_) => return,
         };
         let reason = has_reason.then(|| self.to_string());
-        Refused { kind: EventType::RevokeGrantError, client, word, reason }.tell(oidc, asked, params);
+        ErrorEvent { kind: EventType::RevokeGrantError, client, error_name, reason }
+            .emit_event(oidc, req, params);
     }
 }
 
@@ -103,33 +106,33 @@ struct Revoked {
 }
 
 /// Handles a revocation request.
-pub(crate) async fn revoke(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
-    let cors = Cors::new(&asked);
+pub(crate) async fn revoke(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
+    let cors = Cors::new(&req);
     let params = Params::new(form.into_pairs());
     let answer = async {
-        if !asked.is_secure_enough() {
-            return Ok(RevocationError::Plain.refusal().into_response());
+        if !req.is_secure_enough() {
+            return Ok(RevocationError::HttpsRequired.error_response().into_response());
         }
-        if !asked.realm.realm.enabled {
-            return Ok(RevocationError::RealmDisabled.refusal().into_response());
+        if !req.realm.enabled {
+            return Ok(RevocationError::RealmDisabled.error_response().into_response());
         }
-        let client = match client_auth::authenticate(&oidc, &asked, &params).await {
+        let client = match client_auth::authenticate(&oidc, &req, &params).await {
             Ok(client) => client,
             Err(error) => {
                 let error = RevocationError::from(error);
-                error.tell(&oidc, &asked, &params, None);
-                return Ok(cors.open(error.refusal().into_response()));
+                error.emit_event(&oidc, &req, &params, None);
+                return Ok(cors.open(error.error_response().into_response()));
             }
         };
-        cors.check(&asked, &client)?;
-        let answer = match take(&oidc, &asked, &client, &params).await {
+        cors.check(&req, &client)?;
+        let answer = match revoke_token(&oidc, &req, &client, &params).await {
             Ok(revoked) => {
-                tell(&oidc, &asked, &client, &revoked);
+                emit_event(&oidc, &req, &client, &revoked);
                 StatusCode::OK.into_response()
             }
             Err(error) => {
-                error.tell(&oidc, &asked, &params, Some(&client.client));
-                error.refusal().into_response()
+                error.emit_event(&oidc, &req, &params, Some(&client.client));
+                error.error_response().into_response()
             }
         };
         Ok::<_, ForeignOrigin>(cors.open(answer))
@@ -137,10 +140,10 @@ pub(crate) async fn revoke(State(oidc): State<Oidc>, asked: Asked, Form(form): F
     answer.await.unwrap_or_else(IntoResponse::into_response)
 }
 
-fn tell(oidc: &Oidc, asked: &Asked, client: &ClientView, revoked: &Revoked) {
+fn emit_event(oidc: &Oidc, req: &RealmRequest, client: &ClientView, revoked: &Revoked) {
     let (token, client) = (&revoked.token, &client.client);
     let id = token.text("jti").unwrap_or_default();
-    let mut event = event(asked, EventType::RevokeGrant, Some(&client.client_id));
+    let mut event = event(req, EventType::RevokeGrant, Some(&client.client_id));
     let session = revoked.session.as_ref();
     event.user_id = session.map(|session| session.user.as_str()).or(token.text("sub")).map(str::to_owned);
     event.details = details([client_auth_method(client)]);
@@ -158,9 +161,9 @@ fn tell(oidc: &Oidc, asked: &Asked, client: &ClientView, revoked: &Revoked) {
     oidc.core.events.emit(&event);
 }
 
-async fn take(
+async fn revoke_token(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Arc<ClientView>,
     params: &Params,
 ) -> Result<Revoked, RevocationError> {
@@ -170,10 +173,10 @@ async fn take(
     if params.has_duplicates() {
         return Err(RevocationError::Duplicated);
     }
-    let required_key = check_policies(oidc, asked, &client.client, params).await?;
+    let required_key = check_policies(oidc, req, &client.client, params).await?;
     let presented = params.get("token").ok_or(RevocationError::NoToken)?;
     let view = oidc.core.sessions.view().await?;
-    let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, view.now()).ok();
+    let verify = |kind| oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, view.now()).ok();
     if verify(Kind::Id).is_some() {
         return Err(RevocationError::TokenType);
     }
@@ -190,7 +193,7 @@ async fn take(
     let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
     let session = match token.text("sid") {
         Some(sid) => {
-            let session = oidc.core.sessions.find(&asked.realm, sid, kind).await?;
+            let session = oidc.core.sessions.find(&req.realm, sid, kind).await?;
             Some(session.ok_or(RevocationError::NoSession)?)
         }
         None => None,
@@ -200,7 +203,7 @@ async fn take(
         client: client.client.id.clone(),
         token,
     };
-    let (sessions, realm) = (&oidc.core.sessions, &asked.realm.realm.id);
+    let (sessions, realm) = (&oidc.core.sessions, &req.realm.id);
     if is_access {
         // Revoking a token twice is not an error.
         let (jti, left) = (token.text("jti").ok_or(RevocationError::Invalid)?, left(&token, view.now()));
@@ -222,16 +225,16 @@ async fn take(
 /// Runs client policies. If they require a `DPoP` proof, returns the thumbprint that the token must be bound to.
 async fn check_policies(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Client,
     params: &Params,
 ) -> Result<Option<String>, RevocationError> {
-    let mut check = PolicyCheck::new(asked, client, params);
+    let mut check = PolicyCheck::new(req, client, params);
     check.run(Event::Revocation, None)?;
     if !check.effects.revocation_needs_dpop {
         return Ok(None);
     }
-    let proof = dpop::proof(oidc, asked, &Method::POST, "revoke", None).await;
+    let proof = dpop::proof(oidc, req, &Method::POST, "revoke", None).await;
     match proof.and_then(|key| key.ok_or(ProofError::Missing)) {
         Ok(key) => Ok(Some(key)),
         Err(ProofError::Failure(error)) => Err(error.into()),

@@ -3,8 +3,8 @@
 use axum::Router;
 use axum::routing::{any, get, options, post};
 
-use crate::asked::Asked;
 use crate::cors::{self, allow, preflight};
+use crate::realm_request::RealmRequest;
 use crate::{
     Oidc, authorize, client_home, device, discovery, introspection, jwks, logout, par, realm_info,
     revocation, session_iframe, token, unbuilt, userinfo,
@@ -76,10 +76,10 @@ fn public(
     methods: axum::routing::MethodRouter<Oidc>,
     allowed: &'static str,
 ) -> axum::routing::MethodRouter<Oidc> {
-    methods.merge(options(move |asked: Asked| async move { preflight(&asked.headers, allowed) }))
+    methods.merge(options(move |req: RealmRequest| async move { preflight(&req.headers, allowed) }))
 }
 
 /// Returns an `OPTIONS` handler without CORS headers.
 fn fixed(allowed: &'static str) -> axum::routing::MethodRouter<Oidc> {
-    options(move |_: Asked| async move { allow(allowed) })
+    options(move |_: RealmRequest| async move { allow(allowed) })
 }

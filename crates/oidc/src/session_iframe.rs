@@ -10,8 +10,8 @@ use keyraft_web::Query;
 use keyraft_web::headers::ContentPolicy;
 
 use crate::Oidc;
-use crate::asked::Asked;
-use crate::refusal::Refusal;
+use crate::error_response::ErrorResponse;
+use crate::realm_request::RealmRequest;
 use crate::tokens::web_origins;
 
 const IFRAME: &str = include_str!("../../../web/templates/oidc/session_iframe.html");
@@ -23,34 +23,34 @@ pub(crate) const NEVER_STORED: HeaderValue =
     HeaderValue::from_static("no-cache, must-revalidate, no-transform, no-store");
 
 /// Serves the session iframe. `version` requests a cacheable copy, which does not exist.
-pub(crate) async fn iframe(_: Asked, Query(query): Query) -> Response {
+pub(crate) async fn iframe(_: RealmRequest, Query(query): Query) -> Response {
     if query.has("version") { StatusCode::NOT_FOUND.into_response() } else { framed(IFRAME) }
 }
 
 /// Checks whether a client's origin may use the iframe.
-pub(crate) async fn init(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
+pub(crate) async fn init(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
     let (Some(client_id), Some(origin)) = (query.filled("client_id"), query.filled("origin")) else {
         return StatusCode::FORBIDDEN.into_response();
     };
-    let client = match oidc.core.client(&asked.realm, client_id).await {
+    let client = match oidc.core.client(&req.realm, client_id).await {
         Ok(client) => client,
-        Err(error) => return Refusal::failure(&error).into_response(),
+        Err(error) => return ErrorResponse::failure(&error).into_response(),
     };
-    let own = keyraft_wire::oauth::redirect_uri::origin(&asked.origin.base);
+    let own = keyraft_wire::oauth::redirect_uri::origin(&req.origin.base);
     let is_allowed = client.filter(|client| client.client.enabled).is_some_and(|client| {
-        let origins = web_origins(&client, asked.base_url());
+        let origins = web_origins(&client, req.base_url());
         own == Some(origin) || origins.iter().any(|one| one == "*" || one == origin)
     });
     if is_allowed { StatusCode::NO_CONTENT.into_response() } else { StatusCode::FORBIDDEN.into_response() }
 }
 
 /// Serves the page that sets a third-party cookie.
-pub(crate) async fn step_1(_: Asked) -> Response {
+pub(crate) async fn step_1(_: RealmRequest) -> Response {
     framed(STEP_1)
 }
 
 /// Serves the page that checks whether the cookie was kept.
-pub(crate) async fn step_2(_: Asked) -> Response {
+pub(crate) async fn step_2(_: RealmRequest) -> Response {
     framed(STEP_2)
 }
 

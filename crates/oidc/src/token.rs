@@ -11,23 +11,23 @@ use std::sync::OnceLock;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
-use keyraft_core::client_policies::Violation;
-use keyraft_core::token_protection::Protected;
+use keyraft_core::realm::client_policies::Violation;
+use keyraft_core::realm::token_protection::Protected;
 use keyraft_model::client_attribute;
 use keyraft_web::Form;
-use keyraft_wire::oauth::token_request::{self, GrantType, Unreadable};
+use keyraft_wire::oauth::token_request::{self, GrantType, ParseError};
 use keyraft_wire::oauth::{ErrorCode, Params, scope};
 
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
 use crate::client_policies::PolicyCheck;
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
+use crate::error_response::{ErrorResponse, json, no_store};
 use crate::grants::token_exchange::ExchangeError;
 use crate::grants::{self, GrantError};
 use crate::protection::{self, Unprotected};
-use crate::refusal::{Refusal, json, no_store};
+use crate::realm_request::RealmRequest;
 use crate::tokens::issue::{self, IssueError, TokenSet};
 
 /// An error of the token endpoint.
@@ -35,13 +35,13 @@ use crate::tokens::issue::{self, IssueError, TokenSet};
 pub(crate) enum TokenError {
     /// The realm requires HTTPS for this request.
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     /// The realm is disabled.
     #[error("realm is disabled")]
     RealmDisabled,
     /// The grant type is missing or unsupported, or a parameter is repeated.
     #[error(transparent)]
-    Unreadable(#[from] Unreadable),
+    ParseError(#[from] ParseError),
     /// Client authentication failed.
     #[error(transparent)]
     Client(#[from] ClientAuthError),
@@ -67,106 +67,110 @@ pub(crate) enum TokenError {
 
 impl TokenError {
     /// Returns the error response for the client.
-    fn refusal(&self) -> Refusal {
+    fn error_response(&self) -> ErrorResponse {
         match self {
-            Self::Plain => Refusal::https_required(),
-            Self::RealmDisabled => Refusal::realm_disabled(),
-            Self::Unreadable(error) => Refusal::bad_request(
+            Self::HttpsRequired => ErrorResponse::https_required(),
+            Self::RealmDisabled => ErrorResponse::realm_disabled(),
+            Self::ParseError(error) => ErrorResponse::bad_request(
                 match error {
-                    Unreadable::GrantTypeMissing | Unreadable::Duplicated => ErrorCode::InvalidRequest,
-                    Unreadable::GrantTypeUnsupported => ErrorCode::UnsupportedGrantType,
+                    ParseError::GrantTypeMissing | ParseError::Duplicated => ErrorCode::InvalidRequest,
+                    ParseError::GrantTypeUnsupported => ErrorCode::UnsupportedGrantType,
                 },
                 error.to_string(),
             ),
-            Self::Client(error) => error.refusal(),
-            Self::BearerOnly => Refusal::bad_request(ErrorCode::InvalidClient, "Bearer-only not allowed"),
-            Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => Refusal::failure(error),
-            Self::Unprotected(_) | Self::Proof(_) => {
-                Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string())
+            Self::Client(error) => error.error_response(),
+            Self::BearerOnly => {
+                ErrorResponse::bad_request(ErrorCode::InvalidClient, "Bearer-only not allowed")
             }
-            Self::Policy(code, _) => Refusal::bad_request(*code, self.to_string()),
-            Self::Grant(error) => error.refusal(),
+            Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => ErrorResponse::failure(error),
+            Self::Unprotected(_) | Self::Proof(_) => {
+                ErrorResponse::bad_request(ErrorCode::InvalidRequest, self.to_string())
+            }
+            Self::Policy(code, _) => ErrorResponse::bad_request(*code, self.to_string()),
+            Self::Grant(error) => error.error_response(),
         }
     }
 }
 
 /// Handles a token request.
-pub(crate) async fn token(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
-    let cors = Cors::new(&asked);
+pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
+    let cors = Cors::new(&req);
     let params = Params::new(form.into_pairs());
     let answer = async {
-        let grant = match begin(&asked, &params) {
+        let grant = match begin(&req, &params) {
             Ok(grant) => grant,
-            Err(error) => return Ok(error.refusal().into_response()),
+            Err(error) => return Ok(error.error_response().into_response()),
         };
         let about = OnceLock::new();
-        let told = event::Told { oidc: &oidc, asked: &asked, grant, params: &params, about: &about };
-        let client = match client_auth::authenticate(&oidc, &asked, &params).await {
+        let events = event::GrantEvents { oidc: &oidc, req: &req, grant, params: &params, about: &about };
+        let client = match client_auth::authenticate(&oidc, &req, &params).await {
             Ok(client) => client,
             Err(error) => {
                 let error = TokenError::Client(error);
-                told.refused(None, &error);
-                return Ok(cors.open(error.refusal().into_response()));
+                events.emit_error(None, &error);
+                return Ok(cors.open(error.error_response().into_response()));
             }
         };
-        cors.check(&asked, &client)?;
-        let redemption = grants::Redemption {
+        cors.check(&req, &client)?;
+        let cx = grants::GrantContext {
             oidc: &oidc,
-            asked: &asked,
+            req: &req,
             client: &client,
             params: &params,
             about: &about,
             key: None,
         };
-        let answer = match redeem(grant, redemption).await {
+        let answer = match redeem(grant, cx).await {
             Ok(tokens) => {
-                told.issued(&client, &tokens);
-                shown(&tokens)
+                events.issued(&client, &tokens);
+                token_response(&tokens)
             }
             Err(error) => {
-                told.refused(Some(&client), &error);
+                events.emit_error(Some(&client), &error);
                 Err(error)
             }
         };
-        Ok::<_, ForeignOrigin>(cors.open(answer.unwrap_or_else(|error| error.refusal().into_response())))
+        Ok::<_, ForeignOrigin>(
+            cors.open(answer.unwrap_or_else(|error| error.error_response().into_response())),
+        )
     };
     no_store(answer.await.unwrap_or_else(IntoResponse::into_response))
 }
 
 /// Runs the checks that precede client authentication.
-fn begin(asked: &Asked, params: &Params) -> Result<GrantType, TokenError> {
-    if !asked.is_secure_enough() {
-        return Err(TokenError::Plain);
+fn begin(req: &RealmRequest, params: &Params) -> Result<GrantType, TokenError> {
+    if !req.is_secure_enough() {
+        return Err(TokenError::HttpsRequired);
     }
-    if !asked.realm.realm.enabled {
+    if !req.realm.enabled {
         return Err(TokenError::RealmDisabled);
     }
     Ok(token_request::grant_type(params)?)
 }
 
-async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<TokenSet, TokenError> {
-    let grants::Redemption { oidc, asked, client, about, .. } = redemption;
+async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Result<TokenSet, TokenError> {
+    let grants::GrantContext { oidc, req, client, about, .. } = cx;
     if client.client.bearer_only {
         return Err(TokenError::BearerOnly);
     }
-    let wanted = redemption.params.standard("scope");
-    protection::check(&asked.realm, client, wanted)?;
-    token_request::is_unambiguous(redemption.params, grant)?;
-    let key = dpop::proof(oidc, asked, &Method::POST, "token", None).await?;
-    let mut check = PolicyCheck::new(asked, &client.client, redemption.params);
+    let wanted = cx.params.standard("scope");
+    protection::check(&req.realm, client, wanted)?;
+    token_request::is_unambiguous(cx.params, grant)?;
+    let key = dpop::proof(oidc, req, &Method::POST, "token", None).await?;
+    let mut check = PolicyCheck::new(req, &client.client, cx.params);
     policies::before_grant(&mut check, grant, &client.client, wanted)?;
     if key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         return Err(ProofError::Missing.into());
     }
-    let redemption = grants::Redemption { key: key.as_deref(), ..redemption };
+    let cx = grants::GrantContext { key: key.as_deref(), ..cx };
     let mut authorization = match grant {
         // These grants have large futures. Boxing them keeps the future of every token request small.
-        GrantType::AuthorizationCode => Box::pin(grants::authorization_code::redeem(redemption)).await?,
-        GrantType::Password => Box::pin(grants::password::redeem(redemption)).await?,
-        GrantType::ClientCredentials => grants::client_credentials::redeem(redemption).await?,
-        GrantType::RefreshToken => grants::refresh_token::redeem(redemption).await?,
-        GrantType::DeviceCode => Box::pin(grants::device_code::redeem(redemption)).await?,
-        GrantType::TokenExchange => Box::pin(grants::token_exchange::redeem(redemption)).await?,
+        GrantType::AuthorizationCode => Box::pin(grants::authorization_code::redeem(cx)).await?,
+        GrantType::Password => Box::pin(grants::password::redeem(cx)).await?,
+        GrantType::ClientCredentials => grants::client_credentials::redeem(cx).await?,
+        GrantType::RefreshToken => grants::refresh_token::redeem(cx).await?,
+        GrantType::DeviceCode => Box::pin(grants::device_code::redeem(cx)).await?,
+        GrantType::TokenExchange => Box::pin(grants::token_exchange::redeem(cx)).await?,
     };
     authorization.key = key;
     about.get_or_init(|| authorization.user.user.id.clone());
@@ -174,8 +178,8 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
     if scope::is_openid(Some(&authorization.scope)) {
         protection::check_setting(client, Protected::IdToken)?;
     }
-    protection::check_mappers(&asked.realm, client, Some(&authorization.scope))?;
-    match issue::issue(oidc, asked, client, authorization, &check.effects).await {
+    protection::check_mappers(&req.realm, client, Some(&authorization.scope))?;
+    match issue::issue(oidc, req, client, authorization, &check.effects).await {
         Ok(tokens) => Ok(tokens),
         Err(IssueError::Audience(missing)) => {
             Err(TokenError::Grant(GrantError::Exchange(ExchangeError::Audience(missing))))
@@ -184,7 +188,7 @@ async fn redeem(grant: GrantType, redemption: grants::Redemption<'_>) -> Result<
     }
 }
 
-fn shown(tokens: &TokenSet) -> Result<Response, TokenError> {
+fn token_response(tokens: &TokenSet) -> Result<Response, TokenError> {
     let mut body = Vec::with_capacity(tokens.usual_size());
     serde_json::to_writer(&mut body, tokens).map_err(|error| {
         keyraft_core::Error::Internal(format!("failed to serialize the token response: {error}"))

@@ -19,4 +19,4 @@ pub use context::{TokenContext, web_origins};
 pub use plan::{Plan, Plans};
 pub use scopes::{GrantedScopes, InvalidScope};
 pub use signing::{Use, sign};
-pub use subject::{Moment, Sources, Subject};
+pub use subject::{RequestValues, Sources, Subject};

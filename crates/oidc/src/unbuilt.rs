@@ -6,18 +6,18 @@ use http::{HeaderMap, Method, Uri, header};
 use keyraft_web::{failure, page::NO_STORE};
 use serde::Deserialize;
 
-use crate::asked::Asked;
 use crate::cors::allow;
+use crate::realm_request::RealmRequest;
 
 /// The path after the realm.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Rest {
+pub(crate) struct UnknownPath {
     rest: String,
 }
 
 /// The endpoints without sub-paths, with the methods that their Keycloak classes accept for unknown paths. Without an
 /// `Allow` value, `OPTIONS` is not found either.
-const BELOW: [(&str, &[Method], Option<&str>); 8] = [
+const LEAF_ENDPOINTS: [(&str, &[Method], Option<&str>); 8] = [
     ("token/introspect", &[Method::POST], Some("HEAD, POST, OPTIONS")),
     ("token", &[Method::POST], None),
     ("revoke", &[Method::POST], None),
@@ -30,8 +30,8 @@ const BELOW: [(&str, &[Method], Option<&str>); 8] = [
 
 /// Responds to an unknown path, distinguishing an unknown realm, protocol, method and path.
 pub(crate) async fn unknown(
-    asked: Asked,
-    Path(path): Path<Rest>,
+    req: RealmRequest,
+    Path(path): Path<UnknownPath>,
     method: Method,
     headers: HeaderMap,
 ) -> Response {
@@ -42,18 +42,21 @@ pub(crate) async fn unknown(
             let below = |(endpoint, ..): &&(&str, _, _)| {
                 rest.strip_prefix(endpoint).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
             };
-            BELOW.iter().find(below).map_or((&[Method::GET], None), |(_, known, allowed)| (*known, *allowed))
+            LEAF_ENDPOINTS
+                .iter()
+                .find(below)
+                .map_or((&[Method::GET], None), |(_, known, allowed)| (*known, *allowed))
         }
         "protocol" if !protocol.is_empty() => {
-            return failure::no_page(&headers, asked.id, "Protocol not found");
+            return failure::no_page(&headers, req.id, "Protocol not found");
         }
         "login-actions" => (&[Method::GET, Method::HEAD, Method::POST], Some("HEAD, POST, GET, OPTIONS")),
-        _ => return failure::no_page(&headers, asked.id, NOT_FOUND),
+        _ => return failure::no_page(&headers, req.id, NOT_FOUND),
     };
     let mut response = match (method, allowed) {
         (Method::OPTIONS, Some(allowed)) => allow(allowed),
         (method, _) if known.contains(&method) || method == Method::OPTIONS => {
-            failure::no_page(&headers, asked.id, NOT_FOUND)
+            failure::no_page(&headers, req.id, NOT_FOUND)
         }
         _ => failure::wrong_method().await,
     };
@@ -66,9 +69,9 @@ pub(crate) async fn unknown(
 const NOT_FOUND: &str = "HTTP 404 Not Found";
 
 /// Responds to an unsupported method. An unknown realm is reported first.
-pub(crate) async fn wrong_method(asked: Asked, uri: Uri) -> Response {
+pub(crate) async fn wrong_method(req: RealmRequest, uri: Uri) -> Response {
     if uri.path().contains("/.well-known/") {
-        return failure::no_page(&asked.headers, asked.id, NOT_FOUND);
+        return failure::no_page(&req.headers, req.id, NOT_FOUND);
     }
     failure::wrong_method().await
 }

@@ -12,8 +12,8 @@ use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_cluster::session::Notes;
 use keyraft_core::{
     ClientView,
-    client_policies::{self, Violation},
-    protection::Protected,
+    realm::client_policies::{self, Violation},
+    realm::token_protection::Protected,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{Event, EventType, client_attribute};
@@ -25,15 +25,15 @@ use keyraft_wire::{
 
 use crate::{
     Oidc,
-    asked::Asked,
     client_policies::PolicyCheck,
     cors::{Cors, ForeignOrigin},
     dpop::{self, ProofError},
-    live::{self, Dead, Live},
+    error_response::{ErrorResponse, json, no_store},
+    events::{details, event},
+    live::{self, ActiveToken, Inactive},
     protection::{self, Unprotected},
-    refusal::{Refusal, json, no_store},
-    tokens::{GrantedScopes, Moment, Subject, TokenBuilder, Use, sign, verify::Kind},
-    told::{details, event},
+    realm_request::RealmRequest,
+    tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, verify::Kind},
 };
 
 /// An error of the userinfo endpoint.
@@ -50,7 +50,7 @@ enum UserinfoError {
     #[error("Token verification failed")]
     Invalid,
     #[error(transparent)]
-    Dead(Dead),
+    Inactive(Inactive),
     #[error("Missing openid scope")]
     NotOpenId,
     #[error("Lightweight access token not allowed for userinfo endpoint")]
@@ -82,18 +82,18 @@ impl UserinfoError {
             Self::TwoTokens | Self::Duplicate => {
                 (StatusCode::BAD_REQUEST, Some(("invalid_request", self.to_string())))
             }
-            Self::Dead(Dead::Failure(error)) | Self::Failure(error) => {
-                return Err(Box::new(Refusal::failure(error).into_response()));
+            Self::Inactive(Inactive::Failure(error)) | Self::Failure(error) => {
+                return Err(Box::new(ErrorResponse::failure(error).into_response()));
             }
             Self::Invalid
             | Self::Lightweight
             | Self::Unprotected(_)
-            | Self::Dead(
-                Dead::Revoked
-                | Dead::RealmDisabled
-                | Dead::ClientDisabled
-                | Dead::UserDisabled
-                | Dead::NoSession,
+            | Self::Inactive(
+                Inactive::Revoked
+                | Inactive::RealmDisabled
+                | Inactive::ClientDisabled
+                | Inactive::UserDisabled
+                | Inactive::NoSession,
             ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
             Self::Policy(violation, _) => {
                 (StatusCode::BAD_REQUEST, Some((violation.error, self.to_string())))
@@ -104,22 +104,22 @@ impl UserinfoError {
                 return Err(Box::new(json(StatusCode::UNAUTHORIZED, body)));
             }
             Self::NotInOrganization => {
-                let refusal =
-                    Refusal::new(StatusCode::BAD_REQUEST, ErrorCode::InvalidGrant, self.to_string());
-                return Err(Box::new(refusal.into_response()));
+                let response =
+                    ErrorResponse::new(StatusCode::BAD_REQUEST, ErrorCode::InvalidGrant, self.to_string());
+                return Err(Box::new(response.into_response()));
             }
             Self::Origin(origin) => return Err(Box::new(origin.into_response())),
         };
         Ok(Challenge { status, error })
     }
 
-    fn respond(&self, asked: &Asked, cors: &Cors) -> Response {
+    fn respond(&self, req: &RealmRequest, cors: &Cors) -> Response {
         let challenge = match self.challenge() {
             Ok(challenge) => challenge,
             Err(response) => return *response,
         };
-        let realm = asked.realm.realm.realm.replace(['"', '\\'], "");
-        let mut text = match in_header(asked) {
+        let realm = req.realm.name.replace(['"', '\\'], "");
+        let mut text = match in_header(req) {
             Ok(Some((Kind::BoundAccess, _))) => {
                 let algorithms = dpop::ALGORITHMS.map(Algorithm::as_str).join(" ");
                 format!("DPoP algs=\"{algorithms}\", realm=\"{realm}\"")
@@ -143,28 +143,28 @@ impl UserinfoError {
 }
 
 /// Handles a request with the token in a header. A token in the query is ignored.
-pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked) -> Response {
-    respond(&oidc, &asked, &Method::GET, Ok(None)).await
+pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest) -> Response {
+    respond(&oidc, &req, &Method::GET, Ok(None)).await
 }
 
 /// Handles a request with the token in a header or in the form.
-pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
+pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
     let mut tokens = form.all("access_token");
     let (token, another) = (tokens.next(), tokens.next());
     let in_form = if another.is_some() { Err(UserinfoError::Duplicate) } else { Ok(token) };
-    respond(&oidc, &asked, &Method::POST, in_form).await
+    respond(&oidc, &req, &Method::POST, in_form).await
 }
 
 type InForm<'a> = Result<Option<&'a str>, UserinfoError>;
 
-async fn respond(oidc: &Oidc, asked: &Asked, method: &Method, in_form: InForm<'_>) -> Response {
-    let cors = Cors::with_challenge(asked);
-    match answer(oidc, asked, &cors, method, in_form).await {
-        Ok(response) => Cors::new(asked).open(response),
+async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InForm<'_>) -> Response {
+    let cors = Cors::with_challenge(req);
+    match answer(oidc, req, &cors, method, in_form).await {
+        Ok(response) => Cors::new(req).open(response),
         Err(error) => {
             let event = || {
-                let word = match &error {
-                    UserinfoError::Dead(Dead::NoSession) => "user_session_not_found",
+                let error_name = match &error {
+                    UserinfoError::Inactive(Inactive::NoSession) => "user_session_not_found",
                     UserinfoError::Policy(violation, _) => violation.error,
                     _ => "invalid_token",
                 };
@@ -176,25 +176,25 @@ async fn respond(oidc: &Oidc, asked: &Asked, method: &Method, in_form: InForm<'_
                     client_id = Some(client.as_str());
                 }
                 Event {
-                    error: Some(word.to_owned()),
+                    error: Some(error_name.to_owned()),
                     details,
-                    ..event(asked, EventType::UserInfoRequestError, client_id)
+                    ..event(req, EventType::UserInfoRequestError, client_id)
                 }
             };
-            oidc.core.events.passed(&asked.realm.realm, EventType::UserInfoRequestError, event);
-            no_store(error.respond(asked, &cors))
+            oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequestError, event);
+            no_store(error.respond(req, &cors))
         }
     }
 }
 
 async fn answer(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     cors: &Cors,
     method: &Method,
     in_form: InForm<'_>,
 ) -> Result<Response, UserinfoError> {
-    let in_header = in_header(asked)?;
+    let in_header = in_header(req)?;
     let (kind, presented) = match (in_header, in_form?) {
         (Some(_), Some(_)) => return Err(UserinfoError::TwoTokens),
         (Some(found), None) => found,
@@ -202,22 +202,22 @@ async fn answer(
         (None, None) => return Err(UserinfoError::NoToken),
     };
     let view = oidc.core.sessions.view().await?;
-    let token = oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, view.now());
+    let token = oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, view.now());
     let token = token.map_err(|_| UserinfoError::Invalid)?;
     if kind == Kind::BoundAccess {
-        match dpop::check_holder(oidc, asked, method, "userinfo", (&token, presented)).await {
+        match dpop::check_holder(oidc, req, method, "userinfo", (&token, presented)).await {
             Err(ProofError::Failure(error)) => return Err(error.into()),
             proven => proven.map_err(|_| UserinfoError::Invalid)?,
         }
     }
     let granted = token.text("scope").unwrap_or_default();
-    let live = match live::check(oidc, &asked.realm, &view, &token).await {
-        Err(Dead::Revoked) if !scope::contains(granted, scope::OPENID) => {
+    let live = match live::check(oidc, &req.realm, &view, &token).await {
+        Err(Inactive::Revoked) if !scope::contains(granted, scope::OPENID) => {
             return Err(UserinfoError::NotOpenId);
         }
-        checked => checked.map_err(UserinfoError::Dead)?,
+        checked => checked.map_err(UserinfoError::Inactive)?,
     };
-    cors.check(asked, &live.client)?;
+    cors.check(req, &live.client)?;
     if !scope::contains(granted, scope::OPENID) {
         return Err(UserinfoError::NotOpenId);
     }
@@ -228,13 +228,13 @@ async fn answer(
     }
     // The token's `scope` leaves out hidden scopes, which conditions may name.
     let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
-    PolicyCheck::new(asked, &live.client.client, &Params::default())
+    PolicyCheck::new(req, &live.client.client, &Params::default())
         .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
         .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
     // A response that must be encrypted is not sent in clear text, even for a token from before that setting.
     protection::check_setting(&live.client, Protected::Userinfo).map_err(UserinfoError::Unprotected)?;
-    let scopes = GrantedScopes::of(&asked.realm, &live.client, Some(granted));
-    if !scopes.organizations_hold(&asked.realm, &live.user) {
+    let scopes = GrantedScopes::of(&req.realm, &live.client, Some(granted));
+    if !scopes.organizations_hold(&req.realm, &live.user) {
         return Err(UserinfoError::NotInOrganization);
     }
     let event = || Event {
@@ -245,10 +245,10 @@ async fn answer(
             ("signature_required", if is_signed(&live.client) { "true" } else { "false" }),
             ("username", live.user.user.username.as_str()),
         ]),
-        ..event(asked, EventType::UserInfoRequest, Some(&live.client.client.client_id))
+        ..event(req, EventType::UserInfoRequest, Some(&live.client.client.client_id))
     };
-    oidc.core.events.passed(&asked.realm.realm, EventType::UserInfoRequest, event);
-    Ok(tell(oidc, asked, &live, scopes, view.now()).await?)
+    oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequest, event);
+    Ok(claims_response(oidc, req, &live, scopes, view.now()).await?)
 }
 
 fn is_signed(client: &ClientView) -> bool {
@@ -262,8 +262,8 @@ const BY_TOKEN: (&str, &str) = ("auth_method", "validate_access_token");
 
 /// Returns the token of an `Authorization` header, with the kind that its scheme names: `Bearer` or `DPoP` (RFC 9449
 /// section 7.1). Exactly one space must precede it.
-fn in_header(asked: &Asked) -> Result<Option<(Kind, &str)>, UserinfoError> {
-    let header = asked.header(header::AUTHORIZATION).map_err(|_| UserinfoError::Ambiguous)?;
+fn in_header(req: &RealmRequest) -> Result<Option<(Kind, &str)>, UserinfoError> {
+    let header = req.header(header::AUTHORIZATION).map_err(|_| UserinfoError::Ambiguous)?;
     let Some((scheme, token)) = header.and_then(|header| header.split_once(' ')) else { return Ok(None) };
     let is_token = !token.is_empty() && !token.contains(' ');
     let kind = match scheme.to_ascii_lowercase().as_str() {
@@ -274,21 +274,21 @@ fn in_header(asked: &Asked) -> Result<Option<(Kind, &str)>, UserinfoError> {
     Ok(is_token.then_some((kind, token)))
 }
 
-async fn tell(
+async fn claims_response(
     oidc: &Oidc,
-    asked: &Asked,
-    live: &Live,
+    req: &RealmRequest,
+    live: &ActiveToken,
     scopes: GrantedScopes<'_>,
     now: keyraft_model::UnixMs,
 ) -> Result<Response, keyraft_core::Error> {
-    let (realm, client) = (&asked.realm, &live.client);
+    let (realm, client) = (&req.realm, &live.client);
     let scopes = scopes.permitted(realm, &live.user);
     let subject = Subject::gather(oidc.sources(), realm, client, &live.user, scopes).await?;
     let none = Notes::new();
     let session = live.session.as_deref();
-    let context = subject.context(Moment {
-        issuer: &asked.issuer,
-        base_url: asked.base_url(),
+    let context = subject.context(RequestValues {
+        issuer: &req.issuer,
+        base_url: req.base_url(),
         sid: session.map(|session| session.sid.as_str()),
         session_notes: session.map_or(&none, |session| &session.notes),
         acr: None,
@@ -303,7 +303,7 @@ async fn tell(
             json(StatusCode::OK, body)
         }
         Some(_) => {
-            add_addressee(&mut claims, &asked.issuer, &client.client.client_id);
+            add_issuer_and_audience(&mut claims, &req.issuer, &client.client.client_id);
             let algorithm = Use::UserInfo.algorithm(realm, &client.client);
             let realm = oidc.core.with_signing_key(realm, algorithm).await?;
             let jwt = sign(Use::UserInfo, &realm, &client.client, &claims)?;
@@ -317,7 +317,7 @@ async fn tell(
 }
 
 /// Adds `iss` and `aud` to a signed response (OpenID Connect Core 5.3.2).
-fn add_addressee<'a>(claims: &mut Object<'a>, issuer: &'a str, client_id: &'a str) {
+fn add_issuer_and_audience<'a>(claims: &mut Object<'a>, issuer: &'a str, client_id: &'a str) {
     claims.put("iss", Claim::Text(issuer.into()));
     claims.put("aud", Claim::Text(client_id.into()));
 }

@@ -4,7 +4,7 @@ use keyraft_model::{AdminEvent, RealmId, UnixMs};
 
 use crate::{
     Db, Error, Source, Tx, doc,
-    events::{self, Place},
+    events::{self, Cursor},
     source::args,
     sql::statements,
 };
@@ -40,14 +40,14 @@ pub async fn list(
     realm: &RealmId,
     (from, to): (i64, i64),
     ascending: bool,
-    after: &Place,
+    after: &Cursor,
     limit: i64,
-) -> Result<(Vec<AdminEvent>, Option<Place>), Error> {
+) -> Result<(Vec<AdminEvent>, Option<Cursor>), Error> {
     let sql = if ascending { OLDEST } else { NEWEST };
     let (at, pos, id) = after.parts();
     let rows = on.rows(sql, args![realm.as_str(), from, to, at, pos, id, limit]).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(|row| Place::of(sql, row)).transpose()?;
+    let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
     let found = rows.iter().map(|row| doc::read(sql, row, 3)).collect::<Result<_, Error>>()?;
     Ok((found, end))
 }

@@ -36,7 +36,7 @@ impl Breaker {
     }
 
     /// Records the outcome of an attempt.
-    pub(crate) fn note(&self, is_outage: bool, now_ms: i64) {
+    pub(crate) fn record(&self, is_outage: bool, now_ms: i64) {
         if is_outage {
             if self.failures.fetch_add(1, Ordering::Relaxed).saturating_add(1) == FAILURES_TO_OPEN {
                 self.next_probe_ms.store(now_ms + PROBE_EVERY_MS, Ordering::Relaxed);
@@ -59,7 +59,7 @@ pub(crate) struct LastOutage(Mutex<Option<(&'static str, i64)>>);
 
 impl LastOutage {
     /// Records the outcome of a statement.
-    pub(crate) fn note(&self, statement: &'static str, is_outage: bool, now_ms: i64) {
+    pub(crate) fn record(&self, statement: &'static str, is_outage: bool, now_ms: i64) {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if is_outage {
             *last = Some((statement, now_ms));
@@ -82,25 +82,25 @@ mod tests {
     #[test]
     fn outage_is_recent_until_the_same_statement_succeeds_or_five_seconds_pass() {
         let last = LastOutage::default();
-        last.note("users", true, 0);
-        last.note("changes", false, 1);
+        last.record("users", true, 0);
+        last.record("changes", false, 1);
         assert!(last.is_recent(4_999) && !last.is_recent(5_000));
 
-        last.note("users", false, 2);
+        last.record("users", false, 2);
         assert!(!last.is_recent(3));
     }
 
     #[test]
-    fn it_opens_after_five_failures_and_lets_one_probe_through_a_second() {
+    fn breaker_opens_after_five_failures_and_allows_one_probe_per_second() {
         let breaker = Breaker::default();
         for _ in 0..FAILURES_TO_OPEN {
             assert!(breaker.may_try(0));
-            breaker.note(true, 0);
+            breaker.record(true, 0);
         }
 
         assert!(breaker.is_open() && !breaker.may_try(999));
         assert!(breaker.may_try(1_000) && !breaker.may_try(1_001));
-        breaker.note(false, 1_002);
+        breaker.record(false, 1_002);
         assert!(breaker.may_try(1_003) && !breaker.is_open());
     }
 }

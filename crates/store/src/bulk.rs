@@ -29,7 +29,7 @@ pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(),
             1 => sql,
             ROWS => wide(sql, ROWS),
             // The many other widths would push frequent statements out of a connection's cache.
-            _ => wide(sql, count).planned_anew(),
+            _ => wide(sql, count).uncached(),
         };
         tx.exec(statement, rows.by_ref().take(count).flatten().collect()).await?;
     }
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_statement_is_limited_by_rows_and_by_bytes() {
+    fn bulk_insert_is_limited_by_rows_and_bytes() {
         let rows = |count, bytes| vec![vec![Arg::Text("x".repeat(bytes)), Arg::Int(1)]; count];
 
         assert_eq!(fitting(&rows(5, 10)), 5);
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_statement_is_widened_with_what_follows_its_values() {
+    fn bulk_insert_keeps_the_clause_after_values() {
         let one = "INSERT INTO t (a, b) VALUES ($1, $2) ON CONFLICT (a) DO NOTHING";
 
         let wide = widened(one, 3);

@@ -24,10 +24,10 @@ const HAS_KEYCLOAK_TABLES: Sql = Sql::new(
 /// # Errors
 /// [`Error::Refused`] if they do and the existing tables lack it, as after restoring a dump of another database.
 pub(crate) async fn needs_collation(db: &Db) -> Result<bool, Error> {
-    if ask(db, SORTS_BY_CODE_POINT).await? {
+    if query_bool(db, SORTS_BY_CODE_POINT).await? {
         return Ok(false);
     }
-    if ask(db, HAS_DEFAULT_COLLATION).await? {
+    if query_bool(db, HAS_DEFAULT_COLLATION).await? {
         return Err(Error::Refused(
             "the tables come from a database that sorts by code point, and this one does not; restore them into \
              a database created with `LC_COLLATE 'C' TEMPLATE template0`"
@@ -39,7 +39,7 @@ pub(crate) async fn needs_collation(db: &Db) -> Result<bool, Error> {
 
 /// Refuses a schema that holds Keycloak's tables. Some have the same names as ours, and migrating would alter them.
 pub(crate) async fn refuse_keycloak_schema(db: &Db) -> Result<(), Error> {
-    if ask(db, HAS_KEYCLOAK_TABLES).await? {
+    if query_bool(db, HAS_KEYCLOAK_TABLES).await? {
         return Err(Error::Refused(
             "the database holds Keycloak's tables, which Keyraft neither reads nor changes; name an empty database \
              or schema (KC_DB_SCHEMA), and move the realms with `kc.sh export` and `keyraft import`"
@@ -60,7 +60,7 @@ pub(crate) fn with_collation(statement: &str) -> String {
         .collect()
 }
 
-async fn ask(db: &Db, sql: Sql) -> Result<bool, Error> {
+async fn query_bool(db: &Db, sql: Sql) -> Result<bool, Error> {
     let rows = db.rows(sql, args![]).await?;
     rows.first().map_or(Ok(false), |row| row.bool(sql, 0))
 }

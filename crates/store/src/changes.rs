@@ -8,7 +8,7 @@ use crate::{
     sql::statements,
 };
 
-pub use crate::notes::Kind;
+pub use crate::change_set::Kind;
 
 statements! {
     INSERT = "INSERT INTO change (bucket, id, realm_id, kind, entity, ver, at_ms) VALUES ($1, $2, $3, $4, $5, $6, $7)";
@@ -49,13 +49,13 @@ pub(crate) async fn insert(tx: &Tx, change: &Change) -> Result<(), Error> {
 }
 
 /// Whether the row of a change exists.
-pub(crate) async fn is_there(db: &Db, change: &Change) -> Result<bool, Error> {
+pub(crate) async fn exists(db: &Db, change: &Change) -> Result<bool, Error> {
     Ok(db.row(FIND, args![bucket(&change.id), &change.id]).await?.is_some())
 }
 
 /// A change row and its age.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct ChangeRow {
     /// The change.
     pub change: Change,
     /// The time since it was written. It spans the clocks of two nodes, which may differ.
@@ -64,7 +64,7 @@ pub struct Standing {
 
 /// A position in the list of change rows. The default precedes all rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct Cursor {
     bucket: i64,
     at_ms: i64,
     id: String,
@@ -78,28 +78,28 @@ pub struct Place {
 /// [`Error::Unavailable`].
 pub async fn list(
     on: &impl Source,
-    after: &Place,
+    after: &Cursor,
     limit: i64,
-) -> Result<(Vec<Standing>, Option<Place>), Error> {
+) -> Result<(Vec<ChangeRow>, Option<Cursor>), Error> {
     let rows = on.rows(LIST, args![after.bucket, after.at_ms, &after.id, limit]).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|rows| rows >= limit);
     let end = match rows.last().filter(|_| is_full) {
         Some(row) => {
-            Some(Place { id: row.text(LIST, 0)?, bucket: row.int(LIST, 1)?, at_ms: row.int(LIST, 6)? })
+            Some(Cursor { id: row.text(LIST, 0)?, bucket: row.int(LIST, 1)?, at_ms: row.int(LIST, 6)? })
         }
         None => None,
     };
-    Ok((standing(&rows)?, end))
+    Ok((change_rows(&rows)?, end))
 }
 
 /// The minimum age, in milliseconds, before another node may delete a row. Its writer may need the row to find out
 /// whether its transaction committed.
-pub const STAY_MS: i64 = 60_000;
+pub const MIN_RETENTION_MS: i64 = 60_000;
 
 /// Parses change rows, skipping kinds that only a newer release knows.
-fn standing(rows: &[Row]) -> Result<Vec<Standing>, Error> {
+fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
     let now = clock::now_ms();
-    let mut standing = Vec::with_capacity(rows.len());
+    let mut change_rows = Vec::with_capacity(rows.len());
     for row in rows {
         let Some(kind) = Kind::parse(&row.text(LIST, 3)?) else { continue };
         let change = Change {
@@ -110,18 +110,18 @@ fn standing(rows: &[Row]) -> Result<Vec<Standing>, Error> {
             ver: row.int(LIST, 5)?,
         };
         let age = now.saturating_sub(row.int(LIST, 6)?);
-        standing.push(Standing { change, age: Duration::from_millis(u64::try_from(age).unwrap_or(0)) });
+        change_rows.push(ChangeRow { change, age: Duration::from_millis(u64::try_from(age).unwrap_or(0)) });
     }
-    Ok(standing)
+    Ok(change_rows)
 }
 
-/// Deletes the rows of published changes: immediately after an acknowledged COMMIT, otherwise not before [`STAY_MS`].
+/// Deletes the rows of published changes: immediately after an acknowledged COMMIT, otherwise not before [`MIN_RETENTION_MS`].
 ///
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(db: &Db, changes: &[Change]) -> Result<(), Error> {
     for change in changes {
-        db.exec_alone(DELETE, args![bucket(&change.id), &change.id]).await?;
+        db.exec_autocommit(DELETE, args![bucket(&change.id), &change.id]).await?;
     }
     Ok(())
 }

@@ -76,7 +76,7 @@ pub async fn list(
     let (sql, rows) = match search {
         None => (LIST, on.rows(LIST, args![realm.as_str(), max, first]).await?),
         Some(text) => {
-            let pattern = crate::users::search::part(&text::lower(text));
+            let pattern = crate::users::search::substring_pattern(&text::lower(text));
             (SEARCH, on.rows(SEARCH, args![realm.as_str(), pattern, max, first]).await?)
         }
     };
@@ -97,7 +97,7 @@ pub async fn always_shown(on: &impl Source, realm: &RealmId) -> Result<Vec<Clien
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn own_flows(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+pub async fn flow_overrides(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
     let found = mentioning(on, realm, r#"%"authenticationFlowBindingOverrides":{"%"#).await?.into_iter();
     Ok(found.flat_map(|client| client.authentication_flow_binding_overrides.into_values()).collect())
 }

@@ -53,7 +53,7 @@ pub async fn newest(on: &impl Source) -> Result<Option<Epoch>, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn form(db: &Db, epoch: i64, name: &str, founders: &str, members: &str) -> Result<Epoch, Error> {
-    db.exec_alone(FORM, args![epoch, name, founders, members, clock::now_ms()]).await?;
+    db.exec_autocommit(FORM, args![epoch, name, founders, members, clock::now_ms()]).await?;
     newest(db).await?.ok_or(Error::OutcomeUnknown)
 }
 
@@ -62,13 +62,13 @@ pub async fn form(db: &Db, epoch: i64, name: &str, founders: &str, members: &str
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn set_members(db: &Db, epoch: i64, at: i64, members: &str) -> Result<(), Error> {
-    db.exec_alone(MEMBERS, args![epoch, at, members]).await.map(|_| ())
+    db.exec_autocommit(MEMBERS, args![epoch, at, members]).await.map(|_| ())
 }
 
 /// Records a boot of a member's disk. Returns `false` if that boot or a later one was already recorded.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn note_boot(db: &Db, epoch: i64, member: i64, boot: i64) -> Result<bool, Error> {
-    Ok(!db.rows_alone(BOOT, args![epoch, member, boot]).await?.is_empty())
+pub async fn record_boot(db: &Db, epoch: i64, member: i64, boot: i64) -> Result<bool, Error> {
+    Ok(!db.rows_autocommit(BOOT, args![epoch, member, boot]).await?.is_empty())
 }

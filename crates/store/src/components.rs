@@ -83,11 +83,11 @@ pub async fn update(tx: &Tx, realm: &RealmId, component: &Component, ver: i64) -
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, Error> {
-    let mut doomed = vec![id.clone()];
+    let mut to_delete = vec![id.clone()];
     let mut is_gone = false;
-    while let Some(id) = doomed.pop() {
+    while let Some(id) = to_delete.pop() {
         for row in tx.rows(CHILDREN, args![realm.as_str(), id.as_str()]).await? {
-            doomed.push(row.id(CHILDREN, 0)?);
+            to_delete.push(row.id(CHILDREN, 0)?);
         }
         is_gone |= tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
     }

@@ -27,7 +27,7 @@ statements! {
 }
 
 /// The number of users that [`holders`] queries in one statement.
-const ASKED: usize = 100;
+const USERS_PER_QUERY: usize = 100;
 
 /// The gap between the priorities of a user's credentials, as in Keycloak.
 const STEP: i64 = 10;
@@ -71,10 +71,10 @@ pub(crate) async fn insert_all<'a>(
     let ver = Tx::first_ver();
     let mut rows = Vec::new();
     for (user, credentials) in users {
-        for (place, credential) in (1..).zip(credentials) {
+        for (position, credential) in (1..).zip(credentials) {
             let mut credential = credential.clone();
             if credential.priority == 0 {
-                credential.priority = place * STEP;
+                credential.priority = position * STEP;
             }
             rows.push(new_row(tx, realm, user, &credential, ver)?);
         }
@@ -106,7 +106,7 @@ pub async fn update(
     credential: &Credential,
     ver: i64,
 ) -> Result<i64, Error> {
-    let ver = update_untold(tx, realm, user, credential, ver).await?;
+    let ver = update_without_invalidation(tx, realm, user, credential, ver).await?;
     touch(tx, realm, user);
     Ok(ver)
 }
@@ -115,7 +115,7 @@ pub async fn update(
 ///
 /// # Errors
 /// As [`update`].
-pub async fn update_untold(
+pub async fn update_without_invalidation(
     tx: &Tx,
     realm: &RealmId,
     user: &UserId,
@@ -155,14 +155,14 @@ pub async fn reorder(
     let to = match behind {
         None => 0,
         Some(behind) => match all.iter().position(|held| held.value.id == *behind) {
-            Some(place) => place + 1,
+            Some(position) => position + 1,
             None => return Ok(false),
         },
     };
     all.insert(to, moved);
-    for (place, held) in (1..).zip(all) {
-        if held.value.priority != place * STEP {
-            let credential = Credential { priority: place * STEP, ..held.value };
+    for (position, held) in (1..).zip(all) {
+        if held.value.priority != position * STEP {
+            let credential = Credential { priority: position * STEP, ..held.value };
             update(tx, realm, user, &credential, held.ver).await?;
         }
     }
@@ -199,9 +199,9 @@ pub async fn holders(
     users: &[&UserId],
 ) -> Result<HashSet<UserId>, Error> {
     let mut holders = HashSet::new();
-    for users in users.chunks(ASKED) {
+    for users in users.chunks(USERS_PER_QUERY) {
         let mut args = args![realm.as_str(), kind];
-        args.extend((0..ASKED).map(|at| Arg::from(users.get(at).map_or("", |user| user.as_str()))));
+        args.extend((0..USERS_PER_QUERY).map(|at| Arg::from(users.get(at).map_or("", |user| user.as_str()))));
         for row in on.rows(HOLDERS, args).await? {
             holders.insert(row.id(HOLDERS, 0)?);
         }

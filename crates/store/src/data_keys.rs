@@ -45,7 +45,7 @@ pub async fn insert_first(db: &Db, key: &WrappedKey) -> Result<(), Error> {
 /// # Errors
 /// [`Error::Conflict`] when its id is taken; [`Error::Unavailable`].
 pub async fn insert(db: &Db, key: &WrappedKey) -> Result<(), Error> {
-    db.exec_alone(INSERT, args![&key.id, &key.wrapped, clock::now_ms()]).await.map(|_| ())
+    db.exec_autocommit(INSERT, args![&key.id, &key.wrapped, clock::now_ms()]).await.map(|_| ())
 }
 
 /// Replaces the wrapping of a key, unless it has changed since it was read.
@@ -53,5 +53,5 @@ pub async fn insert(db: &Db, key: &WrappedKey) -> Result<(), Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn rewrap(db: &Db, old: &WrappedKey, wrapped: &str) -> Result<(), Error> {
-    db.exec_alone(REWRAP, args![&old.id, &old.wrapped, wrapped]).await.map(|_| ())
+    db.exec_autocommit(REWRAP, args![&old.id, &old.wrapped, wrapped]).await.map(|_| ())
 }

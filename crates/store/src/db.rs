@@ -19,11 +19,11 @@ use crate::{
     clock,
     erased::BoxFuture,
     error::Failure,
-    lender::Lender,
     migrate::PING,
+    pool::Pool,
     source::{self, Arg, Row},
     spans::traced,
-    tx::{MAX_RUNS, pause},
+    tx::{MAX_RUNS, backoff},
 };
 
 /// The database's URL and pool limits.
@@ -82,7 +82,7 @@ pub enum Flavor {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Pools {
-    Pg(Lender),
+    Pg(Pool),
     Lite { readers: SqlitePool, writer: SqlitePool },
 }
 
@@ -111,8 +111,8 @@ impl Db {
     /// [`Error::Refused`] with a message for an invalid URL; [`Error::Unavailable`] when the database cannot be
     /// reached.
     pub async fn open(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
-        let db = Self::open_away(settings, sealer).await?;
-        db.learn_flavor().await?;
+        let db = Self::open_lazy(settings, sealer).await?;
+        db.detect_flavor().await?;
         Ok(db)
     }
 
@@ -121,14 +121,14 @@ impl Db {
     ///
     /// # Errors
     /// [`Error::Refused`] for an invalid URL, or an SQLite file that cannot be opened.
-    pub async fn open_away(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
+    pub async fn open_lazy(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
         let flavor = OnceLock::new();
         let pools = match settings.sqlite_path() {
             Some(path) => {
                 let _ = flavor.set(Flavor::Sqlite);
                 open_sqlite(settings, &path).await?
             }
-            None if settings.url.starts_with("postgres") => Pools::Pg(Lender::open(settings)?),
+            None if settings.url.starts_with("postgres") => Pools::Pg(Pool::open(settings)?),
             None => {
                 return Err(Error::Refused(
                     "the database URL starts with neither `postgres://` nor `sqlite:`".into(),
@@ -140,12 +140,12 @@ impl Db {
     }
 
     /// Detects the server's flavor, once.
-    pub(crate) async fn learn_flavor(&self) -> Result<Flavor, Error> {
+    pub(crate) async fn detect_flavor(&self) -> Result<Flavor, Error> {
         match (self.0.flavor.get(), &self.0.pools) {
             (Some(flavor), _) => Ok(*flavor),
             (None, Pools::Lite { .. }) => Ok(Flavor::Sqlite),
-            (None, Pools::Pg(lender)) => {
-                let found = lender.flavor().await.map_err(|error| Error::from_driver("open", error))?;
+            (None, Pools::Pg(pool)) => {
+                let found = pool.flavor().await.map_err(|error| Error::from_driver("open", error))?;
                 Ok(*self.0.flavor.get_or_init(|| found))
             }
         }
@@ -157,13 +157,13 @@ impl Db {
     }
 
     /// Whether the circuit breaker is open, so that statements fail immediately.
-    pub fn is_away(&self) -> bool {
+    pub fn is_unavailable(&self) -> bool {
         self.0.breaker.is_open()
     }
 
     /// Whether the database is healthy: the breaker is closed, and no statement has recently failed with an outage.
     pub fn is_healthy(&self) -> bool {
-        !self.is_away() && !self.0.last_outage.is_recent(clock::now_ms())
+        !self.is_unavailable() && !self.0.last_outage.is_recent(clock::now_ms())
     }
 
     /// Registers a hook that receives the changes of each committed transaction. The writer awaits the returned future.
@@ -178,7 +178,7 @@ impl Db {
     /// [`Error::Unavailable`].
     pub async fn ping(&self) -> Result<(), Error> {
         let result = match &self.0.pools {
-            Pools::Pg(lender) => async { lender.lend().await?.ping().await }.await,
+            Pools::Pg(pool) => async { pool.acquire().await?.ping().await }.await,
             Pools::Lite { readers, .. } => source::lite_rows(readers, PING, Vec::new()).await.map(drop),
         };
         match result.map_err(|error| Error::from_driver(PING.name, error)) {
@@ -195,15 +195,15 @@ impl Db {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn follow_primary(&self) -> Result<(), Error> {
-        let Pools::Pg(lender) = &self.0.pools else { return Ok(()) };
-        let result = async { lender.lend().await?.check_writable().await };
+        let Pools::Pg(pool) = &self.0.pools else { return Ok(()) };
+        let result = async { pool.acquire().await?.check_writable().await };
         result.await.map_err(|error| Error::from_driver("follow_primary", error))
     }
 
     /// Whether [`Db::close`] was called.
     pub fn is_closed(&self) -> bool {
         match &self.0.pools {
-            Pools::Pg(lender) => lender.is_closed(),
+            Pools::Pg(pool) => pool.is_closed(),
             Pools::Lite { writer, .. } => writer.is_closed(),
         }
     }
@@ -211,7 +211,7 @@ impl Db {
     /// Closes all connections, waiting for running statements.
     pub async fn close(&self) {
         match &self.0.pools {
-            Pools::Pg(lender) => lender.close().await,
+            Pools::Pg(pool) => pool.close().await,
             Pools::Lite { readers, writer } => {
                 readers.close().await;
                 writer.close().await;
@@ -245,40 +245,40 @@ impl Db {
     }
 
     /// Records the outcome of a statement or transaction for the breaker and the health check.
-    pub(crate) fn note(&self, statement: &'static str, failure: Option<Failure>) {
+    pub(crate) fn record(&self, statement: &'static str, failure: Option<Failure>) {
         let (is_outage, now_ms) = (failure.is_some_and(Failure::is_outage), clock::now_ms());
-        self.0.breaker.note(is_outage, now_ms);
-        self.0.last_outage.note(statement, is_outage, now_ms);
+        self.0.breaker.record(is_outage, now_ms);
+        self.0.last_outage.record(statement, is_outage, now_ms);
     }
 
     /// Runs one writing statement outside any transaction.
-    pub(crate) fn exec_alone(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
+    pub(crate) fn exec_autocommit(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
         let run = Box::pin(async move {
             source::check(&args)?;
-            repeated(sql, || self.exec_once(sql, args.clone())).await
+            with_retries(sql, || self.exec_once(sql, args.clone())).await
         });
         traced(sql.name, self.flavor(), run)
     }
 
     async fn exec_once(&self, sql: Sql, args: Vec<Arg>) -> Result<u64, sqlx::Error> {
         match &self.0.pools {
-            Pools::Pg(lender) => lender.lend().await?.exec(sql, args).await,
+            Pools::Pg(pool) => pool.acquire().await?.exec(sql, args).await,
             Pools::Lite { writer, .. } => source::lite_exec(writer, sql, args).await,
         }
     }
 
     /// Runs one writing statement outside any transaction and returns its rows.
-    pub(crate) fn rows_alone(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
+    pub(crate) fn rows_autocommit(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
         let run = Box::pin(async move {
             source::check(&args)?;
-            repeated(sql, || self.rows_once(sql, args.clone())).await
+            with_retries(sql, || self.rows_once(sql, args.clone())).await
         });
         traced(sql.name, self.flavor(), run)
     }
 
     async fn rows_once(&self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
         match &self.0.pools {
-            Pools::Pg(lender) => lender.lend().await?.rows(sql, args).await,
+            Pools::Pg(pool) => pool.acquire().await?.rows(sql, args).await,
             Pools::Lite { writer, .. } => source::lite_rows(writer, sql, args).await,
         }
     }
@@ -286,7 +286,7 @@ impl Db {
 
 /// Retries a statement that the database aborted in favor of another, because it then had no effect. After a lost
 /// connection it may have had one, so that error is returned.
-async fn repeated<T, R>(sql: Sql, run: impl Fn() -> R) -> Result<T, Error>
+async fn with_retries<T, R>(sql: Sql, run: impl Fn() -> R) -> Result<T, Error>
 where
     R: Future<Output = Result<T, sqlx::Error>>,
 {
@@ -294,8 +294,8 @@ where
     loop {
         runs += 1;
         match run().await {
-            Err(error) if runs < MAX_RUNS && matches!(Failure::of(&error), Failure::Again) => {
-                tokio::time::sleep(pause(runs)).await;
+            Err(error) if runs < MAX_RUNS && matches!(Failure::of(&error), Failure::Retry) => {
+                tokio::time::sleep(backoff(runs)).await;
             }
             result => return result.map_err(|error| Error::from_driver(sql.name, error)),
         }
@@ -313,16 +313,16 @@ impl Source for Db {
             loop {
                 runs += 1;
                 let result = match &self.0.pools {
-                    Pools::Pg(lender) => match lender.lend().await {
-                        Ok(mut loan) => loan.rows(sql, args.clone()).await,
+                    Pools::Pg(pool) => match pool.acquire().await {
+                        Ok(mut connection) => connection.rows(sql, args.clone()).await,
                         Err(error) => Err(error),
                     },
                     Pools::Lite { readers, .. } => source::lite_rows(readers, sql, args.clone()).await,
                 };
                 let failure = result.as_ref().err().map(Failure::of);
-                self.note(sql.name, failure);
+                self.record(sql.name, failure);
                 match failure {
-                    Some(Failure::Again) if runs < MAX_RUNS => tokio::time::sleep(pause(runs)).await,
+                    Some(Failure::Retry) if runs < MAX_RUNS => tokio::time::sleep(backoff(runs)).await,
                     Some(failure) if runs < 2 && failure.may_retry() => {}
                     _ => return result.map_err(|error| Error::from_driver(sql.name, error)),
                 }
@@ -348,7 +348,7 @@ const WRITER_CACHE: &str = "-32768";
 
 /// The time that a write waits for the file's single writer. It is long because the wait is for other writes, not for
 /// an unavailable database.
-const WRITER_QUEUE: Duration = Duration::from_secs(30);
+const WRITER_TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
     create_private(path)
@@ -361,13 +361,13 @@ async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
         .busy_timeout(Duration::from_secs(5));
     let pool =
         || SqlitePoolOptions::new().acquire_timeout(settings.acquire_timeout).test_before_acquire(false);
-    let away = |error| Error::from_driver("open", error);
+    let unavailable = |error| Error::from_driver("open", error);
     let writer =
-        pool().acquire_timeout(WRITER_QUEUE).max_connections(1).max_lifetime(None).idle_timeout(None);
+        pool().acquire_timeout(WRITER_TIMEOUT).max_connections(1).max_lifetime(None).idle_timeout(None);
     let writer =
-        writer.connect_with(options.clone().pragma("cache_size", WRITER_CACHE)).await.map_err(away)?;
+        writer.connect_with(options.clone().pragma("cache_size", WRITER_CACHE)).await.map_err(unavailable)?;
     let readers = pool().max_connections(settings.max_readers.max(1)).idle_timeout(Duration::from_mins(5));
-    let readers = readers.connect_with(options.read_only(true)).await.map_err(away)?;
+    let readers = readers.connect_with(options.read_only(true)).await.map_err(unavailable)?;
     Ok(Pools::Lite { readers, writer })
 }
 

@@ -72,7 +72,7 @@ impl Rows {
             Self::OrganizationMembers => ORGANIZATION_MEMBERS,
         };
         // A generic plan does not know the limit, and may read the whole table.
-        sql.planned_anew()
+        sql.uncached()
     }
 
     /// Deletes up to `limit` of the rows that refer to `id`, and returns their number.

@@ -100,16 +100,16 @@ fn visit(
     value: &mut impl Secrets,
     change: impl Fn(&str, &str) -> Result<String, SealError>,
 ) -> Result<(), Error> {
-    let mut refusal = None;
+    let mut failure = None;
     value.visit_secrets(&mut |member, text| match change(member, text) {
         Ok(changed) => *text = changed,
         Err(error) => {
             // A value that cannot be opened must not be passed on as if it were the secret.
             text.clear();
-            refusal = Some(error);
+            failure = Some(error);
         }
     });
-    refusal.map_or(Ok(()), |error| Err(Error::Seal(error)))
+    failure.map_or(Ok(()), |error| Err(Error::Seal(error)))
 }
 
 #[cfg(test)]
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_in_clear_is_read_only_where_it_was_once_written_so() {
+    fn clear_text_secret_is_accepted_only_in_fields_once_stored_in_clear() {
         assert!(is_read::<AuthenticatorConfig>(json!({"config": {"secret.key": "clear"}})));
         assert!(is_read::<Realm>(json!({"federatedUsers": [{"credentials": [{"secretData": "clear"}]}]})));
 

@@ -49,17 +49,17 @@ pub enum Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
     /// A serialization failure, deadlock or busy file; retry the transaction.
-    Again,
+    Retry,
     /// The connection was lost; retry on another.
     Lost,
     /// The connection holds plans of an older schema; retry on another.
     Outdated,
     /// No response arrived in time; a retry would only add to the delay.
-    Silent,
+    TimedOut,
     /// COMMIT may or may not have happened.
     Unknown,
     /// A unique constraint was violated.
-    Taken,
+    Duplicate,
     /// The server accepts no writes. After a failover, a new connection leads to one that does.
     ReadOnly,
     /// The database cannot work now: it is full, or out of memory, files or connections.
@@ -67,7 +67,7 @@ pub(crate) enum Failure {
     /// The database aborted the statement while running it, as for a range without a quorum.
     Interrupted,
     /// The database rejects the value: it is not valid text, or too large.
-    Unfit,
+    InvalidValue,
     /// Any other error, which indicates a fault on our side.
     Other,
 }
@@ -77,7 +77,7 @@ impl Failure {
         match error {
             sqlx::Error::Database(error) => Self::of_code(error.code().as_deref().unwrap_or_default()),
             sqlx::Error::PoolTimedOut | sqlx::Error::PoolClosed => Self::Down,
-            sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::TimedOut => Self::Silent,
+            sqlx::Error::Io(error) if error.kind() == std::io::ErrorKind::TimedOut => Self::TimedOut,
             sqlx::Error::Io(_)
             | sqlx::Error::Tls(_)
             | sqlx::Error::Protocol(_)
@@ -100,15 +100,15 @@ impl Failure {
     fn of_sqlstate(code: &str) -> Self {
         match code {
             // Serialization failure, deadlock, lock not available.
-            "40001" | "40P01" | "55P03" => Self::Again,
+            "40001" | "40P01" | "55P03" => Self::Retry,
             "40003" | "08007" => Self::Unknown,
             // Shutdown, crash, starting up, a session that was idle too long, too many connections.
             "57P01" | "57P02" | "57P03" | "57P05" | "25P03" | "53300" => Self::Lost,
             // A prepared statement that a migration has invalidated, or that the session lacks or already has.
             "0A000" | "26000" | "42P05" => Self::Outdated,
-            "23505" => Self::Taken,
+            "23505" => Self::Duplicate,
             // Not in the encoding, untranslatable character, too large for an index.
-            "22021" | "22P05" | "54000" => Self::Unfit,
+            "22021" | "22P05" | "54000" => Self::InvalidValue,
             "25006" => Self::ReadOnly,
             // Cancelled by an operator or a time limit.
             "57014" => Self::Interrupted,
@@ -132,16 +132,16 @@ impl Failure {
     fn of_sqlite(code: u16) -> Self {
         // PRIMARYKEY, UNIQUE, ROWID: the constraint violations that another row causes.
         if matches!(code, 1_555 | 2_067 | 2_579) {
-            return Self::Taken;
+            return Self::Duplicate;
         }
         // The low byte is the primary result code; the rest is the extended code.
         match code & 0xff {
             // ABORT, BUSY, LOCKED, PROTOCOL (a race for the write-ahead log), SCHEMA.
-            4 | 5 | 6 | 15 | 17 => Self::Again,
+            4 | 5 | 6 | 15 | 17 => Self::Retry,
             // PERM, NOMEM, READONLY, INTERRUPT, IOERR, FULL, CANTOPEN, AUTH.
             3 | 7 | 8 | 9 | 10 | 13 | 14 | 23 => Self::Down,
             // TOOBIG.
-            18 => Self::Unfit,
+            18 => Self::InvalidValue,
             // CORRUPT, NOTADB, CONSTRAINT and errors that only an incorrect statement causes.
             _ => Self::Other,
         }
@@ -149,22 +149,22 @@ impl Failure {
 
     /// Whether the failure indicates that the database is unhealthy.
     pub(crate) fn is_outage(self) -> bool {
-        matches!(self, Self::Lost | Self::Silent | Self::ReadOnly | Self::Down | Self::Interrupted)
+        matches!(self, Self::Lost | Self::TimedOut | Self::ReadOnly | Self::Down | Self::Interrupted)
     }
 
     /// Whether a transaction that failed this way may be retried from its start.
     pub(crate) fn may_retry(self) -> bool {
-        matches!(self, Self::Again | Self::Lost | Self::Outdated)
+        matches!(self, Self::Retry | Self::Lost | Self::Outdated)
     }
 
     /// Whether the failure makes the connection unusable.
     pub(crate) fn ends_connection(self) -> bool {
-        matches!(self, Self::Lost | Self::Outdated | Self::Silent | Self::ReadOnly)
+        matches!(self, Self::Lost | Self::Outdated | Self::TimedOut | Self::ReadOnly)
     }
 
     /// Whether a COMMIT that failed this way may still have taken effect.
-    pub(crate) fn leaves_doubt(self) -> bool {
-        matches!(self, Self::Lost | Self::Silent | Self::Unknown | Self::Interrupted)
+    pub(crate) fn may_have_committed(self) -> bool {
+        matches!(self, Self::Lost | Self::TimedOut | Self::Unknown | Self::Interrupted)
     }
 }
 
@@ -175,9 +175,9 @@ pub(crate) fn code_of(error: &sqlx::Error) -> Option<std::borrow::Cow<'_, str>> 
 
 /// Whether a driver error is likely to resolve by itself.
 pub(crate) fn is_transient(error: &sqlx::Error) -> bool {
-    use Failure::{Again, Interrupted, Lost, Silent, Unknown};
+    use Failure::{Interrupted, Lost, Retry, TimedOut, Unknown};
     matches!(error, sqlx::Error::PoolTimedOut)
-        || matches!(Failure::of(error), Again | Lost | Silent | Unknown | Interrupted)
+        || matches!(Failure::of(error), Retry | Lost | TimedOut | Unknown | Interrupted)
 }
 
 impl Error {
@@ -214,18 +214,18 @@ impl Error {
 
     pub(crate) fn from_driver(statement: &'static str, error: sqlx::Error) -> Self {
         match Failure::of(&error) {
-            Failure::Taken => Self::Conflict { statement, stale: false },
-            Failure::Unfit => {
+            Failure::Duplicate => Self::Conflict { statement, stale: false },
+            Failure::InvalidValue => {
                 Self::Invalid("a text is too large or has characters that the database does not take")
             }
             Failure::Other if matches!(error, sqlx::Error::Configuration(_)) => {
                 Self::Refused(error.to_string())
             }
             Failure::Other => Self::Corrupt { statement, source: Box::new(error) },
-            Failure::Again
+            Failure::Retry
             | Failure::Lost
             | Failure::Outdated
-            | Failure::Silent
+            | Failure::TimedOut
             | Failure::Unknown
             | Failure::ReadOnly
             | Failure::Interrupted
@@ -239,10 +239,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_of_all_databases_ask_for_the_right_thing() {
+    fn error_codes_of_all_databases_are_classified() {
         let table: [(Failure, &[&str]); 10] = [
-            (Failure::Again, &["40001", "40P01", "55P03"]),
-            (Failure::Again, &["5", "6", "15", "17", "261", "262", "516", "517", "773"]),
+            (Failure::Retry, &["40001", "40P01", "55P03"]),
+            (Failure::Retry, &["5", "6", "15", "17", "261", "262", "516", "517", "773"]),
             (Failure::Unknown, &["40003", "08007"]),
             (
                 Failure::Lost,
@@ -251,7 +251,7 @@ mod tests {
             (Failure::Outdated, &["0A000", "26000", "42P05"]),
             (Failure::ReadOnly, &["25006"]),
             (Failure::Interrupted, &["57014", "58030", "58C00", "XX000", "XXUUU", "XXC02"]),
-            (Failure::Taken, &["23505", "1555", "2067", "2579"]),
+            (Failure::Duplicate, &["23505", "1555", "2067", "2579"]),
             (Failure::Down, &["53000", "53100", "53200", "28P01", "3D000", "42501"]),
             // CANTOPEN, ISDIR; READONLY, DBMOVED; IOERR, of a write and of memory; NOMEM, FULL, PERM, INTERRUPT.
             (Failure::Down, &["14", "526", "8", "1032", "10", "778", "3082", "7", "13", "3", "9"]),
@@ -268,29 +268,30 @@ mod tests {
             assert_eq!(Failure::of_code(code), Failure::Other, "{code}");
         }
         for code in ["22021", "22P05", "54000", "18"] {
-            assert_eq!(Failure::of_code(code), Failure::Unfit, "{code}");
+            assert_eq!(Failure::of_code(code), Failure::InvalidValue, "{code}");
         }
     }
 
     #[test]
-    fn what_no_database_said_is_an_outage_too() {
+    fn driver_errors_without_a_code_are_outages() {
         let io = |kind| Failure::of(&std::io::Error::from(kind).into());
         assert_eq!(io(std::io::ErrorKind::ConnectionReset), Failure::Lost);
-        assert_eq!(io(std::io::ErrorKind::TimedOut), Failure::Silent);
+        assert_eq!(io(std::io::ErrorKind::TimedOut), Failure::TimedOut);
         assert_eq!(Failure::of(&sqlx::Error::PoolTimedOut), Failure::Down);
     }
 
     #[test]
-    fn only_what_did_not_commit_is_run_again() {
-        assert!(Failure::Again.may_retry() && Failure::Lost.may_retry() && Failure::Outdated.may_retry());
-        for other in [Failure::Unknown, Failure::Silent, Failure::Taken, Failure::Down, Failure::Interrupted]
+    fn only_uncommitted_transactions_are_retried() {
+        assert!(Failure::Retry.may_retry() && Failure::Lost.may_retry() && Failure::Outdated.may_retry());
+        for other in
+            [Failure::Unknown, Failure::TimedOut, Failure::Duplicate, Failure::Down, Failure::Interrupted]
         {
             assert!(!other.may_retry(), "{other:?}");
         }
     }
 
     #[test]
-    fn who_cannot_tell_says_unavailable_and_never_that_data_is_damaged() {
+    fn outages_are_reported_as_unavailable_never_as_corrupt() {
         for kind in [std::io::ErrorKind::ConnectionReset, std::io::ErrorKind::TimedOut] {
             let error = Error::from_driver("x", std::io::Error::from(kind).into());
             assert!(matches!(error, Error::Unavailable { .. }), "{error}");

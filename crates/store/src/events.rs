@@ -28,7 +28,7 @@ statements! {
 /// The number of rows that one statement deletes.
 const BATCH: u16 = 500;
 /// A string that sorts after every id.
-const BEHIND: &str = "~";
+const MAX_ID: &str = "~";
 
 /// An event with its id.
 #[derive(Clone, Debug, PartialEq)]
@@ -74,19 +74,19 @@ impl Default for Filter {
 
 /// A position in a list of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Cursor {
     at: i64,
     pos: i64,
     id: String,
 }
 
-impl Place {
+impl Cursor {
     /// Returns the position before the first row.
     pub fn start(ascending: bool) -> Self {
         if ascending {
             Self { at: i64::MIN, pos: i64::MIN, id: String::new() }
         } else {
-            Self { at: i64::MAX, pos: i64::MAX, id: BEHIND.to_owned() }
+            Self { at: i64::MAX, pos: i64::MAX, id: MAX_ID.to_owned() }
         }
     }
 
@@ -148,9 +148,9 @@ pub async fn list(
     on: &impl Source,
     realm: &RealmId,
     filter: &Filter,
-    after: &Place,
+    after: &Cursor,
     limit: i64,
-) -> Result<(Vec<Stored>, Option<Place>), Error> {
+) -> Result<(Vec<Stored>, Option<Cursor>), Error> {
     let sql = if filter.ascending { OLDEST } else { NEWEST };
     let args = args![
         realm.as_str(),
@@ -165,9 +165,9 @@ pub async fn list(
         &after.id,
         limit,
     ];
-    let rows = on.rows(sql.planned_anew(), args).await?;
+    let rows = on.rows(sql.uncached(), args).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(|row| Place::of(sql, row)).transpose()?;
+    let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
     let stored = |row| Ok(Stored { id: Row::text(row, sql, 2)?, event: doc::read(sql, row, 3)? });
     Ok((rows.iter().map(stored).collect::<Result<_, Error>>()?, end))
 }
@@ -185,7 +185,7 @@ pub(crate) async fn delete(db: &Db, sql: Sql, realm: &RealmId, before: UnixMs) -
     let (mut deleted, mut from) = (0, i64::MIN);
     loop {
         let args = args![realm.as_str(), from, before.0, i64::from(BATCH)];
-        let rows = db.rows_alone(sql.planned_anew(), args).await?;
+        let rows = db.rows_autocommit(sql.uncached(), args).await?;
         for row in &rows {
             (deleted, from) = (deleted + 1, from.max(row.int(sql, 0)?));
         }

@@ -5,10 +5,10 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
+    Error, Source, Tx, Versioned, bulk, change_set,
     changes::Kind,
     dependents::Rows,
-    doc, notes, role_lists,
+    doc, role_lists,
     role_lists::RolesOf,
     source::{Row, args},
     sql::{Sql, statements},
@@ -97,8 +97,8 @@ pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn hold_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
-    notes::raise(tx, Kind::Realm, realm.as_str(), realm.as_str()).await.map(|_| ())
+pub async fn lock_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
+    change_set::bump_version(tx, Kind::Realm, realm.as_str(), realm.as_str()).await.map(|_| ())
 }
 
 /// Deletes a group with all its descendants, and returns whether it existed.
@@ -108,12 +108,12 @@ pub async fn hold_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Error> {
-    let mut doomed = vec![id.clone()];
+    let mut to_delete = vec![id.clone()];
     let mut is_gone = false;
     // Children are queued before their parent's row is deleted. A cycle terminates because its rows are gone.
-    while let Some(id) = doomed.pop() {
+    while let Some(id) = to_delete.pop() {
         for row in tx.rows(CHILDREN, args![realm.as_str(), id.as_str()]).await? {
-            doomed.push(row.id(CHILDREN, 0)?);
+            to_delete.push(row.id(CHILDREN, 0)?);
         }
         tx.exec(DELETE_ROLES, args![realm.as_str(), id.as_str()]).await?;
         Rows::GroupMembers.delete_all(tx, realm, id.as_str()).await?;

@@ -78,13 +78,13 @@ pub async fn list(
         text::lower(&query.email),
         search::key(&query.first_name),
         search::key(&query.last_name),
-        search::holding(&query.search, false),
+        search::search_pattern(&query.search, false),
         after,
         until,
         max.max(0),
         first.max(0)
     ];
-    let rows = on.rows(LIST.planned_anew(), args).await?;
+    let rows = on.rows(LIST.uncached(), args).await?;
     rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
 }
 

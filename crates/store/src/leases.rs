@@ -20,7 +20,7 @@ statements! {
 /// [`Error::Unavailable`].
 pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Option<i64>, Error> {
     let now = clock::now_ms();
-    let rows = db.rows_alone(TAKE, args![name, holder, now.saturating_add(span_ms), now]).await?;
+    let rows = db.rows_autocommit(TAKE, args![name, holder, now.saturating_add(span_ms), now]).await?;
     rows.first().map(|row| row.int(TAKE, 0)).transpose()
 }
 
@@ -28,13 +28,13 @@ pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Opt
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn give_back(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
-    db.exec_alone(GIVE_BACK, args![name, holder]).await.map(|_| ())
+pub async fn release(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
+    db.exec_autocommit(GIVE_BACK, args![name, holder]).await.map(|_| ())
 }
 
 /// Takes a lease from its current holder, until the next caller does the same. Returns its fencing token.
 pub(crate) async fn seize(db: &Db, name: &str) -> Result<i64, Error> {
-    db.rows_alone(SEIZE, args![name]).await?.first().ok_or_else(|| Error::stale(SEIZE))?.int(SEIZE, 0)
+    db.rows_autocommit(SEIZE, args![name]).await?.first().ok_or_else(|| Error::stale(SEIZE))?.int(SEIZE, 0)
 }
 
 /// Locks a seized lease until the transaction ends. Fails with a conflict if it has been seized again since.

@@ -11,6 +11,7 @@ mod address;
 mod breaker;
 mod bulk;
 mod catalog;
+mod change_set;
 mod clock;
 mod db;
 mod doc;
@@ -19,9 +20,8 @@ mod erased;
 mod error;
 mod estimates;
 mod hosts;
-mod lender;
 mod liveness;
-mod notes;
+mod pool;
 mod source;
 mod spans;
 mod sql;
@@ -87,7 +87,7 @@ pub fn statements() -> Vec<Sql> {
         invitations::ALL,
         leases::ALL,
         migrate::ALL,
-        notes::ALL,
+        change_set::ALL,
         organizations::ALL,
         organizations::sweep::ALL,
         realm_lists::ALL,
@@ -99,14 +99,14 @@ pub fn statements() -> Vec<Sql> {
         server_state::ALL,
         users::ALL,
         users::holdings::ALL,
-        users::links::ALL,
+        users::federated_identities::ALL,
         users::search::ALL,
-        users::search::sift::ALL,
-        users::search::starts::ALL,
+        users::search::post_filter::ALL,
+        users::search::prefixes::ALL,
         users::search::first_pages::ALL,
-        users::shortlists::ALL,
-        users::shortlists::namings::ALL,
-        users::shortlists::survey::ALL,
+        users::prefix_cache::ALL,
+        users::prefix_cache::name_changes::ALL,
+        users::prefix_cache::rebuild::ALL,
         sessions::ALL[0],
         sessions::ALL[1],
         sessions::ALL[2],

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn time_limits_follow_the_distance_but_not_one_slow_statement() {
+    fn time_limits_follow_the_round_trip_time_but_not_one_slow_statement() {
         let (liveness, limit) = (Liveness::default(), Duration::from_secs(1));
         liveness.record_response(Duration::from_secs(20));
         assert_eq!(liveness.allow(limit), Duration::from_millis(1_010));

@@ -95,7 +95,7 @@ impl Schema {
                 steps: steps().into_iter().map(|step| Step { text: collated(step.text), ..step }).collect(),
             }
         });
-        let is_postgres = db.learn_flavor().await? == Flavor::Postgres;
+        let is_postgres = db.detect_flavor().await? == Flavor::Postgres;
         Ok(if is_postgres && catalog::needs_collation(db).await? { &COLLATED } else { &PLAIN })
     }
 }
@@ -121,7 +121,7 @@ pub async fn plan(db: &Db) -> Result<Vec<Step>, Error> {
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when a step fails; [`Error::Refused`] for a schema with Keycloak's tables
 /// or the wrong collation.
 pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
-    match db.learn_flavor().await? {
+    match db.detect_flavor().await? {
         Flavor::Sqlite => run_at_once(db).await,
         Flavor::Postgres | Flavor::Cockroach if plan(db).await?.is_empty() => Ok(0),
         Flavor::Postgres | Flavor::Cockroach => run_leased(db, holder).await,
@@ -153,9 +153,9 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
 }
 
 /// Migrates under the lease, or waits for the node that holds it. Short outages are waited out.
-async fn run_leased(db: &Db, who: &str) -> Result<usize, Error> {
+async fn run_leased(db: &Db, name: &str) -> Result<usize, Error> {
     // Nodes that start together may pass the same name, and a lease that all of them hold would exclude none.
-    let holder = &format!("{who} {:016x}", rand::random_range(0..u64::MAX));
+    let holder = &format!("{name} {:016x}", rand::random_range(0..u64::MAX));
     if db.flavor() == Flavor::Postgres {
         catalog::refuse_keycloak_schema(db).await?;
     }
@@ -190,10 +190,10 @@ async fn attempt(db: &Db, holder: &str, applied: &mut usize) -> Result<bool, Err
     let apply = async {
         for step in plan(db).await? {
             create(db, step.text).await?;
-            db.exec_alone(NOTE, args![&step.id, clock::now_ms()]).await?;
+            db.exec_autocommit(NOTE, args![&step.id, clock::now_ms()]).await?;
             *applied += 1;
         }
-        leases::give_back(db, LEASE, holder).await
+        leases::release(db, LEASE, holder).await
     };
     tokio::select! {
         result = apply => result.map(|()| true),
@@ -225,11 +225,11 @@ async fn keep_lease(db: &Db, holder: &str) -> Result<(), Error> {
 
 /// Runs a step. Two `CREATE TABLE IF NOT EXISTS` at once can collide in the catalog, so a failure is retried.
 async fn create(db: &Db, step: &str) -> Result<(), Error> {
-    let Pools::Pg(lender) = db.pools() else {
+    let Pools::Pg(pool) = db.pools() else {
         return Err(Error::Refused("SQLite migrates in one transaction".into()));
     };
     let run = async || {
-        let result = async { lender.lend().await?.change_schema(step).await };
+        let result = async { pool.acquire().await?.change_schema(step).await };
         result.await.map_err(|error| Error::from_driver("migrate", error))
     };
     for _ in 0..COLLISIONS {
@@ -250,7 +250,7 @@ fn steps_of(file: &str, text: &'static str) -> Vec<Step> {
         .map(str::trim)
         .filter(|statement| !statement.is_empty())
         .enumerate()
-        .map(|(place, text)| Step { id: format!("{file}/{:02}", place + 1), text })
+        .map(|(position, text)| Step { id: format!("{file}/{:02}", position + 1), text })
         .collect()
 }
 
@@ -259,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_step_can_run_twice() {
+    fn every_migration_step_is_idempotent() {
         let steps = steps();
 
         assert!(steps.len() > 20);

@@ -123,8 +123,8 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<boo
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
-pub async fn join(tx: &Tx, realm: &RealmId, user: &UserId, as_what: &Membership) -> Result<(), Error> {
-    let args = args![realm.as_str(), as_what.id.as_str(), user.as_str(), as_what.managed];
+pub async fn join(tx: &Tx, realm: &RealmId, user: &UserId, membership: &Membership) -> Result<(), Error> {
+    let args = args![realm.as_str(), membership.id.as_str(), user.as_str(), membership.managed];
     tx.exec(JOIN, args).await.map(|_| ())
 }
 
@@ -161,7 +161,7 @@ pub async fn managed_after(
     id: &OrganizationId,
     after: &str,
 ) -> Result<(Vec<UserId>, Option<String>), Error> {
-    let sql = MEMBERSHIPS_AFTER.planned_anew();
+    let sql = MEMBERSHIPS_AFTER.uncached();
     // Filtered here: with a condition on `managed`, one statement could read every member.
     let rows = on.rows(sql, args![realm.as_str(), id.as_str(), after, i64::from(MEMBERSHIPS)]).await?;
     let mut managed = Vec::new();
@@ -187,10 +187,10 @@ pub async fn members(
     query: &MemberQuery,
     (first, max): (i64, i64),
 ) -> Result<Vec<User>, Error> {
-    let pattern = search::holding(&query.search, query.exact);
+    let pattern = search::search_pattern(&query.search, query.exact);
     let managed = query.managed.map_or(-1, i64::from);
     let args = args![realm.as_str(), id.as_str(), pattern, max.max(0), first.max(0), managed];
-    let rows = on.rows(MEMBERS.planned_anew(), args).await?;
+    let rows = on.rows(MEMBERS.uncached(), args).await?;
     rows.iter().map(|row| doc::read(MEMBERS, row, 0)).collect()
 }
 

@@ -44,7 +44,7 @@ impl From<&Realm> for RealmSummary {
     fn from(realm: &Realm) -> Self {
         Self {
             id: realm.id.clone(),
-            realm: realm.realm.clone(),
+            realm: realm.name.clone(),
             display_name: realm.display_name.clone(),
             display_name_html: realm.display_name_html.clone(),
             enabled: realm.enabled,

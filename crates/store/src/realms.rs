@@ -109,7 +109,7 @@ pub async fn list(on: &impl Source) -> Result<Vec<Versioned<Realm>>, Error> {
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list_mentioning(on: &impl Source, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
-    let rows = on.rows(MENTIONING, args![crate::users::search::part(text)]).await?;
+    let rows = on.rows(MENTIONING, args![crate::users::search::substring_pattern(text)]).await?;
     rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
 }
 
@@ -148,7 +148,7 @@ pub async fn insert(tx: &Tx, realm: &Realm) -> Result<i64, Error> {
     }
     let ver = Tx::first_ver();
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
-    tx.exec(INSERT, args![id, &realm.realm, doc, ver]).await?;
+    tx.exec(INSERT, args![id, &realm.name, doc, ver]).await?;
     tx.changed(Kind::Whole, id, id, Some(ver));
     tx.realm_is_new(id);
     Ok(ver)
@@ -161,14 +161,14 @@ pub async fn insert(tx: &Tx, realm: &Realm) -> Result<i64, Error> {
 pub async fn update(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error> {
     let id = realm.id.as_str();
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
-    let row = tx.row(UPDATE, args![id, ver, &realm.realm, doc]).await?.ok_or_else(|| Error::stale(UPDATE))?;
+    let row = tx.row(UPDATE, args![id, ver, &realm.name, doc]).await?.ok_or_else(|| Error::stale(UPDATE))?;
     let ver = row.int(UPDATE, 0)?;
     tx.changed(Kind::Realm, id, id, Some(ver));
     Ok(ver)
 }
 
 /// Invalidates everything that is cached for a realm, without changing it.
-pub fn read_anew(tx: &Tx, id: &RealmId) {
+pub fn invalidate(tx: &Tx, id: &RealmId) {
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), None);
 }
 
@@ -188,7 +188,7 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete_whole(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
+pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
     for sql in SWEEPS {
         let mut next = Some(String::new());
@@ -206,7 +206,7 @@ pub async fn delete_whole(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list_doomed(on: &impl Source) -> Result<Vec<RealmId>, Error> {
+pub async fn list_pending_sweep(on: &impl Source) -> Result<Vec<RealmId>, Error> {
     on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(LIST_DOOMED, 0)).collect()
 }
 
@@ -214,10 +214,10 @@ pub async fn list_doomed(on: &impl Source) -> Result<Vec<RealmId>, Error> {
 /// any other id.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; [`list_doomed`] then still returns the realm.
+/// [`Error::Unavailable`]; [`list_pending_sweep`] then still returns the realm.
 pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     let id = id.as_str();
-    if !is_doomed(db, id).await? {
+    if !is_pending_sweep(db, id).await? {
         return Ok(());
     }
     for sql in SWEEPS {
@@ -244,7 +244,7 @@ pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     .await
 }
 
-async fn is_doomed(on: &impl Source, id: &str) -> Result<bool, Error> {
+async fn is_pending_sweep(on: &impl Source, id: &str) -> Result<bool, Error> {
     Ok(on.row(IS_DOOMED, args![id]).await?.is_some())
 }
 
@@ -253,7 +253,7 @@ async fn is_doomed(on: &impl Source, id: &str) -> Result<bool, Error> {
 /// PostgreSQL and CockroachDB keep deleted rows for a while, and a batch from the front would step over them all. Only
 /// the last batch starts there again, for rows that requests in flight wrote behind the cursor.
 async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Result<Option<String>, Error> {
-    let rows = tx.rows(sql.planned_anew(), args![id, from, i64::from(BATCH)]).await?;
+    let rows = tx.rows(sql.uncached(), args![id, from, i64::from(BATCH)]).await?;
     if rows.len() < usize::from(BATCH) {
         return Ok((!from.is_empty()).then(String::new));
     }

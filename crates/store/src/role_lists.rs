@@ -52,19 +52,19 @@ pub enum RolesOf<'a> {
 struct Statements {
     list: Sql,
     add: Sql,
-    take: Sql,
+    remove: Sql,
 }
 
 impl RolesOf<'_> {
     fn statements(self) -> Statements {
-        let (list, add, take) = match self {
+        let (list, add, remove) = match self {
             Self::User(_) => (OF_USER, ADD_TO_USER, TAKE_FROM_USER),
             Self::Group(_) => (OF_GROUP, ADD_TO_GROUP, TAKE_FROM_GROUP),
             Self::Role(_) => (OF_ROLE, ADD_TO_ROLE, TAKE_FROM_ROLE),
             Self::Client(_) => (OF_CLIENT, ADD_TO_CLIENT, TAKE_FROM_CLIENT),
             Self::Scope(_) => (OF_SCOPE, ADD_TO_SCOPE, TAKE_FROM_SCOPE),
         };
-        Statements { list, add, take }
+        Statements { list, add, remove }
     }
 
     fn id(&self) -> &str {
@@ -93,9 +93,9 @@ impl RolesOf<'_> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId, of: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
-    let sql = of.statements().list;
-    let rows = on.rows(sql, args![realm.as_str(), of.id()]).await?;
+pub async fn list(on: &impl Source, realm: &RealmId, owner: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
+    let sql = owner.statements().list;
+    let rows = on.rows(sql, args![realm.as_str(), owner.id()]).await?;
     rows.iter().map(|row| row.id(sql, 0)).collect()
 }
 
@@ -128,19 +128,19 @@ pub(crate) async fn add_to_users<'a>(
     realm: &RealmId,
     users: impl Iterator<Item = (&'a UserId, &'a [RoleId])>,
 ) -> Result<(), Error> {
-    let of = |(user, roles): (&'a UserId, &'a [RoleId])| {
+    let owner = |(user, roles): (&'a UserId, &'a [RoleId])| {
         roles.iter().map(move |role| args![realm.as_str(), user.as_str(), role.as_str()])
     };
-    bulk::insert(tx, ADD_TO_USER, users.flat_map(of).collect()).await
+    bulk::insert(tx, ADD_TO_USER, users.flat_map(owner).collect()).await
 }
 
 /// Removes roles from a list, skipping those that are not on it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn take(tx: &Tx, realm: &RealmId, from: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
+pub async fn remove(tx: &Tx, realm: &RealmId, from: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
     for role in roles {
-        tx.exec(from.statements().take, args![realm.as_str(), from.id(), role.as_str()]).await?;
+        tx.exec(from.statements().remove, args![realm.as_str(), from.id(), role.as_str()]).await?;
     }
     from.touch(tx, realm);
     Ok(())

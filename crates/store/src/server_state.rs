@@ -25,8 +25,8 @@ pub async fn find(on: &impl Source, name: &str) -> Result<Option<Versioned<Strin
 /// [`Error::Unavailable`].
 pub async fn put(db: &Db, name: &str, doc: &str, ver: Option<i64>) -> Result<bool, Error> {
     let changed = match ver {
-        None => db.exec_alone(INSERT, args![name, doc, Tx::first_ver()]).await?,
-        Some(ver) => db.exec_alone(UPDATE, args![name, ver, doc]).await?,
+        None => db.exec_autocommit(INSERT, args![name, doc, Tx::first_ver()]).await?,
+        Some(ver) => db.exec_autocommit(UPDATE, args![name, ver, doc]).await?,
     };
     Ok(changed > 0)
 }

@@ -9,18 +9,18 @@ pub struct Sql {
     pub text: &'static str,
     /// Whether the database caches its plan. A generic plan is bad for statements with many optional conditions, so
     /// those are planned for their arguments each time.
-    pub(crate) is_kept: bool,
+    pub(crate) is_cached: bool,
 }
 
 impl Sql {
     /// Creates a statement whose plan is cached.
     pub(crate) const fn new(name: &'static str, text: &'static str) -> Self {
-        Self { name, text, is_kept: true }
+        Self { name, text, is_cached: true }
     }
 
     /// Returns the same statement, planned at each execution.
-    pub(crate) const fn planned_anew(self) -> Self {
-        Self { is_kept: false, ..self }
+    pub(crate) const fn uncached(self) -> Self {
+        Self { is_cached: false, ..self }
     }
 }
 

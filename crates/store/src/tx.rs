@@ -1,7 +1,7 @@
 //! Runs closures as transactions, and retries them when the database requires it.
 //!
 //! The closure must have no effect except through its [`Tx`]. Isolation is SERIALIZABLE on every database, except for
-//! imports; the code must still be correct under READ COMMITTED. Changed entities are collected ([`notes`]) and written
+//! imports; the code must still be correct under READ COMMITTED. Changed entities are collected ([`change_set`]) and written
 //! to `change` before COMMIT. Those rows also show whether a COMMIT whose response was lost took effect.
 
 use std::{
@@ -13,12 +13,13 @@ use sqlx::{Sqlite, Transaction};
 use tokio::sync::Mutex;
 
 use crate::{
-    Change, Db, Error, Flavor, Sealer, Source, Sql, changes, clock,
+    Change, Db, Error, Flavor, Sealer, Source, Sql,
+    change_set::{ChangeSet, Kind},
+    changes, clock,
     db::Pools,
     erased::{Body, BoxFuture, Failed, Outcome, Value, erase, restore},
     error::Failure,
-    lender::Loan,
-    notes::{Kind, Notes},
+    pool::PooledConnection,
     source::{self, Arg, Row},
     spans::traced,
     sql::statements,
@@ -36,7 +37,7 @@ const COMMIT: &str = "COMMIT";
 pub(crate) const MAX_RUNS: u32 = 8;
 const MAX_TIME: Duration = Duration::from_secs(10);
 /// The time allowed for finding out the outcome of a COMMIT.
-const LOOK_UP: Duration = Duration::from_secs(2);
+const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The isolation level of a write transaction on PostgreSQL and CockroachDB. SQLite has a single writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub enum Isolation {
 }
 
 enum Conn {
-    Pg(Loan),
+    Pg(PooledConnection),
     Lite(Transaction<'static, Sqlite>),
 }
 
@@ -56,7 +57,7 @@ struct Shared {
     flavor: Flavor,
     conn: Mutex<Option<Conn>>,
     failure: StdMutex<Option<Failure>>,
-    notes: StdMutex<Notes>,
+    change_set: StdMutex<ChangeSet>,
     sealer: Arc<dyn Sealer>,
 }
 
@@ -66,7 +67,7 @@ pub struct Tx(Arc<Shared>);
 
 enum End {
     Done(Outcome),
-    Again(Failed),
+    Retry(Failed),
     /// The response to COMMIT was lost.
     InDoubt(Doubt),
 }
@@ -155,7 +156,7 @@ impl Db {
                 },
                 // At most one of the two runs was committed.
                 (End::InDoubt(_), Some(_)) => return Err(Error::OutcomeUnknown.into()),
-                (End::Again(error), earlier) => {
+                (End::Retry(error), earlier) => {
                     doubt = earlier;
                     error
                 }
@@ -163,7 +164,7 @@ impl Db {
             if run >= MAX_RUNS || started.elapsed() >= time {
                 return Err(if doubt.is_some() { Error::OutcomeUnknown.into() } else { error });
             }
-            tokio::time::sleep(pause(run)).await;
+            tokio::time::sleep(backoff(run)).await;
         }
     }
 
@@ -197,10 +198,10 @@ impl Db {
             };
             let result = body(tx.clone()).await;
             tx.roll_back().await;
-            self.note(BEGIN_PG_READ.name, tx.failure());
+            self.record(BEGIN_PG_READ.name, tx.failure());
             match tx.failure() {
                 Some(failure) if failure.may_retry() && run < MAX_RUNS => {
-                    tokio::time::sleep(pause(run)).await;
+                    tokio::time::sleep(backoff(run)).await;
                 }
                 _ => return result,
             }
@@ -212,11 +213,11 @@ impl Db {
     async fn run_once(&self, body: &Body<'_>, isolation: Isolation, mark: Option<String>) -> End {
         let tx = match self.begin(Some(isolation)).await {
             Ok(tx) => tx,
-            Err((failure, error)) if failure.may_retry() => return End::Again(error.into()),
+            Err((failure, error)) if failure.may_retry() => return End::Retry(error.into()),
             Err((_, error)) => return End::Done(Err(error.into())),
         };
         let end = self.run_in(&tx, body, mark).await;
-        self.note(BEGIN_PG.name, tx.failure());
+        self.record(BEGIN_PG.name, tx.failure());
         end
     }
 
@@ -225,20 +226,20 @@ impl Db {
         let value = match body(tx.clone()).await {
             Ok(value) if tx.failure().is_none() => value,
             // A closure that swallowed a failure must not commit half of its work.
-            Ok(_) => return tx.gave_up(unavailable(COMMIT).into()).await,
-            Err(error) => return tx.gave_up(error).await,
+            Ok(_) => return tx.abort(unavailable(COMMIT).into()).await,
+            Err(error) => return tx.abort(error).await,
         };
         let changes = match tx.write_changes(mark).await {
             Ok(changes) => changes,
-            Err(error) => return tx.gave_up(error.into()).await,
+            Err(error) => return tx.abort(error.into()).await,
         };
         match tx.commit().await {
             Ok(()) => {
                 self.committed(changes).await;
                 End::Done(Ok(value))
             }
-            Err((Failure::Again, error)) => End::Again(error.into()),
-            Err((failure, _)) if failure.leaves_doubt() => {
+            Err((Failure::Retry, error)) => End::Retry(error.into()),
+            Err((failure, _)) if failure.may_have_committed() => {
                 End::InDoubt(Doubt { since_ms: clock::now_ms(), value, changes })
             }
             Err((_, error)) => End::Done(Err(error.into())),
@@ -252,18 +253,18 @@ impl Db {
     /// [`Error::OutcomeUnknown`] when the outcome cannot be determined.
     async fn look_up(&self, doubt: Doubt) -> Result<Result<Value, Doubt>, Error> {
         let Some(change) = doubt.changes.first() else { return Err(Error::OutcomeUnknown) };
-        let asked = Instant::now();
+        let began = Instant::now();
         for run in 1.. {
-            match changes::is_there(self, change).await {
+            match changes::exists(self, change).await {
                 Ok(true) => {
                     self.committed(doubt.changes).await;
                     return Ok(Ok(doubt.value));
                 }
-                Ok(false) if clock::now_ms() - doubt.since_ms < changes::STAY_MS / 2 => {
+                Ok(false) if clock::now_ms() - doubt.since_ms < changes::MIN_RETENTION_MS / 2 => {
                     return Ok(Err(doubt));
                 }
-                _ if asked.elapsed() > LOOK_UP => break,
-                _ => tokio::time::sleep(pause(run)).await,
+                _ if began.elapsed() > LOOK_UP_TIMEOUT => break,
+                _ => tokio::time::sleep(backoff(run)).await,
             }
         }
         Err(Error::OutcomeUnknown)
@@ -277,8 +278,8 @@ impl Db {
             None => BEGIN_PG_READ,
         };
         let conn = match self.pools() {
-            Pools::Pg(lender) => match lender.lend().await {
-                Ok(mut loan) => loan.begin(begin.text).await.map(|()| Conn::Pg(loan)),
+            Pools::Pg(pool) => match pool.acquire().await {
+                Ok(mut connection) => connection.begin(begin.text).await.map(|()| Conn::Pg(connection)),
                 Err(error) => Err(error),
             },
             Pools::Lite { writer, .. } if isolation.is_some() => {
@@ -289,14 +290,14 @@ impl Db {
         // A success proves nothing: CockroachDB answers BEGIN without reading a range.
         if let Err(error) = &conn {
             let name = if isolation.is_some() { BEGIN_PG.name } else { BEGIN_PG_READ.name };
-            self.note(name, Some(Failure::of(error)));
+            self.record(name, Some(Failure::of(error)));
         }
         let conn = conn.map_err(|error| (Failure::of(&error), Error::from_driver(begin.name, error)))?;
         Ok(Tx(Arc::new(Shared {
             flavor: self.flavor(),
             conn: Mutex::new(Some(conn)),
             failure: StdMutex::new(None),
-            notes: StdMutex::new(Notes::default()),
+            change_set: StdMutex::new(ChangeSet::default()),
             sealer: self.shared_sealer(),
         })))
     }
@@ -314,7 +315,7 @@ impl Tx {
             source::check(&args)?;
             let mut conn = self.0.conn.lock().await;
             let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
-                Conn::Pg(loan) => loan.exec(sql, args).await,
+                Conn::Pg(connection) => connection.exec(sql, args).await,
                 Conn::Lite(tx) => source::lite_exec(&mut **tx, sql, args).await,
             };
             result.map_err(|error| self.failed(sql.name, error))
@@ -325,16 +326,16 @@ impl Tx {
     /// Records that an entity changed. `ver` is its new version if the statement returned one; otherwise the row's
     /// version is incremented before the commit.
     pub(crate) fn changed(&self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
-        self.notes(|notes| notes.add(kind, realm, entity, ver));
+        self.change_set(|change_set| change_set.add(kind, realm, entity, ver));
     }
 
     /// Records that a realm was inserted. No cache holds it yet, so changes within it need not be recorded.
     pub(crate) fn realm_is_new(&self, realm: &str) {
-        self.notes(|notes| notes.realm_is_new(realm));
+        self.change_set(|change_set| change_set.realm_is_new(realm));
     }
 
-    fn notes<T>(&self, change: impl FnOnce(&mut Notes) -> T) -> T {
-        change(&mut self.0.notes.lock().unwrap_or_else(PoisonError::into_inner))
+    fn change_set<T>(&self, change: impl FnOnce(&mut ChangeSet) -> T) -> T {
+        change(&mut self.0.change_set.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn failure(&self) -> Option<Failure> {
@@ -350,12 +351,12 @@ impl Tx {
 
     /// Assigns new versions to the changed entities and writes the `change` rows, the first one with the id `mark`.
     async fn write_changes(&self, mut mark: Option<String>) -> Result<Vec<Change>, Error> {
-        let noted = self.notes(Notes::take);
-        let mut changes = Vec::with_capacity(noted.len());
-        for ((kind, realm, entity), ver) in noted {
+        let changed = self.change_set(ChangeSet::take);
+        let mut changes = Vec::with_capacity(changed.len());
+        for ((kind, realm, entity), ver) in changed {
             let ver = match ver {
                 Some(ver) => ver,
-                None => crate::notes::raise(self, kind, &realm, &entity).await?,
+                None => crate::change_set::bump_version(self, kind, &realm, &entity).await?,
             };
             let id = mark.take().map_or_else(changes::new_id, Ok)?;
             let change = Change { id, realm, kind, entity, ver };
@@ -368,21 +369,21 @@ impl Tx {
     async fn commit(&self) -> Result<(), (Failure, Error)> {
         let conn = self.0.conn.lock().await.take();
         let result = match conn.ok_or_else(|| (Failure::Other, unavailable(COMMIT)))? {
-            Conn::Pg(mut loan) => loan.commit().await,
+            Conn::Pg(mut connection) => connection.commit().await,
             Conn::Lite(tx) => tx.commit().await,
         };
         result.map_err(|error| (Failure::of(&error), self.failed(COMMIT, error)))
     }
 
-    async fn gave_up(&self, error: Failed) -> End {
+    async fn abort(&self, error: Failed) -> End {
         self.roll_back().await;
-        if self.failure().is_some_and(Failure::may_retry) { End::Again(error) } else { End::Done(Err(error)) }
+        if self.failure().is_some_and(Failure::may_retry) { End::Retry(error) } else { End::Done(Err(error)) }
     }
 
     async fn roll_back(&self) {
         // A connection that cannot roll back is closed by the driver, which ends the transaction too.
         match self.0.conn.lock().await.take() {
-            Some(Conn::Pg(mut loan)) => loan.roll_back().await,
+            Some(Conn::Pg(mut connection)) => connection.roll_back().await,
             Some(Conn::Lite(tx)) => drop(tx.rollback().await),
             None => {}
         }
@@ -406,7 +407,7 @@ impl Source for Tx {
             source::check(&args)?;
             let mut conn = self.0.conn.lock().await;
             let result = match conn.as_mut().ok_or_else(|| unavailable(sql.name))? {
-                Conn::Pg(loan) => loan.rows(sql, args).await,
+                Conn::Pg(connection) => connection.rows(sql, args).await,
                 Conn::Lite(tx) => source::lite_rows(&mut **tx, sql, args).await,
             };
             result.map_err(|error| self.failed(sql.name, error))
@@ -431,7 +432,7 @@ fn unavailable(statement: &'static str) -> Error {
 
 /// Returns the backoff before a retry: 5 to 500 ms, doubling, with jitter so that two transactions do not collide
 /// again.
-pub(crate) fn pause(run: u32) -> Duration {
+pub(crate) fn backoff(run: u32) -> Duration {
     let most = (5_u64 << run.min(7)).min(500);
     Duration::from_millis(rand::random_range(5..=most))
 }

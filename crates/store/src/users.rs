@@ -16,15 +16,15 @@ use crate::{
 #[macro_use]
 mod ranges;
 
+mod bulk_insert;
+pub mod federated_identities;
 pub mod holdings;
-pub mod links;
-mod many;
+pub mod prefix_cache;
 pub mod search;
-pub mod shortlists;
 
-pub use many::{NewUser, insert_all, more_follow};
+pub use bulk_insert::{NewUser, insert_all, refresh_statistics};
+use prefix_cache::name_changes::{self, Names};
 pub use search::{UserQuery, count, search};
-use shortlists::namings::{self, Names};
 
 statements! {
     FIND = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND id = $2";
@@ -192,12 +192,12 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -
     let user = folded(user);
     tx.exec(INSERT, row(realm, &user, unique_email, ver)?).await?;
     insert_attributes(tx, realm, &user).await?;
-    links::replace(tx, realm, &user, true).await?;
+    federated_identities::replace(tx, realm, &user, true).await?;
     for membership in &user.organizations {
         organizations::join(tx, realm, &user.id, membership).await?;
     }
     if let Some(names) = Names::of(&user) {
-        namings::note(tx, realm, [names]).await?;
+        name_changes::record(tx, realm, [names]).await?;
         count_up(tx, realm, &user.id, 1).await?;
     }
     tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
@@ -220,7 +220,7 @@ pub async fn update(
     let before = Names::of_row(FIND_NAMES, &before.ok_or_else(|| Error::stale(UPDATE))?)?;
     let names = Names::of(&user);
     if names != before {
-        namings::note(tx, realm, before.into_iter().chain(names)).await?;
+        name_changes::record(tx, realm, before.into_iter().chain(names)).await?;
     }
     let mut args = args![realm.as_str(), user.id.as_str()];
     args.extend(columns(&user, unique_email)?);
@@ -228,7 +228,7 @@ pub async fn update(
     let ver = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?.int(UPDATE, 0)?;
     tx.exec(DELETE_ATTRIBUTES, args![realm.as_str(), user.id.as_str()]).await?;
     insert_attributes(tx, realm, &user).await?;
-    links::replace(tx, realm, &user, false).await?;
+    federated_identities::replace(tx, realm, &user, false).await?;
     tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
     Ok(ver)
 }
@@ -240,7 +240,7 @@ pub async fn update(
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
     let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(false) };
     if let Some(names) = Names::of_row(DELETE, &row)? {
-        namings::note(tx, realm, [names]).await?;
+        name_changes::record(tx, realm, [names]).await?;
         count_up(tx, realm, id, -1).await?;
     }
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
@@ -339,8 +339,8 @@ fn attributes(realm: &RealmId, user: &User) -> Vec<Vec<Arg>> {
 }
 
 /// Adjusts a realm's user count, which is spread over 16 rows so that writers rarely conflict.
-async fn count_up(tx: &Tx, realm: &RealmId, id: &UserId, by: i64) -> Result<(), Error> {
-    tx.exec(COUNT_UP, args![realm.as_str(), bucket(id), by]).await.map(|_| ())
+async fn count_up(tx: &Tx, realm: &RealmId, id: &UserId, delta: i64) -> Result<(), Error> {
+    tx.exec(COUNT_UP, args![realm.as_str(), bucket(id), delta]).await.map(|_| ())
 }
 
 fn bucket(id: &UserId) -> i64 {

@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_the_answer_unless_json_is_wanted_most() {
+    fn html_is_chosen_unless_json_has_the_highest_weight() {
         for json in [
             "application/json",
             "application/json, text/plain, */*",
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_sees_a_page_only_when_it_names_html() {
+    fn api_error_is_a_page_only_if_html_is_listed() {
         assert!(names_html(&accept("application/json, text/html")));
         assert!(names_html(&accept("TEXT/HTML;q=0.1")));
         assert!(!names_html(&accept("*/*")));
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn languages_come_by_weight() {
+    fn languages_are_sorted_by_weight() {
         let headers: HeaderMap = [(
             header::ACCEPT_LANGUAGE,
             http::HeaderValue::from_static("en;q=0.5, de-CH, ar;q=0.75, fr;q=0, *"),
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn an_encoding_of_weight_nothing_is_refused() {
+    fn encoding_with_weight_zero_is_not_accepted() {
         let headers = |value: &'static str| -> HeaderMap {
             [(header::ACCEPT_ENCODING, http::HeaderValue::from_static(value))].into_iter().collect()
         };

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_is_cached_for_ever_under_its_hash_only() {
+    async fn asset_is_immutable_only_under_its_current_hash() {
         let current = fetch(path(Asset::SignInStyle), "", None).await;
         let old = fetch("/resources/0123456789abcdef/sign-in.css", "", None).await;
 
@@ -201,13 +201,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_comes_packed_to_those_who_can_open_it_and_not_twice() {
+    async fn asset_is_gzipped_if_accepted_and_revalidated_by_etag() {
         let plain = fetch(path(Asset::SignInStyle), "identity", None).await;
-        let packed = fetch(path(Asset::SignInStyle), "gzip, br", None).await;
-        let again = fetch(path(Asset::SignInStyle), "gzip", Some(packed.headers()["etag"].clone())).await;
+        let gzipped = fetch(path(Asset::SignInStyle), "gzip, br", None).await;
+        let again = fetch(path(Asset::SignInStyle), "gzip", Some(gzipped.headers()["etag"].clone())).await;
 
         assert!(plain.headers().get("content-encoding").is_none());
-        assert_eq!(packed.headers()["content-encoding"], "gzip");
+        assert_eq!(gzipped.headers()["content-encoding"], "gzip");
         assert_eq!(again.status(), StatusCode::NOT_MODIFIED);
     }
 

@@ -51,7 +51,7 @@ pub const LOCALE: Cookie =
 /// The request's cookies for one realm, and the changes that the response will set.
 #[derive(Clone)]
 pub struct CookieJar {
-    came: Vec<(String, String)>,
+    received: Vec<(String, String)>,
     secure: bool,
     realm: String,
     path: String,
@@ -66,9 +66,9 @@ impl CookieJar {
     pub fn read(headers: &HeaderMap, origin: &RequestOrigin, realm: &Realm) -> Self {
         let path = format!("{}/", origin.realm_path(realm));
         Self {
-            came: pairs(headers).map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            received: pairs(headers).map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             secure: origin.https,
-            realm: in_name(&realm.realm),
+            realm: in_name(&realm.name),
             path,
             changes: Vec::new(),
         }
@@ -88,7 +88,7 @@ impl CookieJar {
     /// 5.4).
     pub fn parts(&self, cookie: Cookie) -> Vec<String> {
         let prefix = format!("{}.", self.name(cookie, ""));
-        let parts = self.came.iter().filter_map(|(name, _)| name.strip_prefix(&prefix));
+        let parts = self.received.iter().filter_map(|(name, _)| name.strip_prefix(&prefix));
         let mut seen = std::collections::BTreeSet::new();
         parts.filter(|part| seen.insert(*part)).map(str::to_owned).collect()
     }
@@ -152,7 +152,7 @@ impl CookieJar {
     }
 
     fn only(&self, name: &str) -> Option<&str> {
-        let mut found = self.came.iter().filter(|(came, _)| came == name);
+        let mut found = self.received.iter().filter(|(received, _)| received == name);
         let (_, value) = found.next()?;
         found.next().is_none().then_some(value)
     }
@@ -170,7 +170,7 @@ impl IntoResponseParts for CookieJar {
 impl std::fmt::Debug for CookieJar {
     /// Shows only the names, because the values are credentials.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list().entries(self.came.iter().map(|(name, _)| name)).finish()
+        f.debug_list().entries(self.received.iter().map(|(name, _)| name)).finish()
     }
 }
 
@@ -212,7 +212,7 @@ fn in_name(realm: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::extract::Names;
+    use crate::extract::OriginInfo;
 
     const SESSION: Cookie =
         Cookie { name: "keyraft-session", scripts: false, same_site: SameSite::None, keycloak: false };
@@ -221,7 +221,7 @@ mod tests {
 
     fn jar(https: bool, cookies: &'static str) -> CookieJar {
         let headers = [(header::COOKIE, HeaderValue::from_static(cookies))].into_iter().collect();
-        let origin = RequestOrigin::from(Names {
+        let origin = RequestOrigin::from(OriginInfo {
             client_ip: [127, 0, 0, 1].into(),
             https,
             base: String::new(),
@@ -231,7 +231,7 @@ mod tests {
             at: keyraft_model::UnixMs(0),
             user_agent: None,
         });
-        CookieJar::read(&headers, &origin, &Realm { realm: "shop & co".into(), ..Realm::default() })
+        CookieJar::read(&headers, &origin, &Realm { name: "shop & co".into(), ..Realm::default() })
     }
 
     fn lines(jar: &CookieJar) -> Vec<&str> {
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn over_https_a_cookie_is_bound_to_the_host_and_the_realm() {
+    fn https_cookie_is_bound_to_the_host_and_the_realm() {
         let mut jar =
             jar(true, "__Host-keyraft-session.shop%20%26%20co=abc; __Host-keyraft-session.other=def");
         assert_eq!(jar.get(SESSION), Some("abc"));
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn over_plain_http_the_name_is_plain_and_the_path_is_the_realms() {
+    fn http_cookie_has_no_prefix_and_uses_the_realms_path() {
         let mut jar = jar(false, "keyraft-session.shop%20%26%20co=abc");
         assert_eq!(jar.get(SESSION), Some("abc"));
         jar.clear(SESSION);
@@ -268,13 +268,13 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_arrives_twice_counts_as_absent() {
+    fn repeated_cookie_counts_as_absent() {
         let jar = jar(true, "KEYCLOAK_SESSION=a; x=y; KEYCLOAK_SESSION=a");
         assert_eq!(jar.get(STATUS), None);
     }
 
     #[test]
-    fn a_cookie_that_is_not_ascii_costs_no_other_and_passes_for_none() {
+    fn non_ascii_cookie_neither_hides_nor_impersonates_another() {
         let line = HeaderValue::from_bytes(b"old=Z\xfcrich; a=1; city=Z\xc3\xbcrich; \xc2\xa0a=2")
             .expect("a header");
         let headers = [(header::COOKIE, line)].into_iter().collect();
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_family_lists_its_parts_as_they_came() {
+    fn cookie_family_lists_its_parts_in_received_order() {
         let jar = jar(false, "keyraft-session.shop%20%26%20co.t2=b; keyraft-session.shop%20%26%20co.t1=a");
         assert_eq!(jar.parts(SESSION), ["t2", "t1"]);
         assert_eq!(jar.get_part(SESSION, "t2"), Some("b"));
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_cannot_add_attributes_or_lines() {
+    fn cookie_value_cannot_inject_attributes_or_headers() {
         let mut jar = jar(false, "");
         jar.set(SESSION, "a; Domain=evil.example", Lifetime::Browser);
         jar.set(SESSION, "a\r\nSet-Cookie: b=c", Lifetime::Browser);

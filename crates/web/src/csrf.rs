@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_fits_its_session_only() {
+    fn csrf_token_matches_only_its_session() {
         assert!(matches("alice", Some(&token("alice"))));
         assert!(!matches("bob", Some(&token("alice"))));
         assert!(!matches("alice", None) && !matches("alice", Some("")));

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_browser_is_named_by_its_own_sign_and_not_by_those_it_imitates() {
+    fn device_name_ignores_the_browsers_that_a_user_agent_imitates() {
         let chrome = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/142.0.0.0 Safari/537.36";
         let edge = "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 Chrome/142.0 Safari/537.36 Edg/142.0";
         let safari = "Mozilla/5.0 (iPhone; CPU iPhone OS 26_0 like Mac OS X) AppleWebKit/605.1.15 Version/26.0 Safari/604.1";
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn another_program_is_its_first_word_without_signs() {
+    fn device_name_of_another_program_is_its_sanitized_first_word() {
         assert_eq!(named("curl/8.5.0"), "curl");
         assert_eq!(named("<script>alert(1)</script>"), "scriptalert1");
         assert_eq!(name(None), "");

@@ -39,17 +39,17 @@ pub async fn wrong_method() -> Response {
 }
 
 /// Responds with 404, as JSON with this `error` or as a page.
-pub fn no_page(asked: &HeaderMap, id: Option<RequestId>, error: &str) -> Response {
-    if accept::names_html(asked) {
-        return page(asked, StatusCode::NOT_FOUND, "pageNotFound", id);
+pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) -> Response {
+    if accept::names_html(request_headers) {
+        return page(request_headers, StatusCode::NOT_FOUND, "pageNotFound", id);
     }
     json(StatusCode::NOT_FOUND, &json!({ "error": error }))
 }
 
 /// Responds with a generic 500 and the request id. The cause is logged under the same id.
-pub fn internal(asked: &HeaderMap, id: Option<RequestId>) -> Response {
-    if accept::names_html(asked) {
-        return page(asked, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError", id);
+pub fn internal(request_headers: &HeaderMap, id: Option<RequestId>) -> Response {
+    if accept::names_html(request_headers) {
+        return page(request_headers, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError", id);
     }
     let description = "For more on this error consult the server log.";
     let mut body = json!({ "error": "unknown_error", "error_description": description });
@@ -60,9 +60,9 @@ pub fn internal(asked: &HeaderMap, id: Option<RequestId>) -> Response {
 }
 
 /// Responds with 503: this node cannot serve the request now, but another node or a retry may.
-pub(crate) fn unavailable(asked: &HeaderMap, id: RequestId) -> Response {
-    let mut response = if accept::names_html(asked) {
-        page(asked, StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater", Some(id))
+pub(crate) fn unavailable(request_headers: &HeaderMap, id: RequestId) -> Response {
+    let mut response = if accept::names_html(request_headers) {
+        page(request_headers, StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater", Some(id))
     } else {
         let description = "This node has lost touch with its cluster; try again in a moment";
         let body = json!({ "error": "temporarily_unavailable", "error_description": description });
@@ -78,8 +78,8 @@ pub(crate) fn bad_host() -> Response {
     json(StatusCode::BAD_REQUEST, &json!({ "error": "invalid_request", "error_description": description }))
 }
 
-fn page(asked: &HeaderMap, status: StatusCode, key: &str, id: Option<RequestId>) -> Response {
-    let t = Messages::without_realm(&Locales::read(asked, &Fields::default()));
+fn page(request_headers: &HeaderMap, status: StatusCode, key: &str, id: Option<RequestId>) -> Response {
+    let t = Messages::without_realm(&Locales::read(request_headers, &Fields::default()));
     let root = HERE.try_with(|here| Arc::clone(&here.root)).unwrap_or_default();
     let frame = Frame::new(&t, "", &root);
     let advice = t.get("tryAgainLater");

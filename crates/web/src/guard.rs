@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_path_that_reads_two_ways_is_refused() {
+    async fn ambiguous_path_is_rejected() {
         for path in [
             "/realms/../x",
             "//realms",
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_query_has_no_control_characters() {
+    async fn query_with_control_characters_is_rejected() {
         for query in ["a=%00", "a=b&c=d%1Be", "=%07"] {
             let said = error(&format!("/realms/x?{query}")).await;
             assert_eq!(said.as_deref(), Some("Blocking invalid query parameter value"), "{query}");

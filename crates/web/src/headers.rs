@@ -17,7 +17,7 @@ pub enum ContentPolicy {
     #[default]
     Page,
     /// A page whose forms stay on this server: the account pages and the console.
-    StaysHere,
+    SameOriginForms,
     /// A page that loads frames of these origins, such as front-channel logout.
     Frames(Vec<String>),
     /// A page with a reCAPTCHA from this origin. Only the paths that Google documents are allowed.
@@ -85,9 +85,9 @@ impl BrowserHeaders {
     /// Adds the headers to the response to a request with this kind of body.
     ///
     /// Headers that the response already has are kept.
-    pub fn apply(&self, asked: BodyKind, response: &mut Response) {
+    pub fn apply(&self, request: BodyKind, response: &mut Response) {
         let policy = response.extensions().get::<ContentPolicy>().cloned();
-        let kind = Kind::of(asked, response.headers());
+        let kind = Kind::of(request, response.headers());
         let headers = response.headers_mut();
         for (name, value) in &self.always {
             set(headers, name.clone(), value);
@@ -122,7 +122,7 @@ impl BrowserHeaders {
                     " frame-src {origin}/recaptcha/ https://recaptcha.google.com/recaptcha/; connect-src {origin}/recaptcha/;"
                 )
             }
-            ContentPolicy::StaysHere => " form-action 'self';".to_owned(),
+            ContentPolicy::SameOriginForms => " form-action 'self';".to_owned(),
             ContentPolicy::Frames(origins) => format!(" frame-src 'self' {};", origins.join(" ")),
             ContentPolicy::Page | ContentPolicy::SessionFrame => String::new(),
         };
@@ -173,11 +173,11 @@ impl BodyKind {
 }
 
 impl Kind {
-    fn of(asked: BodyKind, answered: &HeaderMap) -> Self {
-        let is_page = is(answered, "text/html");
-        if is(answered, "application/json") || (asked == BodyKind::Json && !is_page) {
+    fn of(request: BodyKind, response_headers: &HeaderMap) -> Self {
+        let is_page = is(response_headers, "text/html");
+        if is(response_headers, "application/json") || (request == BodyKind::Json && !is_page) {
             Self::Json
-        } else if is_page || asked == BodyKind::Form {
+        } else if is_page || request == BodyKind::Form {
             Self::Html
         } else {
             Self::Other
@@ -209,7 +209,7 @@ mod tests {
 
     use super::*;
 
-    fn answer(kind: &'static str, asked: &'static str, policy: Option<ContentPolicy>) -> HeaderMap {
+    fn answer(kind: &'static str, request: &'static str, policy: Option<ContentPolicy>) -> HeaderMap {
         let mut response = Response::new(Body::empty());
         if !kind.is_empty() {
             response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
@@ -217,8 +217,8 @@ mod tests {
         if let Some(policy) = policy {
             response.extensions_mut().insert(policy);
         }
-        let asked = [(header::CONTENT_TYPE, HeaderValue::from_static(asked))].into_iter().collect();
-        BrowserHeaders::default().apply(BodyKind::of(&asked), &mut response);
+        let request = [(header::CONTENT_TYPE, HeaderValue::from_static(request))].into_iter().collect();
+        BrowserHeaders::default().apply(BodyKind::of(&request), &mut response);
         std::mem::take(response.headers_mut())
     }
 
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_a_form_has_the_realms_policy_and_an_empty_one_to_a_get_has_none() {
+    fn form_response_has_the_realms_policy_and_an_empty_get_response_has_none() {
         let form = answer("", "application/x-www-form-urlencoded", None);
         let get = answer("", "", None);
         assert_eq!(form["content-security-policy"], POLICY);
@@ -249,7 +249,7 @@ mod tests {
     #[test]
     fn a_page_allows_only_our_files_and_names_no_form_action() {
         let page = answer("text/html;charset=utf-8", "", None);
-        let here = answer("text/html", "", Some(ContentPolicy::StaysHere));
+        let here = answer("text/html", "", Some(ContentPolicy::SameOriginForms));
         let policy = page["content-security-policy"].to_str().unwrap();
         assert!(policy.starts_with("default-src 'none'; style-src 'self'; script-src 'self';"));
         assert!(policy.contains("frame-ancestors 'self';") && !policy.contains("form-action"));
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_realm_says_who_may_frame_it_and_may_drop_a_header() {
+    fn realm_can_set_frame_ancestors_and_omit_a_header() {
         let map: Attributes = [
             ("contentSecurityPolicy", "frame-ancestors 'self' https://portal.example; script-src *"),
             ("xFrameOptions", ""),
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_policy_that_says_nothing_of_frames_leaves_them_to_the_other_header() {
+    fn policy_without_frame_ancestors_defers_to_x_frame_options() {
         for (policy, kept) in [("", false), ("object-src 'none'", false), ("Frame-Ancestors\t'none'", true)] {
             let map = [("contentSecurityPolicy".to_owned(), policy.to_owned())].into_iter().collect();
 

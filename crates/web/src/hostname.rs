@@ -11,7 +11,7 @@ use std::str::FromStr;
 use http::{HeaderMap, Uri, header};
 use url::Url;
 
-use crate::extract::{Names, RequestOrigin};
+use crate::extract::{OriginInfo, RequestOrigin};
 use crate::time;
 
 /// The server-wide hostname and proxy settings.
@@ -75,35 +75,35 @@ impl Hostname {
         peer: SocketAddr,
         tls: bool,
     ) -> Result<RequestOrigin, OriginError> {
-        let told = self.told(headers, peer.ip());
-        let scheme = told.scheme.unwrap_or(if tls { "https" } else { "http" });
-        let host = told.host.or_else(|| host_of(uri, headers)).filter(|host| is_host(host));
-        let host = host.map(|host| match told.port {
+        let proxied = self.proxy_info(headers, peer.ip());
+        let scheme = proxied.scheme.unwrap_or(if tls { "https" } else { "http" });
+        let host = proxied.host.or_else(|| host_of(uri, headers)).filter(|host| is_host(host));
+        let host = host.map(|host| match proxied.port {
             Some(port) => format!("{}:{port}", without_port(&host)),
             None => host,
         });
         let host = match (&self.host, host) {
-            (Some(name), Some(asked)) => Some(on_port_of(name, &asked)),
-            (_, asked) => asked,
+            (Some(name), Some(requested)) => Some(on_port_of(name, &requested)),
+            (_, requested) => requested,
         };
         let path = self.relative_path.trim_end_matches('/');
         let seen = host
-            .map(|host| [scheme, "://", without_default_port(&host, scheme), &told.prefix, path].concat());
+            .map(|host| [scheme, "://", without_default_port(&host, scheme), &proxied.prefix, path].concat());
         let backchannel = match (self.backchannel_dynamic, &seen) {
             (true, Some(seen)) => Some(seen.clone()),
             (true, None) => return Err(OriginError::BadHost),
             (false, _) => None,
         };
         let base = match &self.frontend {
-            Some(url) => based(url, path),
+            Some(url) => with_path(url, path),
             None if self.follow_host => seen.ok_or(OriginError::BadHost)?,
             None => return Err(OriginError::NoName),
         };
-        let admin = self.admin.as_ref().map(|url| based(url, path));
+        let admin = self.admin.as_ref().map(|url| with_path(url, path));
         let root = path_of(&base).to_owned();
         let (at, user_agent) = (time::now(), headers.get(header::USER_AGENT).cloned());
-        Ok(RequestOrigin::from(Names {
-            client_ip: told.client,
+        Ok(RequestOrigin::from(OriginInfo {
+            client_ip: proxied.client,
             https: base.starts_with("https:"),
             base,
             backchannel,
@@ -114,9 +114,9 @@ impl Hostname {
         }))
     }
 
-    fn told(&self, headers: &HeaderMap, peer: IpAddr) -> Told {
+    fn proxy_info(&self, headers: &HeaderMap, peer: IpAddr) -> ProxyInfo {
         let trusted = |ip: IpAddr| self.trusted.iter().any(|range| range.contains(ip));
-        let nothing = Told { client: peer, scheme: None, host: None, port: None, prefix: String::new() };
+        let nothing = ProxyInfo { client: peer, scheme: None, host: None, port: None, prefix: String::new() };
         if !trusted(peer) {
             return nothing;
         }
@@ -128,7 +128,7 @@ impl Hostname {
     }
 }
 
-struct Told {
+struct ProxyInfo {
     client: IpAddr,
     scheme: Option<&'static str>,
     host: Option<String>,
@@ -137,7 +137,7 @@ struct Told {
     prefix: String,
 }
 
-fn x_forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> Told {
+fn x_forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> ProxyInfo {
     let chain = list(headers, "x-forwarded-for");
     let host = list(headers, "x-forwarded-host").pop();
     let port = list(headers, "x-forwarded-port").pop().and_then(|port| port.parse().ok());
@@ -145,7 +145,7 @@ fn x_forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bo
     let is_ssl =
         || list(headers, "x-forwarded-ssl").pop().is_some_and(|text| text.eq_ignore_ascii_case("on"));
     let scheme = list(headers, "x-forwarded-proto").pop().and_then(|text| scheme(&text));
-    Told {
+    ProxyInfo {
         client: client(chain.iter().map(String::as_str), peer, trusted),
         scheme: scheme.or_else(|| is_ssl().then_some("https")),
         host,
@@ -165,11 +165,11 @@ fn prefix(text: &str) -> Option<String> {
     (text.len() <= 256 && path.split('/').all(is_plain)).then(|| format!("/{path}"))
 }
 
-fn forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> Told {
+fn forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> ProxyInfo {
     let elements = list(headers, "forwarded");
     let nearest = elements.last().map(String::as_str).unwrap_or_default();
     let chain: Vec<&str> = elements.iter().map(|element| parameter(element, "for").unwrap_or("")).collect();
-    Told {
+    ProxyInfo {
         client: client(chain.into_iter(), peer, trusted),
         scheme: parameter(nearest, "proto").and_then(scheme),
         host: parameter(nearest, "host").map(str::to_owned),
@@ -259,8 +259,8 @@ fn without_port(host: &str) -> &str {
     host.rsplit_once(':').filter(|_| has_port(host)).map_or(host, |(name, _)| name)
 }
 
-fn on_port_of(name: &str, asked: &str) -> String {
-    [name, &asked[without_port(asked).len()..]].concat()
+fn on_port_of(name: &str, requested: &str) -> String {
+    [name, &requested[without_port(requested).len()..]].concat()
 }
 
 /// The path of a base URL, as browsers see it.
@@ -275,14 +275,14 @@ fn without_default_port<'a>(host: &'a str, scheme: &str) -> &'a str {
 }
 
 /// Appends the server's path prefix to a configured base URL, unless the URL has its own path.
-fn based(url: &Url, path: &str) -> String {
+fn with_path(url: &Url, path: &str) -> String {
     let text = url.as_str().trim_end_matches('/');
     if url.path() == "/" { [text, path].concat() } else { text.to_owned() }
 }
 
 impl IpRange {
     /// The range of all IP addresses.
-    pub const EVERYBODY: Self = Self { network: 0, prefix: 0 };
+    pub const ALL: Self = Self { network: 0, prefix: 0 };
 
     /// Whether the range contains an IP address. IPv4-mapped IPv6 addresses count as IPv4.
     pub fn contains(&self, ip: IpAddr) -> bool {

@@ -82,13 +82,13 @@ impl Headers {
     }
 
     fn of(&self, realm: &Arc<Realm>) -> Arc<BrowserHeaders> {
-        if let Some((known, headers)) = self.of_realms.get(&realm.realm)
+        if let Some((known, headers)) = self.of_realms.get(&realm.name)
             && Weak::as_ptr(&known) == Arc::as_ptr(realm)
         {
             return headers;
         }
         let headers = Arc::new(BrowserHeaders::from(&**realm));
-        self.of_realms.insert(realm.realm.clone(), (Arc::downgrade(realm), Arc::clone(&headers)));
+        self.of_realms.insert(realm.name.clone(), (Arc::downgrade(realm), Arc::clone(&headers)));
         headers
     }
 }
@@ -327,7 +327,7 @@ mod tests {
             if name == "unread" {
                 std::future::pending::<()>().await;
             }
-            let mut realm = Realm { realm: "shop".into(), ..Realm::default() };
+            let mut realm = Realm { name: "shop".into(), ..Realm::default() };
             realm.browser_security_headers.insert("xFrameOptions".into(), "DENY".into());
             (name == "shop").then(|| Arc::new(realm))
         }
@@ -377,12 +377,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_handler_learns_who_asked_and_by_which_name() {
+    async fn handler_receives_the_client_ip_and_base_url() {
         assert_eq!(ask("/realms/shop/who", "*/*").await.2, "192.0.2.7 http://id.test");
     }
 
     #[tokio::test]
-    async fn whoever_cannot_be_served_now_hears_when_to_come_back() {
+    async fn unavailable_response_has_retry_after() {
         let (status, headers, _) = ask("/realms/shop/away", "*/*").await;
         assert_eq!(
             (status, headers["retry-after"].to_str().unwrap()),
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_is_a_500_with_an_id_and_nothing_else() {
+    async fn panic_returns_500_with_only_a_request_id() {
         let (status, headers, body) = ask("/realms/shop/panic", "application/json").await;
         assert_eq!(
             (status, headers["x-frame-options"].to_str().unwrap()),
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_unknown_path_and_a_crooked_one_are_refused_as_keycloak_does() {
+    async fn unknown_and_ambiguous_paths_get_keycloaks_errors() {
         let (status, _, body) = ask("/nope", "*/*").await;
         assert_eq!(
             (status, body.as_str()),
@@ -448,7 +448,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_that_has_yet_to_apply_what_it_heard_serves_once_it_has() {
+    async fn lagging_node_serves_after_applying_known_commits() {
         let behind = Shop { knows: Knows::InAMoment };
 
         let (status, _, body) = ask_at(behind, "/realms/shop/who", "*/*").await;
@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_its_clusters_word_a_node_serves_public_documents_alone() {
+    async fn node_without_leader_contact_serves_only_public_documents() {
         let cut_off = Shop { knows: Knows::Nothing };
         for (path, body) in [
             ("/realms/shop/protocol/openid-connect/certs", "keys"),
@@ -482,9 +482,9 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_realm_has_its_new_headers_at_once() {
+    fn changed_realm_gets_its_new_headers_immediately() {
         let realm = |frames: &str| {
-            let mut realm = Realm { realm: "shop".into(), ..Realm::default() };
+            let mut realm = Realm { name: "shop".into(), ..Realm::default() };
             realm.browser_security_headers.insert("xFrameOptions".into(), frames.into());
             Arc::new(realm)
         };
@@ -501,7 +501,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_names_its_realm() {
+    fn realm_name_is_extracted_from_the_path() {
         assert_eq!(realm_in("/realms/a%20b/x", ""), Some("a b".into()));
         assert_eq!(realm_in("/auth/admin/realms/shop", "/auth"), Some("shop".into()));
         assert_eq!(realm_in("/admin/master/console", ""), Some("master".into()));

@@ -11,7 +11,7 @@ use crate::messages::Messages;
 
 /// An email's subject and its two equivalent bodies.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Letter {
+pub struct RenderedEmail {
     /// The subject.
     pub subject: String,
     /// The plain text body.
@@ -52,75 +52,75 @@ struct TextBody<'a> {
 }
 
 /// The message keys of one kind of email.
-struct Words {
+struct MessageKeys {
     subject: &'static str,
     lead: &'static str,
     link: &'static str,
     ignore: &'static str,
 }
 
-impl Letter {
+impl RenderedEmail {
     /// Renders the password reset email for `realm`.
     pub fn reset_password(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
-        let words = Words {
+        let keys = MessageKeys {
             subject: "passwordResetSubject",
             lead: "mailResetLead",
             link: "mailResetLink",
             ignore: "mailResetIgnore",
         };
-        Self::write(t, &words, realm, &[], Some(link))
+        Self::write(t, &keys, realm, &[], Some(link))
     }
 
     /// Renders the email verification email for `realm`.
     pub fn verify_email(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
-        let words = Words {
+        let keys = MessageKeys {
             subject: "emailVerificationSubject",
             lead: "mailVerifyLead",
             link: "mailVerifyLink",
             ignore: "mailVerifyIgnore",
         };
-        Self::write(t, &words, realm, &[], Some(link))
+        Self::write(t, &keys, realm, &[], Some(link))
     }
 
     /// Renders an administrator's request to perform the named required actions in `realm`.
     pub fn execute_actions(t: &Messages, realm: &str, actions: &[String], link: MailedLink<'_>) -> Self {
-        let words = Words {
+        let keys = MessageKeys {
             subject: "executeActionsSubject",
             lead: "mailActionsLead",
             link: "mailActionsLink",
             ignore: "mailActionsIgnore",
         };
         let actions: Vec<String> = actions.iter().map(|action| action_name(t, action)).collect();
-        Self::write(t, &words, realm, &actions, Some(link))
+        Self::write(t, &keys, realm, &actions, Some(link))
     }
 
     /// Renders an invitation to `organization`.
     pub fn invitation(t: &Messages, organization: &str, link: MailedLink<'_>) -> Self {
-        let words = Words {
+        let keys = MessageKeys {
             subject: "orgInviteSubject",
             lead: "mailInviteLead",
             link: "mailInviteLink",
             ignore: "mailInviteIgnore",
         };
-        Self::write(t, &words, organization, &[], Some(link))
+        Self::write(t, &keys, organization, &[], Some(link))
     }
 
     /// Renders the test email for the SMTP settings.
     pub fn test(t: &Messages) -> Self {
-        let words = Words { subject: "emailTestSubject", lead: "emailTestBody", link: "", ignore: "" };
-        Self::write(t, &words, "", &[], None)
+        let keys = MessageKeys { subject: "emailTestSubject", lead: "emailTestBody", link: "", ignore: "" };
+        Self::write(t, &keys, "", &[], None)
     }
 
     /// Renders an email. `sender` is the name of the realm or organization.
     fn write(
         t: &Messages,
-        words: &Words,
-        of: &str,
+        keys: &MessageKeys,
+        sender: &str,
         actions: &[String],
         mailed: Option<MailedLink<'_>>,
     ) -> Self {
-        let subject = t.with(words.subject, &[of]).into_owned();
-        let (lead, text, ignore) = (t.with(words.lead, &[of]), t.get(words.link), t.get(words.ignore));
+        let subject = t.with(keys.subject, &[sender]).into_owned();
+        let (lead, text, ignore) = (t.with(keys.lead, &[sender]), t.get(keys.link), t.get(keys.ignore));
         let expires = mailed.map(|mailed| t.with("mailExpires", &[&span(t, mailed.lifespan)]).into_owned());
         let expires = expires.unwrap_or_default();
         let link = mailed.map(|mailed| Link { text: &text, href: mailed.href });
@@ -158,41 +158,37 @@ mod tests {
         MailedLink { href: "https://id.example/?key=a&tab=b", lifespan: DurationMs::from_secs(43_200) };
 
     #[test]
-    fn a_letter_says_the_same_in_both_bodies_and_escapes_names() {
-        let letter = Letter::reset_password(&Messages::of_tag("en"), "Acme <b>", LINK);
+    fn email_bodies_are_equivalent_and_escape_names() {
+        let email = RenderedEmail::reset_password(&Messages::of_tag("en"), "Acme <b>", LINK);
 
-        assert!(
-            letter.text.contains("Acme <b>") && letter.html.contains("Acme &#60;b&#62;"),
-            "{}",
-            letter.html
-        );
-        assert!(letter.text.contains("\nhttps://id.example/?key=a&tab=b\n"), "{}", letter.text);
-        assert!(letter.html.contains("href=\"https://id.example/?key=a&#38;tab=b\""), "{}", letter.html);
-        assert!(letter.text.contains("12 hours"), "{}", letter.text);
-        let paragraphs: Vec<_> = letter.text.split("\n\n").collect();
-        assert_eq!(paragraphs.len(), 3, "what it is about, the link, what else to know: {}", letter.text);
+        assert!(email.text.contains("Acme <b>") && email.html.contains("Acme &#60;b&#62;"), "{}", email.html);
+        assert!(email.text.contains("\nhttps://id.example/?key=a&tab=b\n"), "{}", email.text);
+        assert!(email.html.contains("href=\"https://id.example/?key=a&#38;tab=b\""), "{}", email.html);
+        assert!(email.text.contains("12 hours"), "{}", email.text);
+        let paragraphs: Vec<_> = email.text.split("\n\n").collect();
+        assert_eq!(paragraphs.len(), 3, "what it is about, the link, what else to know: {}", email.text);
     }
 
     #[test]
-    fn a_letter_names_the_actions_in_the_readers_language() {
+    fn email_lists_actions_in_the_recipients_language() {
         let actions = ["UPDATE_PASSWORD".to_owned(), "acme".to_owned()];
 
-        let letter = Letter::execute_actions(&Messages::of_tag("de"), "Acme", &actions, LINK);
+        let email = RenderedEmail::execute_actions(&Messages::of_tag("de"), "Acme", &actions, LINK);
 
-        assert!(letter.text.contains("- Passwort") && letter.text.contains("- acme"), "{}", letter.text);
-        assert!(letter.html.starts_with("<!doctype html>\n<html lang=\"de\""), "{}", letter.html);
+        assert!(email.text.contains("- Passwort") && email.text.contains("- acme"), "{}", email.text);
+        assert!(email.html.starts_with("<!doctype html>\n<html lang=\"de\""), "{}", email.html);
     }
 
     #[test]
-    fn a_letter_loads_nothing() {
-        let letter = Letter::test(&Messages::of_tag("ar"));
+    fn email_loads_no_external_resources() {
+        let email = RenderedEmail::test(&Messages::of_tag("ar"));
 
-        assert!(!letter.html.contains("src=") && !letter.html.contains("<link"), "{}", letter.html);
-        assert!(letter.html.contains("dir=\"rtl\""));
+        assert!(!email.html.contains("src=") && !email.html.contains("<link"), "{}", email.html);
+        assert!(email.html.contains("dir=\"rtl\""));
     }
 
     #[test]
-    fn a_span_is_said_in_whole_numbers() {
+    fn duration_is_formatted_in_whole_units() {
         let t = Messages::of_tag("en");
         let said = |secs| span(&t, DurationMs::from_secs(secs));
 

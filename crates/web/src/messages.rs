@@ -46,34 +46,35 @@ impl<'a> RealmLocales<'a> {
         }
     }
 
-    fn choose(&self, wishes: &Locales) -> &'a str {
-        wishes.wishes().find_map(|wish| self.meet(wish)).unwrap_or(self.default)
+    fn choose(&self, locales: &Locales) -> &'a str {
+        locales.preferred().find_map(|requested| self.best_match(requested)).unwrap_or(self.default)
     }
 
     /// Returns the supported language that matches a tag: the tag itself, its base language, or a variant of it.
-    fn meet(&self, wish: &str) -> Option<&'a str> {
-        let same =
-            |tag: &str, wish: &str| tag.replace('_', "-").eq_ignore_ascii_case(&wish.replace('_', "-"));
+    fn best_match(&self, requested: &str) -> Option<&'a str> {
+        let same = |tag: &str, requested: &str| {
+            tag.replace('_', "-").eq_ignore_ascii_case(&requested.replace('_', "-"))
+        };
         let find = |meets: &dyn Fn(&str) -> bool| self.supported.iter().copied().find(|tag| meets(tag));
-        find(&|tag| same(tag, wish))
-            .or_else(|| find(&|tag| same(tag, language(wish))))
-            .or_else(|| find(&|tag| same(language(tag), wish)))
+        find(&|tag| same(tag, requested))
+            .or_else(|| find(&|tag| same(tag, language(requested))))
+            .or_else(|| find(&|tag| same(language(tag), requested)))
     }
 }
 
 impl Messages {
     /// Returns the messages for a realm and the user's language preferences.
-    pub fn for_locale(realm: &Realm, wishes: &Locales) -> Self {
-        let tag = RealmLocales::of(realm).choose(wishes);
+    pub fn for_locale(realm: &Realm, locales: &Locales) -> Self {
+        let tag = RealmLocales::of(realm).choose(locales);
         let own = realm.localization_texts(tag);
         Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: own.filter(|texts| !texts.is_empty()) }
     }
 
     /// Returns the messages for a page outside any realm: in the browser's language if it is available, or else in
     /// English.
-    pub fn without_realm(wishes: &Locales) -> Self {
+    pub fn without_realm(locales: &Locales) -> Self {
         let settings = RealmLocales { supported: LOCALES.to_vec(), default: "en" };
-        Self::of_tag(settings.choose(wishes))
+        Self::of_tag(settings.choose(locales))
     }
 
     /// Returns the messages of one language, or English if it is not available.

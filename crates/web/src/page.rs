@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_stand_in_pages_as_scripts_look_for_them() {
+    fn urls_in_pages_are_escaped_as_login_scripts_expect() {
         let page = Page::new(&Asking { action: "/x?a=1&b=<2>" }, &Messages::of_tag("en"));
         assert_eq!(page.html(), r#"<form action="/x?a=1&amp;b=&#60;2&#62;">"#);
     }

@@ -39,8 +39,8 @@ pub struct ErrorPage<'a> {
 
 impl ErrorPage<'_> {
     /// Responds with the page, or with JSON if the caller prefers it.
-    pub fn respond(&self, asked: &HeaderMap, status: StatusCode) -> Response {
-        if accept::prefers_json(asked) {
+    pub fn respond(&self, request_headers: &HeaderMap, status: StatusCode) -> Response {
+        if accept::prefers_json(request_headers) {
             return json(status, &serde_json::json!({ "error": self.sentence }));
         }
         Page::new(self, self.t).status(status).into_response()
@@ -85,7 +85,7 @@ impl ErrorPage<'_> {
 ///
 /// The line has the request id that the page shows. `why` is the message key and `about` its argument. Internal errors
 /// are logged where their cause is known.
-pub fn log_refusal(status: StatusCode, why: &str, about: &str) {
+pub fn log_error_page(status: StatusCode, why: &str, about: &str) {
     if status.is_client_error() {
         tracing::warn!(status = status.as_u16(), why, about, "request rejected with an error page");
     }
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_says_what_to_do_unless_its_sentence_does() {
+    fn error_has_advice_unless_its_message_includes_it() {
         let t = Messages::of_tag("en");
         let said = |key, argument| advice(&t, key, argument).map(Cow::into_owned);
 

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_moment_reads_as_the_calendar_says() {
+    fn times_are_formatted_as_gregorian_utc() {
         assert_eq!(readable(UnixMs(0)), "1970-01-01 00:00:00 UTC");
         assert_eq!(rfc3339(UnixMs(951_782_400_000)), "2000-02-29T00:00:00Z");
         assert_eq!(readable(UnixMs(1_795_513_267_999)), "2026-11-24 09:41:07 UTC");

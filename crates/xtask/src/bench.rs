@@ -29,7 +29,7 @@ const OTHER_LOG: &str = "crates/bench/peers/hiqlite/Cargo.toml";
 pub(crate) fn run(options: &[String]) -> Result<()> {
     let server = dist::profile_guided()?;
     dist::reject_test_switches(&std::fs::read(&server)?)?;
-    let mut bench = dist::measuring(&dist::guided("bench")?);
+    let mut bench = dist::bench_command(&dist::guided("bench")?);
     match options {
         [verb, options @ ..] if verb == "cluster" => {
             let other = command::target().join("peers");
@@ -40,7 +40,7 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
             let database = needs::postgres().map(|binaries| Postgres::start(&binaries));
             let database = database.unwrap_or_else(|why| bail!("servers share a database: {why}"))?;
             bench.arg("--server").arg(server).args(["--database", &database.url()]);
-            measured(&mut bench, options, CLUSTER_BEGIN)
+            run_benchmark(&mut bench, options, CLUSTER_BEGIN)
         }
         [verb, options @ ..] if verb == "import" || verb == "realms" => {
             bench.arg(verb).arg("--server").arg(server).args(options);
@@ -50,20 +50,20 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
         }
         options => {
             bench.arg("--server").arg(server);
-            measured(&mut bench, options, SERVER_BEGIN)
+            run_benchmark(&mut bench, options, SERVER_BEGIN)
         }
     }
 }
 
 /// Runs the benchmark and, if `options` request it, writes its table after the marker `begin`.
-fn measured(bench: &mut Command, options: &[String], begin: &str) -> Result<()> {
+fn run_benchmark(bench: &mut Command, options: &[String], begin: &str) -> Result<()> {
     let table = std::env::temp_dir().join(format!("keyraft-bench-{}.md", std::process::id()));
     bench.arg("--markdown").arg(&table).args(options.iter().filter(|option| !is_write_option(option)));
     command::run(bench)?;
     let text = std::fs::read_to_string(&table).context("the benchmark left no table")?;
     std::fs::remove_file(&table)?;
     if options.iter().any(|option| is_write_option(option)) {
-        write_down(&text, begin)?;
+        write_table(&text, begin)?;
     }
     Ok(())
 }
@@ -80,7 +80,7 @@ fn other_log() -> Result<String> {
     Ok(format!("hiqlite {version}"))
 }
 
-fn write_down(table: &str, begin: &str) -> Result<()> {
+fn write_table(table: &str, begin: &str) -> Result<()> {
     let path = root().join(PAGE);
     let text = std::fs::read_to_string(&path)?;
     let fresh = replaced(&text, begin, table).with_context(|| format!("{PAGE} lacks the marker {begin}"))?;
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_other_log_is_named_with_its_version() {
+    fn compared_log_is_named_with_its_version() {
         assert!(other_log().expect("its manifest").starts_with("hiqlite 0."));
     }
 
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_performance_page_has_markers_for_both_tables() {
+    fn performance_page_has_markers_for_both_tables() {
         let page = std::fs::read_to_string(root().join(PAGE)).expect("the page");
 
         assert!(replaced(&page, SERVER_BEGIN, "").is_some());
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_is_replaced_and_nothing_else() {
+    fn write_docs_replaces_only_the_table() {
         let text = format!("a\n{SERVER_BEGIN}\nold\n{END}\nb\n");
         let fresh = replaced(&text, SERVER_BEGIN, "| x |\n").expect("both marks");
 

@@ -36,7 +36,7 @@ pub(crate) fn test<'a>(targets: impl IntoIterator<Item = &'a str>) -> Command {
 /// Runs `command` with its output shown, and fails when it fails.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     let name = shown(command);
-    say(&format!("$ {name}"));
+    print_line(&format!("$ {name}"));
     let status = command.status().with_context(|| format!("cannot run {name}"))?;
     ensure!(status.success(), "{name}: {status}");
     Ok(())
@@ -59,6 +59,6 @@ pub(crate) fn shown(command: &Command) -> String {
 }
 
 /// Writes a line to standard output.
-pub(crate) fn say(line: &str) {
+pub(crate) fn print_line(line: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{line}");
 }

@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, Result, anyhow, ensure};
 
 use crate::{
-    command::{self, cargo, output, root, say, target},
+    command::{self, cargo, output, print_line, root, target},
     needs,
     postgres::Postgres,
     sbom,
@@ -30,8 +30,8 @@ const TRAINING: [&str; 3] = [
 pub(crate) fn run(pgo: bool) -> Result<()> {
     let server = if pgo { profile_guided()? } else { plain()? };
     reject_test_switches(&fs::read(&server)?)?;
-    say(&archive(&server)?.display().to_string());
-    say(&server.display().to_string());
+    print_line(&archive(&server)?.display().to_string());
+    print_line(&server.display().to_string());
     Ok(())
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn profile_guided() -> Result<PathBuf> {
     // The counts of an older build do not apply to this one.
     let _ = fs::remove_dir_all(counts());
     for (at, arguments) in TRAINING.into_iter().enumerate() {
-        let mut bench = measuring(&target().join("release/bench"));
+        let mut bench = bench_command(&target().join("release/bench"));
         bench.args(arguments.split(' ')).arg("--server").arg(&instrumented);
         let database = if at == 0 { None } else { Some(database()?) };
         command::run(bench.args(database.iter().flat_map(|it| ["--database".to_owned(), it.url()])))?;
@@ -78,7 +78,7 @@ fn archive(server: &Path) -> Result<PathBuf> {
     Ok(archive)
 }
 
-/// Fails if the binary reads a variable that injects a fault: see `crates/cluster/src/lab.rs`.
+/// Fails if the binary reads a variable that injects a fault: see `crates/cluster/src/test_hooks.rs`.
 pub(crate) fn reject_test_switches(binary: &[u8]) -> Result<()> {
     for switch in ["KEYRAFT_TEST_PLANT", "KEYRAFT_TEST_CLOCK", "KEYRAFT_TEST_AHEAD"] {
         let is_there = binary.windows(switch.len()).any(|window| window == switch.as_bytes());
@@ -88,7 +88,7 @@ pub(crate) fn reject_test_switches(binary: &[u8]) -> Result<()> {
 }
 
 /// Returns the benchmark's command, without the test variable that a server would reject as an unknown setting.
-pub(crate) fn measuring(bench: &Path) -> Command {
+pub(crate) fn bench_command(bench: &Path) -> Command {
     let mut bench = Command::new(bench);
     bench.env_remove("KEYRAFT_REALMS");
     bench

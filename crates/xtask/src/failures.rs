@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum length of a reason, in characters.
-const ENOUGH: usize = 400;
+const MAX_REASON_CHARS: usize = 400;
 
 /// The failures found in test output.
 #[derive(Debug, Default)]
@@ -13,7 +13,7 @@ pub(crate) struct Failures {
     /// The tests that were reported as slow and have not finished.
     slow: BTreeSet<String>,
     /// The test whose output is being printed.
-    about: Option<String>,
+    current_test: Option<String>,
     /// A reason that has not been matched to a test yet.
     reason: Option<String>,
     /// Whether the next line is a panic message.
@@ -22,9 +22,9 @@ pub(crate) struct Failures {
 
 impl Failures {
     /// Reads one line of the test programs' output.
-    pub(crate) fn hear(&mut self, line: &str) {
+    pub(crate) fn observe(&mut self, line: &str) {
         if let Some(name) = line.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" stdout ----")) {
-            (self.about, self.reason) = (Some(name.to_owned()), None);
+            (self.current_test, self.reason) = (Some(name.to_owned()), None);
             return;
         }
         if let Some((name, rest)) = line.strip_prefix("test ").and_then(|rest| rest.split_once(' ')) {
@@ -47,16 +47,16 @@ impl Failures {
     }
 
     fn explain(&mut self, line: &str) {
-        let reason: String = line.chars().take(ENOUGH).collect();
-        match self.about.as_ref().and_then(|name| self.failed.get_mut(name)) {
+        let reason: String = line.chars().take(MAX_REASON_CHARS).collect();
+        match self.current_test.as_ref().and_then(|name| self.failed.get_mut(name)) {
             Some(known) => *known = known.take().or(Some(reason)),
             None => self.reason = Some(reason),
         }
     }
 
     /// Returns one line per failed test, plus the unfinished slow tests if their program was killed.
-    pub(crate) fn lines(self, was_ended: bool) -> Vec<String> {
-        let slow = self.slow.into_iter().filter(|_| was_ended).map(|name| format!("{name}: never ended"));
+    pub(crate) fn lines(self, was_killed: bool) -> Vec<String> {
+        let slow = self.slow.into_iter().filter(|_| was_killed).map(|name| format!("{name}: never ended"));
         let failed = self.failed.into_iter().map(|(name, reason)| match reason {
             Some(reason) => format!("{name}: {reason}"),
             None => name,
@@ -69,38 +69,38 @@ impl Failures {
 mod tests {
     use super::*;
 
-    fn heard(output: &str, was_ended: bool) -> Vec<String> {
+    fn failure_lines(output: &str, was_killed: bool) -> Vec<String> {
         let mut failures = Failures::default();
-        output.lines().for_each(|line| failures.hear(line));
-        failures.lines(was_ended)
+        output.lines().for_each(|line| failures.observe(line));
+        failures.lines(was_killed)
     }
 
     #[test]
-    fn a_failure_is_named_with_its_reason() {
+    fn failure_is_listed_with_its_reason() {
         let output = "test a::fails ... FAILED\ntest a::holds ... ok\ntest b::panics ... FAILED\n\nfailures:\n\n\
              ---- a::fails stdout ----\nError: node 1: Err(503)\n\nStack backtrace:\n   0: x\n\n\
              ---- b::panics stdout ----\n\nthread 'b::panics' (7) panicked at src/b.rs:3:5:\nassertion failed\n\
              test result: FAILED. 1 passed; 2 failed";
 
         assert_eq!(
-            heard(output, false),
+            failure_lines(output, false),
             ["a::fails: Error: node 1: Err(503)", "b::panics: assertion failed"]
         );
     }
 
     #[test]
-    fn a_reason_may_come_before_the_verdict() {
+    fn reason_may_precede_the_verdict() {
         let output = "Error: of one that was asked again\ntest a ... ok\nError: no leader\ntest b ... FAILED";
 
-        assert_eq!(heard(output, false), ["b: Error: no leader"]);
+        assert_eq!(failure_lines(output, false), ["b: Error: no leader"]);
     }
 
     #[test]
-    fn what_never_ended_is_named_where_it_was_ended() {
+    fn unfinished_tests_are_listed_if_their_program_was_killed() {
         let output = "test a has been running for over 60 seconds\ntest b has been running for over 60 seconds\n\
              test a ... ok";
 
-        assert_eq!(heard(output, true), ["b: never ended"]);
-        assert!(heard(output, false).is_empty());
+        assert_eq!(failure_lines(output, true), ["b: never ended"]);
+        assert!(failure_lines(output, false).is_empty());
     }
 }

@@ -1,20 +1,20 @@
 //! Checks that the tests find injected bugs: `cargo xtask test bugs`, or `cargo xtask soak --plant`.
 //!
-//! Each bug is a switch that exists only in builds with debug assertions (`crates/cluster/src/lab.rs`). The tests named
+//! Each bug is a switch that exists only in builds with debug assertions (`crates/cluster/src/test_hooks.rs`). The tests named
 //! here must first pass without a bug; then each bug must make one of its tests fail.
 
 use std::{process::Command, time::Instant};
 
 use anyhow::{Result, bail};
 
-use crate::command::{self, say};
+use crate::command::{self, print_line};
 
 /// An injected bug.
 struct Bug {
     /// Its value of `KEYRAFT_TEST_PLANT`.
     name: &'static str,
     /// A description of its effect.
-    what: &'static str,
+    description: &'static str,
     /// The tests that must find it, as arguments of `cargo test --workspace`.
     found_by: &'static [&'static str],
 }
@@ -24,31 +24,39 @@ const COMMANDS: &[&str] =
     &["--lib", "--", "machine::origins", "machine::tests::commands", "engine::sim::invariants_hold"];
 
 const BUGS: [Bug; COUNT as usize] = [
-    Bug { name: "ack-before-fsync", what: "entries count as synced before they are", found_by: COMMANDS },
+    Bug {
+        name: "ack-before-fsync",
+        description: "entries count as synced before they are",
+        found_by: COMMANDS,
+    },
     Bug {
         name: "reused-id",
-        what: "a wiped disk reuses the node id of its predecessor",
+        description: "a wiped disk reuses the node id of its predecessor",
         found_by: &["--lib", "--", "members::bootstrap"],
     },
     Bug {
         name: "window-by-count",
-        what: "responses are retained by count, not until they are acknowledged",
+        description: "responses are retained by count, not until they are acknowledged",
         found_by: COMMANDS,
     },
-    Bug { name: "no-window", what: "a retried command is applied again", found_by: COMMANDS },
+    Bug { name: "no-window", description: "a retried command is applied again", found_by: COMMANDS },
     Bug {
         name: "end-deletes-row",
-        what: "the end of a session deletes its row",
+        description: "the end of a session deletes its row",
         found_by: &["--test", "integration", "--", "sessions::"],
     },
-    Bug { name: "panicking-command", what: "a command panics while it is decided", found_by: COMMANDS },
+    Bug {
+        name: "panicking-command",
+        description: "a command panics while it is decided",
+        found_by: COMMANDS,
+    },
 ];
 
 /// The number of simulation seeds without a bug.
 const SEEDS: &str = "40";
 /// The maximum number of seeds to find a bug; the run stops at the first that does. Elections are random, and a disk
 /// that acknowledges too early must lose power at the right moment.
-const SEEDS_MOST: &str = "600";
+const MAX_SEEDS: &str = "600";
 
 /// The number of bugs that [`run`] injects.
 pub(crate) const COUNT: u32 = 6;
@@ -59,7 +67,7 @@ pub(crate) fn run() -> Result<()> {
     let history = std::env::temp_dir().join(format!("keyraft-plants-{}", std::process::id()));
     let mut missed = Vec::new();
     let mut clean: Vec<&[&str]> = Vec::new();
-    for Bug { name, what, found_by } in &BUGS {
+    for Bug { name, description, found_by } in &BUGS {
         if !clean.contains(found_by) {
             let (failed, ended) = failures(&mut test(found_by, &history))?;
             if !ended {
@@ -68,20 +76,20 @@ pub(crate) fn run() -> Result<()> {
             clean.push(found_by);
         }
         let (failed, _) = failures(
-            test(found_by, &history).env("KEYRAFT_TEST_PLANT", name).env("KEYRAFT_SEEDS", SEEDS_MOST),
+            test(found_by, &history).env("KEYRAFT_TEST_PLANT", name).env("KEYRAFT_SEEDS", MAX_SEEDS),
         )?;
         if failed.is_empty() {
-            say(&format!("NOT found: {name} ({what})"));
+            print_line(&format!("NOT found: {name} ({description})"));
             missed.push(*name);
         } else {
-            say(&format!("found: {name} ({what}): {}", summary(&failed)));
+            print_line(&format!("found: {name} ({description}): {}", summary(&failed)));
         }
     }
     let _ = std::fs::remove_dir_all(&history);
     if !missed.is_empty() {
         bail!("bugs that no test finds: {}", missed.join(", "));
     }
-    say(&format!("{} of {} bugs found in {} s", BUGS.len(), BUGS.len(), began.elapsed().as_secs()));
+    print_line(&format!("{} of {} bugs found in {} s", BUGS.len(), BUGS.len(), began.elapsed().as_secs()));
     Ok(())
 }
 
@@ -133,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_names_of_what_failed_are_read_and_nothing_else() {
+    fn failed_test_names_are_parsed_from_the_summary() {
         let text = "running 2 tests\n.F\nfailures:\n\n---- sim::whatever stdout ----\n    at somewhere far\n\
                     thread panicked\n\nfailures:\n    sim::whatever\n    rows::late\n\ntest result: FAILED. 1 passed";
 

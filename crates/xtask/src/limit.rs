@@ -13,19 +13,19 @@ use std::{
 const LIMIT: Duration = Duration::from_mins(40);
 
 /// A watchdog that runs until it is notified that its command has ended.
-pub(crate) struct Watch {
+pub(crate) struct Watchdog {
     ended: Sender<()>,
     watcher: JoinHandle<bool>,
 }
 
-impl Watch {
+impl Watchdog {
     /// Starts watching a process and all its descendants.
-    pub(crate) fn over(process: u32) -> Self {
+    pub(crate) fn start(process: u32) -> Self {
         let (ended, end) = mpsc::channel();
         let watcher = thread::spawn(move || {
             let late = end.recv_timeout(LIMIT) == Err(RecvTimeoutError::Timeout);
             if late {
-                kill(&family(process, &parents()));
+                kill(&process_tree(process, &parents()));
             }
             late
         });
@@ -56,14 +56,14 @@ fn parent(process: u32) -> Option<u32> {
 }
 
 /// Returns a process and all its descendants, parents first.
-fn family(eldest: u32, parents: &BTreeMap<u32, u32>) -> Vec<u32> {
-    let mut family = vec![eldest];
+fn process_tree(root: u32, parents: &BTreeMap<u32, u32>) -> Vec<u32> {
+    let mut process_tree = vec![root];
     let mut next = 0;
-    while let Some(parent) = family.get(next).copied() {
-        family.extend(parents.iter().filter(|(_, of)| **of == parent).map(|(child, _)| *child));
+    while let Some(parent) = process_tree.get(next).copied() {
+        process_tree.extend(parents.iter().filter(|(_, of)| **of == parent).map(|(child, _)| *child));
         next += 1;
     }
-    family
+    process_tree
 }
 
 fn kill(processes: &[u32]) {
@@ -77,16 +77,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_family_is_everyone_below_and_nobody_else() {
+    fn process_tree_contains_exactly_the_descendants() {
         let parents = BTreeMap::from([(2, 1), (3, 1), (4, 2), (5, 4), (6, 3)]);
 
-        assert_eq!(family(2, &parents), [2, 4, 5]);
+        assert_eq!(process_tree(2, &parents), [2, 4, 5]);
     }
 
     #[test]
-    fn a_command_that_ends_is_left_alone() {
+    fn finished_command_is_not_killed() {
         let mut child = Command::new("true").spawn().unwrap();
-        let watch = Watch::over(child.id());
+        let watch = Watchdog::start(child.id());
 
         child.wait().unwrap();
 

@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, Error, Result, ensure};
 
 use crate::{
-    command::{self, root, say, target},
+    command::{self, print_line, root, target},
     needs,
 };
 
@@ -44,7 +44,7 @@ pub(crate) fn run() -> Result<()> {
             Language::Go => go(&files)?,
         }
     }
-    say(&format!("lint: {} files checked", files.len()));
+    print_line(&format!("lint: {} files checked", files.len()));
     Ok(())
 }
 

@@ -6,6 +6,7 @@
 
 mod bench;
 mod command;
+mod dependency_rules;
 mod dist;
 mod failures;
 mod fix;
@@ -15,14 +16,13 @@ mod lint;
 mod needs;
 mod parity;
 mod postgres;
-mod rows;
 mod sbom;
+mod scenarios;
 mod screenshots;
 mod settings_reference;
 mod soak;
 mod suites;
 mod tally;
-mod walls;
 
 use std::process::ExitCode;
 
@@ -84,7 +84,7 @@ fn main() -> ExitCode {
         Task::Soak(soak) => soak::run(&soak),
         Task::Lint => lint::run(),
         Task::Fix => fix::run(),
-        Task::Walls => walls::run(),
+        Task::Walls => dependency_rules::run(),
         Task::Sbom => sbom::run(),
         Task::Dist { pgo } => dist::run(pgo),
         Task::Screenshots => screenshots::run(),
@@ -94,7 +94,7 @@ fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            command::say(&format!("xtask: {error:#}"));
+            command::print_line(&format!("xtask: {error:#}"));
             ExitCode::FAILURE
         }
     }

@@ -9,59 +9,62 @@ use std::{
     sync::Once,
 };
 
-use crate::command::{self, say};
+use crate::command::{self, print_line};
 
 /// Programs that tests run, and the Debian packages that provide them.
-struct Need {
-    what: &'static str,
+struct Prerequisite {
+    description: &'static str,
     packages: &'static [&'static str],
-    is_there: fn() -> bool,
+    is_installed: fn() -> bool,
 }
 
-const POSTGRES: Need = Need {
-    what: "PostgreSQL's initdb",
+const POSTGRES: Prerequisite = Prerequisite {
+    description: "PostgreSQL's initdb",
     packages: &["postgresql"],
-    is_there: || postgres_binaries().is_some(),
+    is_installed: || postgres_binaries().is_some(),
 };
-const PGBOUNCER: Need = Need {
-    what: "pgbouncer",
+const PGBOUNCER: Prerequisite = Prerequisite {
+    description: "pgbouncer",
     packages: &["pgbouncer"],
-    is_there: || program("pgbouncer") || Path::new("/usr/sbin/pgbouncer").exists(),
+    is_installed: || program("pgbouncer") || Path::new("/usr/sbin/pgbouncer").exists(),
 };
-const CHROMIUM: Need = Need {
-    what: "chromium and chromedriver",
+const CHROMIUM: Prerequisite = Prerequisite {
+    description: "chromium and chromedriver",
     packages: &["chromium", "chromium-driver"],
-    is_there: || program("chromedriver") && (program("chromium") || program("google-chrome")),
+    is_installed: || program("chromedriver") && (program("chromium") || program("google-chrome")),
 };
-const NODE: Need = Need {
-    what: "node and npm",
+const NODE: Prerequisite = Prerequisite {
+    description: "node and npm",
     packages: &["nodejs", "npm"],
-    is_there: || program("node") && program("npm"),
+    is_installed: || program("node") && program("npm"),
 };
-const APACHE: Need = Need {
-    what: "Apache's mod_auth_openidc",
+const APACHE: Prerequisite = Prerequisite {
+    description: "Apache's mod_auth_openidc",
     packages: &["apache2", "libapache2-mod-auth-openidc"],
-    is_there: || Path::new("/usr/lib/apache2/modules/mod_auth_openidc.so").exists(),
+    is_installed: || Path::new("/usr/lib/apache2/modules/mod_auth_openidc.so").exists(),
 };
-const PYTHON: Need = Need {
-    what: "python3 with venv",
+const PYTHON: Prerequisite = Prerequisite {
+    description: "python3 with venv",
     packages: &["python3", "python3-venv"],
-    is_there: || {
+    is_installed: || {
         let mut command = Command::new("python3");
         command.args(["-c", "import ensurepip"]).output().is_ok_and(|output| output.status.success())
     },
 };
-const JAVA: Need = Need {
-    what: "java and mvn",
+const JAVA: Prerequisite = Prerequisite {
+    description: "java and mvn",
     packages: &["default-jre-headless", "maven"],
-    is_there: || program("java") && program("mvn"),
+    is_installed: || program("java") && program("mvn"),
 };
-const SHELLCHECK: Need =
-    Need { what: "shellcheck", packages: &["shellcheck"], is_there: || program("shellcheck") };
+const SHELLCHECK: Prerequisite = Prerequisite {
+    description: "shellcheck",
+    packages: &["shellcheck"],
+    is_installed: || program("shellcheck"),
+};
 
 /// Returns the folder with PostgreSQL's server programs.
 pub(crate) fn postgres() -> Result<PathBuf, String> {
-    POSTGRES.bring()?;
+    POSTGRES.ensure_installed()?;
     postgres_binaries().ok_or_else(|| POSTGRES.missing())
 }
 
@@ -76,37 +79,37 @@ fn postgres_binaries() -> Option<PathBuf> {
 
 /// Ensures that the connection pooler is installed.
 pub(crate) fn pgbouncer() -> Result<(), String> {
-    PGBOUNCER.bring()
+    PGBOUNCER.ensure_installed()
 }
 
 /// Ensures that a browser and its driver are installed.
 pub(crate) fn chromium() -> Result<(), String> {
-    CHROMIUM.bring()
+    CHROMIUM.ensure_installed()
 }
 
 /// Ensures that Node and its package manager are installed. The tests fetch their own packages.
 pub(crate) fn node() -> Result<(), String> {
-    NODE.bring()
+    NODE.ensure_installed()
 }
 
 /// Ensures that Debian's Apache and its OpenID Connect module are installed.
 pub(crate) fn apache() -> Result<(), String> {
-    APACHE.bring()
+    APACHE.ensure_installed()
 }
 
 /// Ensures that Python with `venv` is installed. The tests fetch their own packages.
 pub(crate) fn python() -> Result<(), String> {
-    PYTHON.bring()
+    PYTHON.ensure_installed()
 }
 
 /// Ensures that Java and Maven are installed. The tests fetch their own tools.
 pub(crate) fn java() -> Result<(), String> {
-    JAVA.bring()
+    JAVA.ensure_installed()
 }
 
 /// Ensures that the linter for shell scripts is installed.
 pub(crate) fn shellcheck() -> Result<(), String> {
-    SHELLCHECK.bring()
+    SHELLCHECK.ensure_installed()
 }
 
 /// Checks for the Go toolchain. Debian's own is too old before Debian 13, so it is not installed from there.
@@ -121,23 +124,24 @@ pub(crate) fn is_ci() -> bool {
 
 /// Returns the command that installs the missing prerequisites.
 pub(crate) fn remedy() -> Option<String> {
-    let missing =
-        [POSTGRES, PGBOUNCER, CHROMIUM, NODE, APACHE, PYTHON].into_iter().filter(|need| !(need.is_there)());
-    let packages: Vec<&str> = missing.flat_map(|need| need.packages).copied().collect();
+    let missing = [POSTGRES, PGBOUNCER, CHROMIUM, NODE, APACHE, PYTHON]
+        .into_iter()
+        .filter(|prerequisite| !(prerequisite.is_installed)());
+    let packages: Vec<&str> = missing.flat_map(|prerequisite| prerequisite.packages).copied().collect();
     (!packages.is_empty()).then(|| format!("apt-get install --no-install-recommends {}", packages.join(" ")))
 }
 
-impl Need {
+impl Prerequisite {
     /// Installs the prerequisite if it is missing and installing is allowed.
-    fn bring(&self) -> Result<(), String> {
-        if !(self.is_there)() {
+    fn ensure_installed(&self) -> Result<(), String> {
+        if !(self.is_installed)() {
             install(self);
         }
-        if (self.is_there)() { Ok(()) } else { Err(self.missing()) }
+        if (self.is_installed)() { Ok(()) } else { Err(self.missing()) }
     }
 
     fn missing(&self) -> String {
-        format!("{} is missing (on Debian: {})", self.what, self.packages.join(" "))
+        format!("{} is missing (on Debian: {})", self.description, self.packages.join(" "))
     }
 }
 
@@ -149,12 +153,16 @@ fn path() -> Vec<PathBuf> {
     std::env::var_os("PATH").map(|path| std::env::split_paths(&path).collect()).unwrap_or_default()
 }
 
-fn install(need: &Need) {
+fn install(prerequisite: &Prerequisite) {
     static UPDATE: Once = Once::new();
     if !program("apt-get") || !is_root() {
         return;
     }
-    say(&format!("{} is missing; installing {}", need.what, need.packages.join(" ")));
+    print_line(&format!(
+        "{} is missing; installing {}",
+        prerequisite.description,
+        prerequisite.packages.join(" ")
+    ));
     let apt = |arguments: &[&str]| {
         let mut command = Command::new("apt-get");
         command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");
@@ -163,7 +171,7 @@ fn install(need: &Need) {
     };
     UPDATE.call_once(|| apt(&["update", "-q"]));
     let mut arguments = vec!["install", "-q", "-y", "--no-install-recommends"];
-    arguments.extend(need.packages);
+    arguments.extend(prerequisite.packages);
     apt(&arguments);
 }
 

@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result};
 use clap::Subcommand;
 
 use crate::{
-    command::{self, root, say},
+    command::{self, print_line, root},
     suites::{Outcome, Server, Suite},
 };
 
@@ -65,7 +65,7 @@ pub(crate) fn run(verb: &Parity) -> Result<()> {
             }
         }
         Parity::Report => {
-            say(&read_report()?);
+            print_line(&read_report()?);
             return Ok(());
         }
         Parity::Record { url, requests, to } => {
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_counts_of_the_last_run_stand_between_the_marks() {
+    fn counts_of_the_last_run_are_written_between_the_markers() {
         let text = format!("a\n{BEGIN}\nold\n{END}\nb\n");
         let fresh = refreshed(&text, "area same\nall 5 3 2 1 0\n").expect("marks and totals");
 

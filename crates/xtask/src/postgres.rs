@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 
 use crate::{
-    command::{self, say},
+    command::{self, print_line},
     needs,
 };
 
@@ -72,7 +72,7 @@ impl Postgres {
         while began.elapsed() < Duration::from_secs(30) {
             let log = std::fs::read_to_string(self.folder.join("log")).unwrap_or_default();
             if log.contains("ready to accept connections") {
-                say(&format!("PostgreSQL for the store's tests: {}", self.url()));
+                print_line(&format!("PostgreSQL for the store's tests: {}", self.url()));
                 return Ok(self);
             }
             if self.server.try_wait()?.is_some() {

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
 
-use crate::command::{cargo, output, say};
+use crate::command::{cargo, output, print_line};
 
 /// Prints the SBOM.
 pub(crate) fn run() -> Result<()> {
-    say(&text()?);
+    print_line(&text()?);
     Ok(())
 }
 
@@ -37,23 +37,23 @@ fn bill(tree: &str) -> Result<Value> {
 
 /// A package of the tree.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Part {
+struct Package {
     name: String,
     version: String,
     licence: String,
 }
 
 /// Parses `name v1.2.3 (remarks)`, a tab, and the licence. A repeated package ends with an asterisk.
-fn part(line: &str) -> Result<Part> {
+fn part(line: &str) -> Result<Package> {
     let (package, licence) = line.split_once('\t').with_context(|| format!("no licence in {line:?}"))?;
     let mut words = package.split(' ');
     let name = words.next().unwrap_or_default().to_owned();
     let version = words.next().and_then(|word| word.strip_prefix('v'));
     let version = version.with_context(|| format!("no version in {line:?}"))?.to_owned();
-    Ok(Part { name, version, licence: licence.trim_end_matches(" (*)").to_owned() })
+    Ok(Package { name, version, licence: licence.trim_end_matches(" (*)").to_owned() })
 }
 
-impl Part {
+impl Package {
     fn component(&self, kind: &str) -> Value {
         let Self { name, version, licence } = self;
         json!({
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_package_is_listed_once_and_the_server_apart() {
+    fn sbom_lists_every_package_once_and_the_server_separately() {
         let tree = "keyraft v0.1.0 (/x)\tApache-2.0\n\
                     serde v1.0.2\tMIT OR Apache-2.0\n\
                     serde_derive v1.0.2 (proc-macro)\tMIT\n\

@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 
 use crate::{
-    command::{say, shown, test},
+    command::{print_line, shown, test},
     injected_bugs, needs,
     postgres::Postgres,
 };
@@ -54,7 +54,7 @@ pub(crate) fn run(soak: &Soak) -> Result<()> {
     }
     let history = std::env::temp_dir().join(format!("keyraft-soak-{}", soak.seed));
     std::fs::create_dir_all(&history)?;
-    say(&format!(
+    print_line(&format!(
         "soak: {} minutes a part from seed {}; histories: {}",
         soak.minutes,
         soak.seed,
@@ -70,7 +70,7 @@ pub(crate) fn run(soak: &Soak) -> Result<()> {
     if !failed.is_empty() {
         bail!("seed {}: {}; histories: {}", soak.seed, failed.join(", "), history.display());
     }
-    say("soak: no violation");
+    print_line("soak: no violation");
     Ok(())
 }
 
@@ -81,24 +81,24 @@ impl Soak {
             Part::Simulation => {
                 let mut command = tests(&["--lib"], &["engine::sim::invariants_hold"]);
                 command.env("KEYRAFT_MINUTES", minutes).env("KEYRAFT_FIRST_SEED", seed);
-                shows(command.env("KEYRAFT_HISTORY", history))
+                succeeds(command.env("KEYRAFT_HISTORY", history))
             }
-            Part::Walks => shows(tests(&["--test", "e2e"], &["footprint::"]).env("KEYRAFT_LONG", "1")),
+            Part::Walks => succeeds(tests(&["--test", "e2e"], &["footprint::"]).env("KEYRAFT_LONG", "1")),
             Part::Starts => {
                 let mut command = tests(&["--test", "integration"], &["three_nodes_started_at_once"]);
-                shows(command.env("KEYRAFT_TEST_FORMATIONS", "100"))
+                succeeds(command.env("KEYRAFT_TEST_FORMATIONS", "100"))
             }
             Part::Rows => over_postgres(|url| {
                 let mut command = tests(&["--test", "cluster"], LONG_ROWS);
                 command.env("KEYRAFT_LONG", "1").env("KEYRAFT_TEST_DB", "pg").env("KEYRAFT_TEST_PG_URL", url);
-                shows(&mut command)
+                succeeds(&mut command)
             }),
             Part::Faults => over_postgres(|url| {
                 let mut command = tests(&["--test", "cluster"], &["faults"]);
                 command.env("KEYRAFT_MINUTES", &minutes).env("KEYRAFT_FIRST_SEED", &seed);
                 command.env("KEYRAFT_HISTORY", history);
                 command.env("KEYRAFT_TEST_DB", "pg").env("KEYRAFT_TEST_PG_URL", url);
-                shows(&mut command)
+                succeeds(&mut command)
             }),
         }
     }
@@ -116,8 +116,8 @@ fn tests(target: &[&str], names: &[&str]) -> Command {
 }
 
 /// Runs a command without a time limit, and returns whether it succeeded.
-fn shows(command: &mut Command) -> Result<bool> {
-    say(&format!("$ {}", shown(command)));
+fn succeeds(command: &mut Command) -> Result<bool> {
+    print_line(&format!("$ {}", shown(command)));
     Ok(command.status()?.success())
 }
 

@@ -9,12 +9,12 @@ use anyhow::{Result, bail};
 use clap::ValueEnum;
 
 use crate::{
-    command::{root, say, test},
+    command::{print_line, root, test},
     injected_bugs, needs,
     postgres::Postgres,
-    rows::{self, Ran},
+    scenarios::{self, RunCounts},
     screenshots,
-    tally::{Counted, Tally, counted},
+    tally::{Tally, TestRun, counted},
 };
 
 /// Most tests spend much of their time waiting for a timer or another process, so several share a core.
@@ -98,37 +98,37 @@ impl Suite {
 pub(crate) struct Outcome {
     suite: Suite,
     tally: Tally,
-    good: bool,
+    succeeded: bool,
     /// The reasons why it, or a part of it, was left out.
     left_out: Vec<String>,
     failures: Vec<String>,
     /// The number of runs of each test.
-    ran: Ran,
+    ran: RunCounts,
 }
 
 impl Outcome {
     /// Creates the outcome of a suite that has not started.
     pub(crate) fn of(suite: Suite) -> Self {
         let (left_out, failures) = (Vec::new(), Vec::new());
-        Self { suite, tally: Tally::default(), good: true, left_out, failures, ran: Ran::new() }
+        Self { suite, tally: Tally::default(), succeeded: true, left_out, failures, ran: RunCounts::new() }
     }
 
     /// Records a missing prerequisite, which leaves out the suite or a part of it. In CI, that is a failure.
-    fn lacks(&mut self, why: String, is_ci: bool) {
+    fn record_missing(&mut self, why: String, is_ci: bool) {
         self.left_out.push(why);
-        self.good &= !is_ci;
+        self.succeeded &= !is_ci;
     }
 
-    fn needs(&mut self, found: Result<(), String>) -> bool {
-        let found = found.map_err(|why| self.lacks(why, needs::is_ci()));
+    fn require(&mut self, found: Result<(), String>) -> bool {
+        let found = found.map_err(|why| self.record_missing(why, needs::is_ci()));
         found.is_ok()
     }
 
-    fn add(&mut self, counted: Counted) {
+    fn add(&mut self, counted: TestRun) {
         self.tally += counted.tally;
-        self.good &= counted.good;
+        self.succeeded &= counted.succeeded;
         self.failures.extend(counted.failures);
-        rows::add(&mut self.ran, &counted.ran);
+        scenarios::add(&mut self.ran, &counted.ran);
     }
 }
 
@@ -137,17 +137,17 @@ pub(crate) fn run(named: &[Suite], full: bool) -> Result<()> {
     let suites = Suite::selected(named, full);
     let mut outcomes = Vec::new();
     for &suite in &suites {
-        say(&format!("\n== {}", suite.name()));
+        print_line(&format!("\n== {}", suite.name()));
         let began = Instant::now();
         let outcome = run_suite(suite, full)?;
-        say(&format!("== {} took {} s", suite.name(), began.elapsed().as_secs()));
+        print_line(&format!("== {} took {} s", suite.name(), began.elapsed().as_secs()));
         outcomes.push(outcome);
     }
-    let mut ran = Ran::new();
+    let mut ran = RunCounts::new();
     for outcome in &outcomes {
-        rows::add(&mut ran, &outcome.ran);
+        scenarios::add(&mut ran, &outcome.ran);
     }
-    let missing = rows::tell(&ran)?;
+    let missing = scenarios::report(&ran)?;
     let slow = Suite::ALL.into_iter().filter(|suite| named.is_empty() && !suites.contains(suite));
     summary(&outcomes, &slow.collect::<Vec<_>>())?;
     if named.is_empty() && needs::is_ci() && !missing.is_empty() {
@@ -165,7 +165,7 @@ fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
         Suite::Helm => folder(&mut outcome, "tests/helm", needs::python())?,
         Suite::Bugs => bugs(&mut outcome),
         Suite::Browser => {
-            if outcome.needs(needs::chromium()) {
+            if outcome.require(needs::chromium()) {
                 count(&mut outcome, &mut test(["--test", "browser"]))?;
                 if std::env::var_os("KEYRAFT_SHOTS").is_some() {
                     screenshots::run()?;
@@ -201,11 +201,11 @@ fn slow_tests(outcome: &mut Outcome, command: &mut Command, full: bool, what: &s
 /// `full`.
 fn clients(outcome: &mut Outcome, full: bool) -> Result<()> {
     for found in [needs::node(), needs::chromium(), needs::apache(), needs::python(), needs::go()] {
-        outcome.needs(found);
+        outcome.require(found);
     }
     let mut command = test(["--test", "clients"]);
     if full {
-        outcome.needs(needs::java());
+        outcome.require(needs::java());
     }
     slow_tests(outcome, &mut command, full, "kcadm.sh");
     if std::env::var_os("KEYRAFT_CONFIG_CLI").is_none() {
@@ -227,7 +227,7 @@ impl Server {
             (Ok(url), _) => Some(Self::Named(url)),
             (Err(_), Ok(binaries)) => Some(Self::Own(Postgres::start(&binaries)?)),
             (Err(_), Err(why)) => {
-                outcome.lacks(format!("{what} on PostgreSQL: {why}"), needs::is_ci());
+                outcome.record_missing(format!("{what} on PostgreSQL: {why}"), needs::is_ci());
                 None
             }
         })
@@ -250,7 +250,7 @@ fn databases() -> Vec<&'static str> {
 /// Runs the e2e suite again on each database server, and with `full` through each of the [`RELAYS`].
 fn on_servers(outcome: &mut Outcome, full: bool) -> Result<()> {
     let Some(server) = Server::find(outcome, "e2e")? else { return Ok(()) };
-    let has_pooler = outcome.needs(needs::pgbouncer());
+    let has_pooler = outcome.require(needs::pgbouncer());
     let mut kinds = databases();
     if full {
         kinds.extend(RELAYS.into_iter().filter(|kind| has_pooler || !kind.starts_with("pgbouncer")));
@@ -275,7 +275,7 @@ fn at_three_nodes(outcome: &mut Outcome) -> Result<()> {
     let (here, there) = (outcome.tally.passed, counted.tally.passed);
     if here != there {
         outcome.failures.push(format!("three nodes: {there} passed, one node: {here}"));
-        outcome.good = false;
+        outcome.succeeded = false;
     }
     outcome.add(counted);
     Ok(())
@@ -285,7 +285,7 @@ fn at_three_nodes(outcome: &mut Outcome) -> Result<()> {
 fn cluster(outcome: &mut Outcome) -> Result<()> {
     let Some(server) = Server::find(outcome, "the cluster")? else { return Ok(()) };
     // One scenario needs a browser.
-    outcome.needs(needs::chromium());
+    outcome.require(needs::chromium());
     let target = ["--test", "cluster", "--", "--nocapture"];
     for kind in databases() {
         let mut together = parallel(target, CLUSTERS_PER_CORE);
@@ -329,7 +329,7 @@ fn bugs(outcome: &mut Outcome) {
     match injected_bugs::run() {
         Ok(()) => outcome.tally.passed = injected_bugs::COUNT,
         Err(error) => {
-            (outcome.good, outcome.tally.failed) = (false, 1);
+            (outcome.succeeded, outcome.tally.failed) = (false, 1);
             outcome.failures.push(format!("{error:#}"));
         }
     }
@@ -339,8 +339,8 @@ fn bugs(outcome: &mut Outcome) {
 fn folder(outcome: &mut Outcome, path: &str, ready: Result<(), String>) -> Result<()> {
     let script = root().join(path).join("run");
     if !script.exists() {
-        outcome.lacks(format!("{path} does not exist"), needs::is_ci());
-    } else if outcome.needs(ready) {
+        outcome.record_missing(format!("{path} does not exist"), needs::is_ci());
+    } else if outcome.require(ready) {
         let mut command = Command::new(script);
         count(outcome, command.current_dir(root()))?;
     }
@@ -354,28 +354,31 @@ fn count(outcome: &mut Outcome, command: &mut Command) -> Result<()> {
 
 fn summary(outcomes: &[Outcome], slow: &[Suite]) -> Result<()> {
     let mut total = Tally::default();
-    say("\n== summary");
-    for Outcome { suite, tally, good, left_out, failures, .. } in outcomes {
-        let verdict = if *good { "ok" } else { "FAILED" };
+    print_line("\n== summary");
+    for Outcome { suite, tally, succeeded, left_out, failures, .. } in outcomes {
+        let verdict = if *succeeded { "ok" } else { "FAILED" };
         let Tally { passed, failed, skipped } = tally;
-        say(&format!("{:10} {verdict:6} {passed} passed, {failed} failed, {skipped} skipped", suite.name()));
+        print_line(&format!(
+            "{:10} {verdict:6} {passed} passed, {failed} failed, {skipped} skipped",
+            suite.name()
+        ));
         for why in left_out {
-            say(&format!("{:10} left out: {why}", ""));
+            print_line(&format!("{:10} left out: {why}", ""));
         }
         for failure in failures {
-            say(&format!("{:10} {failure}", ""));
+            print_line(&format!("{:10} {failure}", ""));
         }
         total += *tally;
     }
     for suite in slow {
-        say(&format!("{:10} left out: slow; `cargo xtask test --full` runs it", suite.name()));
+        print_line(&format!("{:10} left out: slow; `cargo xtask test --full` runs it", suite.name()));
     }
-    say(&format!("{} passed, {} failed, {} skipped", total.passed, total.failed, total.skipped));
+    print_line(&format!("{} passed, {} failed, {} skipped", total.passed, total.failed, total.skipped));
     if let Some(command) = needs::remedy() {
-        say(&format!("to install what is missing, run: {command}"));
+        print_line(&format!("to install what is missing, run: {command}"));
     }
     let bad: Vec<&str> =
-        outcomes.iter().filter(|outcome| !outcome.good).map(|outcome| outcome.suite.name()).collect();
+        outcomes.iter().filter(|outcome| !outcome.succeeded).map(|outcome| outcome.suite.name()).collect();
     if !bad.is_empty() {
         bail!("failed: {}", bad.join(", "));
     }
@@ -416,7 +419,7 @@ mod tests {
     fn missing_prerequisite_fails_a_suite_only_in_ci() {
         let after = |is_ci| {
             let mut outcome = Outcome::of(Suite::Browser);
-            outcome.lacks("chromium is missing".to_owned(), is_ci);
+            outcome.record_missing("chromium is missing".to_owned(), is_ci);
             let left_out = outcome.left_out.len();
             (left_out, summary(&[outcome], &[]).is_ok())
         };

@@ -11,10 +11,10 @@ use std::{
 use anyhow::{Context as _, Result};
 
 use crate::{
-    command::{say, shown},
+    command::{print_line, shown},
     failures::Failures,
-    limit::Watch,
-    rows::{Ran, test_of},
+    limit::Watchdog,
+    scenarios::{RunCounts, test_of},
 };
 
 /// The numbers of passed, failed and skipped tests.
@@ -59,39 +59,39 @@ impl Tally {
 }
 
 /// The result of a command that runs tests.
-pub(crate) struct Counted {
+pub(crate) struct TestRun {
     pub(crate) tally: Tally,
     /// Whether the command succeeded.
-    pub(crate) good: bool,
+    pub(crate) succeeded: bool,
     /// One line for each test that failed, or that was running when the command was killed.
     pub(crate) failures: Vec<String>,
     /// The number of runs of each test.
-    pub(crate) ran: Ran,
+    pub(crate) ran: RunCounts,
 }
 
 /// Runs `command`, forwards its output, and counts the results.
-pub(crate) fn counted(command: &mut Command) -> Result<Counted> {
+pub(crate) fn counted(command: &mut Command) -> Result<TestRun> {
     let name = shown(command);
-    say(&format!("$ {name}"));
+    print_line(&format!("$ {name}"));
     let command = command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().with_context(|| format!("cannot run {name}"))?;
-    let watch = Watch::over(child.id());
+    let watch = Watchdog::start(child.id());
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
     // Read both pipes concurrently, or the program could block on a full one.
     let failures = Arc::new(Mutex::new(Failures::default()));
-    let hear = |failures: &Mutex<Failures>, line: &str| {
-        failures.lock().unwrap_or_else(PoisonError::into_inner).hear(line);
+    let observe = |failures: &Mutex<Failures>, line: &str| {
+        failures.lock().unwrap_or_else(PoisonError::into_inner).observe(line);
     };
     let beside = Arc::clone(&failures);
     let skipped = thread::spawn(move || {
         follow(stderr, |line| {
-            hear(&beside, line);
+            observe(&beside, line);
             u32::from(line.starts_with("SKIPPED: "))
         })
     });
-    let (mut tally, mut ran) = (Tally::default(), Ran::new());
+    let (mut tally, mut ran) = (Tally::default(), RunCounts::new());
     follow(stdout, |line| {
-        hear(&failures, line);
+        observe(&failures, line);
         tally += Tally::of_line(line).unwrap_or_default();
         if let Some(test) = test_of(line) {
             *ran.entry(test.to_owned()).or_default() += 1;
@@ -102,13 +102,18 @@ pub(crate) fn counted(command: &mut Command) -> Result<Counted> {
     let skipped = skipped.join().unwrap_or_default();
     tally.skipped += skipped;
     tally.passed = tally.passed.saturating_sub(skipped);
-    let good = child.wait()?.success();
+    let succeeded = child.wait()?.success();
     let late = watch.done();
     if let Some(why) = &late {
-        say(&format!("{name}: {why}"));
+        print_line(&format!("{name}: {why}"));
     }
     let failures = std::mem::take(&mut *failures.lock().unwrap_or_else(PoisonError::into_inner));
-    Ok(Counted { tally, good: good && late.is_none(), failures: failures.lines(late.is_some()), ran })
+    Ok(TestRun {
+        tally,
+        succeeded: succeeded && late.is_none(),
+        failures: failures.lines(late.is_some()),
+        ran,
+    })
 }
 
 /// Prints every line of `output` and sums the results of `count` for them.
@@ -119,7 +124,7 @@ fn follow(output: Option<impl Read>, mut count: impl FnMut(&str) -> u32) -> u32 
     {
         let line = String::from_utf8_lossy(&line);
         total += count(&line);
-        say(&line);
+        print_line(&line);
     }
     total
 }
@@ -129,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn closing_lines_are_counted_and_nothing_else() {
+    fn only_summary_lines_are_counted() {
         let cargo =
             "test result: ok. 46 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.07s";
         assert_eq!(Tally::of_line(cargo), Some(Tally { passed: 46, failed: 0, skipped: 2 }));

@@ -10,7 +10,7 @@ use keycloak::KeycloakAdmin;
 use keyraft_harness::Realm;
 use serde_json::Value;
 
-use super::Made;
+use super::Entities;
 
 /// Calls methods of the crate, each as `change(…) in look(…);`.
 macro_rules! changes {
@@ -24,7 +24,7 @@ macro_rules! changes {
 use changes;
 
 /// Runs all writes, which end by deleting the entities.
-pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
+pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
     people::all(admin, it, realm, smtp).await?;
     clients::all(admin, it).await?;
     realm::all(admin, it, realm).await

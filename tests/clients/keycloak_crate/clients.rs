@@ -2,10 +2,10 @@
 
 use keycloak::KeycloakAdmin;
 
-use super::{Found, Made, reads};
+use super::{Entities, ReadResults, reads};
 
 /// Runs all of these reads.
-pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, found: &mut Found) {
+pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, found: &mut ReadResults) {
     reads! { admin, found;
         realm_client_scopes_with_client_scope_id_get(&it.realm, &it.scope);
         realm_client_scopes_with_client_scope_id_protocol_mappers_models_get(&it.realm, &it.scope);

@@ -2,10 +2,10 @@
 
 use keycloak::KeycloakAdmin;
 
-use super::{Found, Made, reads};
+use super::{Entities, ReadResults, reads};
 
 /// Runs all of these reads.
-pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, found: &mut Found) {
+pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, found: &mut ReadResults) {
     reads! { admin, found;
         get(None);
         realm_get(&it.realm);

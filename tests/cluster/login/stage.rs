@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use keyraft_harness::{Agent, Answer, Front, Nodes, Person, Realm};
+use keyraft_harness::{Agent, Answer, LoadBalancer, Nodes, Person, Realm};
 
 use crate::shop::{Reply, Shop};
 
@@ -22,7 +22,7 @@ pub(super) enum Cut {
 /// The nodes, load balancer, realm and client of the login.
 pub(super) struct Stage<'a> {
     pub(super) nodes: &'a mut Nodes,
-    pub(super) front: &'a Front,
+    pub(super) front: &'a LoadBalancer,
     pub(super) realm: &'a Realm<'a>,
     pub(super) shop: &'a Shop,
     pub(super) alice: &'a Person,

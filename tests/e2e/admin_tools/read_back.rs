@@ -19,7 +19,7 @@ async fn flow(realm: &Realm<'_>, alias: &str) -> Result<String> {
 async fn new_password_keeps_the_id_and_position_of_the_credential() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-credential", json!({"passwordPolicy": "passwordHistory(3)"})).await?;
-    let alice = realm.person_with_codes("alice").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let user = format!("/users/{}", alice.id);
     let before = column(&realm, &format!("{user}/credentials"), "id").await?;
     let password = |value: &str| json!({"type": "password", "value": value});

@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::{
-    account::Asker,
+    account::AccountClient,
     keyraft,
     shop::{REDIRECT, Shop, claims, reply},
 };
@@ -97,7 +97,7 @@ async fn an_account_session_expires_at_its_maximum_lifespan() -> Result<()> {
     let shop = Shop::open(&realm, "shop").await?;
     let tokens = shop.sign_in(&realm.person("alice").await?).await?;
 
-    let (_, sessions) = Asker::with(&shop, &tokens)?.ask(Method::GET, "/sessions", None).await?;
+    let (_, sessions) = AccountClient::with(&shop, &tokens)?.ask(Method::GET, "/sessions", None).await?;
 
     assert_eq!(sessions[0]["expires"], sessions[0]["started"].as_i64().context("no session")? + 7200);
     Ok(())

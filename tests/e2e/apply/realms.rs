@@ -8,9 +8,9 @@ use serde_json::{Map, Value, json};
 const REGISTRATION_POLICY: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
 
 /// A linear congruential generator.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(self.0 >> 33).unwrap_or_default() % bound
@@ -44,157 +44,158 @@ struct Names<'a> {
 }
 
 pub(super) fn generate(name: &str, seed: u64) -> Value {
-    let dice = &mut Dice(seed);
+    let rng = &mut Rng(seed);
     let names = &Names {
-        roles: dice.some(&["reader", "Reader", "writer", "sales manager"]),
-        scopes: dice.some(&["parcel", "stock", "billing"]),
-        clients: [vec!["shop"], dice.some(&["till", "depot"])].concat(),
-        groups: dice.some(&["staff", "guests"]),
-        users: dice.some(&["ann", "bob", "cem"]),
+        roles: rng.some(&["reader", "Reader", "writer", "sales manager"]),
+        scopes: rng.some(&["parcel", "stock", "billing"]),
+        clients: [vec!["shop"], rng.some(&["till", "depot"])].concat(),
+        groups: rng.some(&["staff", "guests"]),
+        users: rng.some(&["ann", "bob", "cem"]),
     };
-    let mut realm = settings(dice, name);
+    let mut realm = settings(rng, name);
     let paths: Vec<String> = names.groups.iter().map(|group| format!("/{group}")).collect();
     let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
-    let mappings = |dice: &mut Dice, roles: &[&str]| -> Value {
+    let mappings = |rng: &mut Rng, roles: &[&str]| -> Value {
         let holders = names.scopes.iter().map(|scope| ("clientScope", scope));
         let holders = holders.chain(names.clients.iter().map(|client| ("client", client)));
-        holders.map(|(key, holder)| json!({ key: holder, "roles": dice.some(roles) })).collect()
+        holders.map(|(key, holder)| json!({ key: holder, "roles": rng.some(roles) })).collect()
     };
     let sections = json!({
-        "roles": roles(dice, names),
-        "clientScopes": names.scopes.iter().map(|scope| client_scope(dice, scope)).collect::<Value>(),
-        "clients": names.clients.iter().map(|id| client(dice, id, names)).collect::<Value>(),
-        "scopeMappings": mappings(dice, &names.roles),
-        "clientScopeMappings": { "shop": mappings(dice, &["refund"]) },
-        "groups": names.groups.iter().map(|group| self::group(dice, group, names, 0)).collect::<Value>(),
-        "defaultGroups": dice.some(&paths),
-        "users": names.users.iter().map(|user| self::user(dice, user, names, &paths)).collect::<Value>(),
-        "organizations": dice.some(&["acme", "globex"]).iter().map(|one| organization(dice, one, names)).collect::<Value>(),
-        "components": components(dice),
+        "roles": roles(rng, names),
+        "clientScopes": names.scopes.iter().map(|scope| client_scope(rng, scope)).collect::<Value>(),
+        "clients": names.clients.iter().map(|id| client(rng, id, names)).collect::<Value>(),
+        "scopeMappings": mappings(rng, &names.roles),
+        "clientScopeMappings": { "shop": mappings(rng, &["refund"]) },
+        "groups": names.groups.iter().map(|group| self::group(rng, group, names, 0)).collect::<Value>(),
+        "defaultGroups": rng.some(&paths),
+        "users": names.users.iter().map(|user| self::user(rng, user, names, &paths)).collect::<Value>(),
+        "organizations": rng.some(&["acme", "globex"]).iter().map(|one| organization(rng, one, names)).collect::<Value>(),
+        "components": components(rng),
     });
-    for part in [sections, flows(dice), providers(dice), policies(dice)] {
+    for part in [sections, flows(rng), providers(rng), policies(rng)] {
         realm.extend(part.as_object().cloned().unwrap_or_default());
     }
     realm.into()
 }
 
-fn settings(dice: &mut Dice, name: &str) -> Map<String, Value> {
-    let texts = |dice: &mut Dice| -> Map<String, Value> {
-        [vec!["title"], dice.some(&["hello", "bye"])]
+fn settings(rng: &mut Rng, name: &str) -> Map<String, Value> {
+    let texts = |rng: &mut Rng| -> Map<String, Value> {
+        [vec!["title"], rng.some(&["hello", "bye"])]
             .concat()
             .iter()
-            .map(|key| ((*key).to_owned(), dice.word().into()))
+            .map(|key| ((*key).to_owned(), rng.word().into()))
             .collect()
     };
-    let locales = [vec!["en"], dice.some(&["de", "fr"])].concat();
+    let locales = [vec!["en"], rng.some(&["de", "fr"])].concat();
     let settings = json!({
-        "realm": name, "enabled": true, "displayName": dice.word(), "sslRequired": dice.one(&["none", "external"]),
-        "accessTokenLifespan": 60 * (1 + dice.below(5)), "bruteForceProtected": dice.flip(),
-        "registrationAllowed": dice.flip(), "otpPolicyLookAheadWindow": dice.below(3), "organizationsEnabled": true,
-        "oauth2DeviceCodeLifespan": 300 + dice.below(3), "passwordPolicy": dice.one(&["length(8)", "length(9) and digits(1)"]),
-        "attributes": { "CreateDefaultClientScopes": "true", "colour": dice.word(), "parRequestUriLifespan": dice.one(&["30", "90"]) },
-        "smtpServer": { "host": format!("{}.example", dice.word()), "from": "id@shop.example" },
-        "browserSecurityHeaders": { "xFrameOptions": dice.one(&["DENY", "SAMEORIGIN"]) },
-        "localizationTexts": locales.iter().map(|locale| ((*locale).to_owned(), texts(dice).into())).collect::<Map<_, _>>(),
+        "realm": name, "enabled": true, "displayName": rng.word(), "sslRequired": rng.one(&["none", "external"]),
+        "accessTokenLifespan": 60 * (1 + rng.below(5)), "bruteForceProtected": rng.flip(),
+        "registrationAllowed": rng.flip(), "otpPolicyLookAheadWindow": rng.below(3), "organizationsEnabled": true,
+        "oauth2DeviceCodeLifespan": 300 + rng.below(3), "passwordPolicy": rng.one(&["length(8)", "length(9) and digits(1)"]),
+        "attributes": { "CreateDefaultClientScopes": "true", "colour": rng.word(), "parRequestUriLifespan": rng.one(&["30", "90"]) },
+        "smtpServer": { "host": format!("{}.example", rng.word()), "from": "id@shop.example" },
+        "browserSecurityHeaders": { "xFrameOptions": rng.one(&["DENY", "SAMEORIGIN"]) },
+        "localizationTexts": locales.iter().map(|locale| ((*locale).to_owned(), texts(rng).into())).collect::<Map<_, _>>(),
     });
     settings.as_object().cloned().unwrap_or_default()
 }
 
-fn roles(dice: &mut Dice, names: &Names<'_>) -> Value {
-    let role = |dice: &mut Dice, name: &str| json!({ "name": name, "description": dice.word(), "attributes": { "level": [dice.word()] } });
+fn roles(rng: &mut Rng, names: &Names<'_>) -> Value {
+    let role = |rng: &mut Rng, name: &str| json!({ "name": name, "description": rng.word(), "attributes": { "level": [rng.word()] } });
     let mut realm = Vec::new();
     for (index, name) in names.roles.iter().enumerate() {
-        let mut role = role(dice, name);
-        role["composites"] = json!({ "realm": dice.some(&names.roles[..index]), "client": { "shop": dice.some(&["refund"]) } });
+        let mut role = role(rng, name);
+        role["composites"] =
+            json!({ "realm": rng.some(&names.roles[..index]), "client": { "shop": rng.some(&["refund"]) } });
         realm.push(role);
     }
     let mut clients = Map::new();
     for client in &names.clients {
-        let own = [vec!["refund"], dice.some(&["audit"])].concat();
-        clients.insert((*client).to_owned(), own.iter().map(|name| role(dice, name)).collect());
+        let own = [vec!["refund"], rng.some(&["audit"])].concat();
+        clients.insert((*client).to_owned(), own.iter().map(|name| role(rng, name)).collect());
     }
     json!({ "realm": realm, "client": clients })
 }
 
-fn mappers(dice: &mut Dice) -> Value {
-    let names = dice.some(&["floor", "desk"]);
+fn mappers(rng: &mut Rng) -> Value {
+    let names = rng.some(&["floor", "desk"]);
     let mapper = |name: &&str| {
-        let config = json!({ "claim.name": name, "claim.value": dice.word(), "access.token.claim": "true" });
+        let config = json!({ "claim.name": name, "claim.value": rng.word(), "access.token.claim": "true" });
         json!({ "name": name, "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper", "config": config })
     };
     names.iter().map(mapper).collect()
 }
 
-fn client_scope(dice: &mut Dice, name: &str) -> Value {
+fn client_scope(rng: &mut Rng, name: &str) -> Value {
     json!({
-        "name": name, "protocol": "openid-connect", "description": dice.word(), "protocolMappers": mappers(dice),
-        "attributes": { "include.in.token.scope": dice.flip().to_string() },
+        "name": name, "protocol": "openid-connect", "description": rng.word(), "protocolMappers": mappers(rng),
+        "attributes": { "include.in.token.scope": rng.flip().to_string() },
     })
 }
 
-fn client(dice: &mut Dice, id: &str, names: &Names<'_>) -> Value {
-    let scopes = dice.some(&[&names.scopes[..], &["email", "phone"]].concat());
-    let (default, optional): (Vec<&str>, Vec<&str>) = scopes.iter().partition(|_| dice.flip());
+fn client(rng: &mut Rng, id: &str, names: &Names<'_>) -> Value {
+    let scopes = rng.some(&[&names.scopes[..], &["email", "phone"]].concat());
+    let (default, optional): (Vec<&str>, Vec<&str>) = scopes.iter().partition(|_| rng.flip());
     json!({
-        "clientId": id, "protocol": "openid-connect", "secret": dice.word(), "name": dice.word(),
-        "redirectUris": [format!("https://{}.example/*", dice.word())], "webOrigins": dice.some(&["+"]),
-        "fullScopeAllowed": dice.flip(), "attributes": { "pkce.code.challenge.method": dice.one(&["S256", "plain"]) },
-        "protocolMappers": mappers(dice), "defaultClientScopes": default, "optionalClientScopes": optional,
-        "authenticationFlowBindingOverrides": if dice.flip() { json!({ "browser": "main" }) } else { json!({}) },
+        "clientId": id, "protocol": "openid-connect", "secret": rng.word(), "name": rng.word(),
+        "redirectUris": [format!("https://{}.example/*", rng.word())], "webOrigins": rng.some(&["+"]),
+        "fullScopeAllowed": rng.flip(), "attributes": { "pkce.code.challenge.method": rng.one(&["S256", "plain"]) },
+        "protocolMappers": mappers(rng), "defaultClientScopes": default, "optionalClientScopes": optional,
+        "authenticationFlowBindingOverrides": if rng.flip() { json!({ "browser": "main" }) } else { json!({}) },
     })
 }
 
-fn group(dice: &mut Dice, name: &str, names: &Names<'_>, depth: usize) -> Value {
-    let children = if depth < 2 { dice.some(&["north"]) } else { Vec::new() };
+fn group(rng: &mut Rng, name: &str, names: &Names<'_>, depth: usize) -> Value {
+    let children = if depth < 2 { rng.some(&["north"]) } else { Vec::new() };
     json!({
-        "name": name, "attributes": { "city": [dice.word()] }, "realmRoles": dice.some(&names.roles),
-        "clientRoles": { "shop": dice.some(&["refund"]) },
-        "subGroups": children.iter().map(|child| group(dice, child, names, depth + 1)).collect::<Value>(),
+        "name": name, "attributes": { "city": [rng.word()] }, "realmRoles": rng.some(&names.roles),
+        "clientRoles": { "shop": rng.some(&["refund"]) },
+        "subGroups": children.iter().map(|child| group(rng, child, names, depth + 1)).collect::<Value>(),
     })
 }
 
-fn user(dice: &mut Dice, name: &str, names: &Names<'_>, groups: &[&str]) -> Value {
+fn user(rng: &mut Rng, name: &str, names: &Names<'_>, groups: &[&str]) -> Value {
     let otp = json!({
         "type": "otp", "createdDate": 1, "secretData": r#"{"value":"seed"}"#,
         "credentialData": r#"{"subType":"totp","digits":6,"period":30,"algorithm":"HmacSHA1"}"#,
     });
     json!({
-        "username": name, "enabled": dice.flip(), "email": format!("{name}@{}.example", dice.word()),
-        "firstName": dice.word(), "lastName": dice.word(), "attributes": { "floor": [dice.word()] },
-        "requiredActions": dice.some(&["VERIFY_EMAIL"]), "credentials": [otp], "groups": dice.some(groups),
-        "realmRoles": dice.some(&names.roles), "clientRoles": { "shop": dice.some(&["refund"]) },
+        "username": name, "enabled": rng.flip(), "email": format!("{name}@{}.example", rng.word()),
+        "firstName": rng.word(), "lastName": rng.word(), "attributes": { "floor": [rng.word()] },
+        "requiredActions": rng.some(&["VERIFY_EMAIL"]), "credentials": [otp], "groups": rng.some(groups),
+        "realmRoles": rng.some(&names.roles), "clientRoles": { "shop": rng.some(&["refund"]) },
     })
 }
 
-fn organization(dice: &mut Dice, name: &str, names: &Names<'_>) -> Value {
-    let members = dice.some(&names.users).into_iter().map(|user| json!({ "username": user }));
+fn organization(rng: &mut Rng, name: &str, names: &Names<'_>) -> Value {
+    let members = rng.some(&names.users).into_iter().map(|user| json!({ "username": user }));
     json!({
-        "members": members.collect::<Value>(), "name": name, "description": dice.word(),
-        "domains": [{ "name": format!("{name}.{}.example", dice.word()), "verified": dice.flip() }],
+        "members": members.collect::<Value>(), "name": name, "description": rng.word(),
+        "domains": [{ "name": format!("{name}.{}.example", rng.word()), "verified": rng.flip() }],
     })
 }
 
-fn components(dice: &mut Dice) -> Value {
+fn components(rng: &mut Rng) -> Value {
     let mut policies = Vec::new();
     for sub_type in ["anonymous", "authenticated"] {
-        let config = json!({ "max-clients": [dice.one(&["5", "50", "500"])] });
+        let config = json!({ "max-clients": [rng.one(&["5", "50", "500"])] });
         policies.push(
             json!({ "name": "Limit", "providerId": "max-clients", "subType": sub_type, "config": config }),
         );
-        if dice.flip() {
+        if rng.flip() {
             policies.push(json!({ "name": "Consent Required", "providerId": "consent-required", "subType": sub_type, "config": {} }));
         }
     }
     let attribute =
         |name: &str| json!({ "name": name, "permissions": { "view": ["admin"], "edit": ["admin"] } });
     let attributes =
-        [vec!["username", "email", "firstName", "lastName", "floor"], dice.some(&["desk"])].concat();
+        [vec!["username", "email", "firstName", "lastName", "floor"], rng.some(&["desk"])].concat();
     let profile = json!({ "attributes": attributes.into_iter().map(attribute).collect::<Value>() });
-    let mapper = |dice: &mut Dice, name: &str| {
-        let config = json!({ "ldap.attribute": [dice.word()], "user.model.attribute": [name] });
+    let mapper = |rng: &mut Rng, name: &str| {
+        let config = json!({ "ldap.attribute": [rng.word()], "user.model.attribute": [name] });
         json!({ "name": name, "providerId": "user-attribute-ldap-mapper", "config": config })
     };
-    let mappers: Value = dice.some(&["floor", "desk"]).iter().map(|name| mapper(dice, name)).collect();
+    let mappers: Value = rng.some(&["floor", "desk"]).iter().map(|name| mapper(rng, name)).collect();
     json!({
         REGISTRATION_POLICY: policies,
         "org.keycloak.userprofile.UserProfileProvider": [{
@@ -202,13 +203,13 @@ fn components(dice: &mut Dice) -> Value {
         }],
         "org.keycloak.storage.UserStorageProvider": [{
             "name": "directory", "providerId": "ldap",
-            "config": { "enabled": ["false"], "editMode": ["READ_ONLY"], "usersDn": [format!("ou={}", dice.word())] },
+            "config": { "enabled": ["false"], "editMode": ["READ_ONLY"], "usersDn": [format!("ou={}", rng.word())] },
             "subComponents": { "org.keycloak.storage.ldap.mappers.LDAPStorageMapper": mappers },
         }],
     })
 }
 
-fn flows(dice: &mut Dice) -> Value {
+fn flows(rng: &mut Rng) -> Value {
     let flow = |alias: &str, is_top: bool, mut steps: Vec<Value>| {
         for (step, priority) in steps.iter_mut().zip(1..) {
             step["priority"] = json!(10 * priority);
@@ -222,59 +223,59 @@ fn flows(dice: &mut Dice) -> Value {
     let below = |alias: &str, requirement: &str| json!({ "authenticatorFlow": true, "flowAlias": alias, "requirement": requirement });
     let mut condition = step("conditional-user-role", "REQUIRED");
     condition["authenticatorConfig"] = json!("privileged");
-    let mut main: Vec<Value> = dice
+    let mut main: Vec<Value> = rng
         .some(&["auth-cookie", "identity-provider-redirector"])
         .iter()
-        .map(|name| step(name, dice.one(&["ALTERNATIVE", "DISABLED"])))
+        .map(|name| step(name, rng.one(&["ALTERNATIVE", "DISABLED"])))
         .collect();
     main.push(below("main forms", "ALTERNATIVE"));
     let forms = vec![
         step("auth-username-password-form", "REQUIRED"),
-        below("main otp", dice.one(&["CONDITIONAL", "DISABLED"])),
+        below("main otp", rng.one(&["CONDITIONAL", "DISABLED"])),
     ];
     let mut flows = vec![
         flow("main", true, main),
         flow("main forms", false, forms),
         flow("main otp", false, vec![condition, step("auth-otp-form", "REQUIRED")]),
     ];
-    if dice.flip() {
+    if rng.flip() {
         flows.push(flow("spare", true, vec![step("auth-cookie", "REQUIRED")]));
     }
     json!({
-        "authenticationFlows": flows, "browserFlow": dice.one(&["main", "browser"]),
-        "authenticatorConfig": [{ "alias": "privileged", "config": { "condUserRole": dice.word() } }],
+        "authenticationFlows": flows, "browserFlow": rng.one(&["main", "browser"]),
+        "authenticatorConfig": [{ "alias": "privileged", "config": { "condUserRole": rng.word() } }],
     })
 }
 
-fn providers(dice: &mut Dice) -> Value {
+fn providers(rng: &mut Rng) -> Value {
     let (mut providers, mut mappers) = (Vec::new(), Vec::new());
-    for alias in dice.some(&["partner", "parent"]) {
+    for alias in rng.some(&["partner", "parent"]) {
         let config = json!({
-            "clientId": dice.word(), "clientSecret": "between us", "authorizationUrl": "https://idp.example/auth",
+            "clientId": rng.word(), "clientSecret": "between us", "authorizationUrl": "https://idp.example/auth",
             "tokenUrl": "https://idp.example/token",
         });
         providers.push(json!({
-            "alias": alias, "providerId": "oidc", "enabled": dice.flip(), "trustEmail": dice.flip(), "config": config,
+            "alias": alias, "providerId": "oidc", "enabled": rng.flip(), "trustEmail": rng.flip(), "config": config,
             "postBrokerLoginFlowAlias": "main",
         }));
-        for name in dice.some(&["floor", "desk"]) {
+        for name in rng.some(&["floor", "desk"]) {
             mappers.push(json!({
                 "name": name, "identityProviderAlias": alias, "identityProviderMapper": "hardcoded-attribute-idp-mapper",
-                "config": { "attribute": name, "attribute.value": dice.word() },
+                "config": { "attribute": name, "attribute.value": rng.word() },
             }));
         }
     }
     json!({ "identityProviders": providers, "identityProviderMappers": mappers })
 }
 
-fn policies(dice: &mut Dice) -> Value {
-    let names = dice.some(&["strict", "stricter"]);
+fn policies(rng: &mut Rng) -> Value {
+    let names = rng.some(&["strict", "stricter"]);
     let executors = json!([{ "executor": "pkce-enforcer", "configuration": { "auto-configure": false } }]);
     let profiles: Value = names
         .iter()
-        .map(|name| json!({ "name": name, "description": dice.word(), "executors": executors }))
+        .map(|name| json!({ "name": name, "description": rng.word(), "executors": executors }))
         .collect();
     let conditions = json!([{ "condition": "client-roles", "configuration": { "roles": ["regulated"] } }]);
-    let policies: Value = names.iter().map(|name| json!({ "name": name, "enabled": dice.flip(), "conditions": conditions, "profiles": [name] })).collect();
+    let policies: Value = names.iter().map(|name| json!({ "name": name, "enabled": rng.flip(), "conditions": conditions, "profiles": [name] })).collect();
     json!({ "clientProfiles": { "profiles": profiles }, "clientPolicies": { "policies": policies } })
 }

@@ -15,9 +15,9 @@ use super::{
 };
 use crate::{
     device::{begin, poll, television},
+    dpop::Holder,
     exchange::{exchange, service},
     keyraft,
-    possession::Holder,
     shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
 

@@ -7,8 +7,8 @@ use serde_json::json;
 use super::Counted;
 use crate::{
     device,
+    dpop::Holder,
     exchange::{REFRESH, exchange, service},
-    possession::Holder,
     shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
 
@@ -34,7 +34,7 @@ async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_exchange_is_one_command_and_so_is_the_end_of_all_heirs() -> Result<()> {
+async fn token_exchange_and_its_cascading_revocation_take_one_command_each() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
@@ -119,7 +119,7 @@ async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_pushed_request_that_is_not_there_is_no_command() -> Result<()> {
+async fn unknown_pushed_request_writes_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
@@ -136,7 +136,7 @@ async fn a_pushed_request_that_is_not_there_is_no_command() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_device_is_let_in_by_the_command_that_signs_its_person_in() -> Result<()> {
+async fn device_is_approved_by_the_sign_in_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
@@ -153,7 +153,7 @@ async fn a_device_is_let_in_by_the_command_that_signs_its_person_in() -> Result<
 }
 
 #[tokio::test]
-async fn tokens_in_the_front_channel_cost_nothing_more_and_a_proof_its_id() -> Result<()> {
+async fn front_channel_tokens_add_no_command_and_a_dpop_proof_adds_one() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));

@@ -25,7 +25,7 @@ async fn reads_users(shop: &Shop<'_>, tokens: &Reply) -> Result<bool> {
 }
 
 #[tokio::test]
-async fn no_mapper_makes_a_token_somebody_elses() -> Result<()> {
+async fn mappers_cannot_change_the_user_of_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let Scene { realm, management, .. } = Scene::set(&keyraft).await?;
     let exchanges = json!({ "attributes": { "standard.token.exchange.enabled": "true" }, "defaultClientScopes": ["roles"] });
@@ -60,7 +60,7 @@ async fn no_mapper_makes_a_token_somebody_elses() -> Result<()> {
 }
 
 #[tokio::test]
-async fn nobody_takes_a_credential_from_who_has_more() -> Result<()> {
+async fn credentials_of_a_more_privileged_user_cannot_be_removed() -> Result<()> {
     let keyraft = keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
 
@@ -74,7 +74,7 @@ async fn nobody_takes_a_credential_from_who_has_more() -> Result<()> {
 }
 
 #[tokio::test]
-async fn no_kind_of_mapper_writes_what_a_token_is_judged_by() -> Result<()> {
+async fn mappers_cannot_write_the_claims_used_for_validation() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("judged", json!({})).await?;
     let alice = realm.person("alice").await?;

@@ -71,7 +71,7 @@ async fn try_another_way_switches_only_to_an_offered_step() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R user, R { A otp, A pw }")], json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person_with_codes("alice").await?, realm.person("bob").await?);
+    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
     let mut agent = Agent::new(&keyraft);
     let first = agent.open(&shop.authorize(&[])?).await?;
     let post =
@@ -146,7 +146,7 @@ async fn minimum_acr_refuses_a_login_that_stays_below_it() -> Result<()> {
     let realm =
         realm_with(&keyraft, &[("browserFlow", &browser), ("directGrantFlow", direct)], json!({})).await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
-    let (alice, bob) = (realm.person_with_codes("alice").await?, realm.person("bob").await?);
+    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
 
     assert_eq!(acr(&bank, &sign_in(&realm, &bank, &alice, &[]).await?).await?, "2");
     assert_page(&sign_in(&realm, &bank, &bob, &[]).await?, 400, "requirements not fulfilled");

@@ -34,7 +34,7 @@ async fn reset_with_force_login_ends_without_a_session() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
     let realm = realm(&keyraft, &mailbox, "R choose, R mail-force, R reset-pw").await?;
     let shop = Shop::open(&realm, "shop").await?;
-    realm.person_with_codes("alice").await?;
+    realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     let done = reset(&mut agent, &shop.authorize(&[])?, &mailbox).await?;
@@ -50,7 +50,7 @@ async fn reset_leads_to_the_step_up_that_the_client_requires() -> Result<()> {
     let realm = realm(&keyraft, &mailbox, "R choose, R mail, R reset-pw").await?;
     let shop = Shop::open(&realm, "shop").await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
-    let alice = Person { password: NEW_PASSWORD.into(), ..realm.person_with_codes("alice").await? };
+    let alice = Person { password: NEW_PASSWORD.into(), ..realm.person_with_otp("alice").await? };
     let essential = json!({ "id_token": { "acr": { "essential": true, "values": ["2"] } } }).to_string();
 
     for (client, url) in [(&bank, bank.authorize(&[])?), (&shop, shop.authorize(&[("claims", &essential)])?)]
@@ -87,7 +87,7 @@ async fn reset_otp_removes_old_devices_when_the_new_one_is_saved() -> Result<()>
     let realm =
         realm(&keyraft, &mailbox, "R choose, R mail, R reset-otp(action_on_otp_reset_flag=Remove_all)")
             .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_codes("alice").await?);
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
     let devices = async || -> Result<Vec<_>> {
         let all = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
         let devices = all.as_array().into_iter().flatten().filter(|credential| credential["type"] == "otp");

@@ -26,7 +26,7 @@ fn files_in(site: &Site, folder: &str) -> Result<Vec<PathBuf>> {
 }
 
 #[tokio::test]
-async fn streamed_users_go_in_and_out_with_all_that_is_theirs() -> Result<()> {
+async fn streamed_users_survive_import_and_export_with_all_their_data() -> Result<()> {
     let site = Site::new()?;
     let zoe = json!({
         "username": "zoe", "enabled": true, "attributes": { "firstName": "Zoe", "lastName": "Z", "email": "z@x.org" },

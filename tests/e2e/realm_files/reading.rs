@@ -24,7 +24,7 @@ fn old_user(name: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_file_and_the_admin_api_make_the_same_of_the_same_values() -> Result<()> {
+async fn import_and_admin_api_interpret_values_identically() -> Result<()> {
     let realm = |name: &str| {
         json!({
             "realm": name, "enabled": "true", "sslRequired": "NONE", "ssoSessionMaxLifespan": 2_592_000.0,

@@ -114,7 +114,7 @@ async fn steps_keep_their_own_configurations_of_one_alias() -> Result<()> {
 }
 
 #[tokio::test]
-async fn people_who_share_an_address_from_earlier_days_come_back() -> Result<()> {
+async fn users_with_duplicate_emails_survive_backup_and_restore() -> Result<()> {
     let users = ["alice", "bob"].map(|name| json!({ "username": name, "email": "home@x.org" }));
     let shop = Shop::with(json!({ "duplicateEmailsAllowed": true, "users": users })).await?;
     shop.put("", Some(json!({ "duplicateEmailsAllowed": false }))).await?;
@@ -126,7 +126,7 @@ async fn people_who_share_an_address_from_earlier_days_come_back() -> Result<()>
 }
 
 #[tokio::test]
-async fn no_realm_is_renamed_to_what_an_import_refuses() -> Result<()> {
+async fn realm_cannot_be_renamed_to_a_name_that_import_rejects() -> Result<()> {
     let shop = Shop::with(json!({})).await?;
 
     for name in ["o'shop", "100%", "a\"b", "<b>"] {

@@ -9,7 +9,7 @@ use super::site::{Site, sign_in};
 use crate::{leaves::differences, starting::RESCUE};
 
 #[tokio::test]
-async fn a_realm_that_the_original_exported_comes_in_signs_in_and_goes_out_the_same() -> Result<()> {
+async fn keycloak_export_imports_signs_in_and_exports_unchanged() -> Result<()> {
     let site = Site::new()?;
     let given: Value = serde_json::from_str(include_str!("../../fixtures/rich-realm.json"))?;
 
@@ -25,7 +25,7 @@ async fn a_realm_that_the_original_exported_comes_in_signs_in_and_goes_out_the_s
 }
 
 #[test]
-fn a_default_is_taken_aloud_and_only_where_its_variable_is_not_set() -> Result<()> {
+fn placeholder_default_is_reported_and_used_only_for_an_unset_variable() -> Result<()> {
     let site = Site::new()?;
     let realm = json!({ "realm": "shop", "clients": [{ "clientId": "till", "secret": "${TILL:changeme}" }] });
 
@@ -40,7 +40,7 @@ fn a_default_is_taken_aloud_and_only_where_its_variable_is_not_set() -> Result<(
 }
 
 #[test]
-fn a_backup_comes_back_to_the_letter() -> Result<()> {
+fn backup_is_restored_exactly() -> Result<()> {
     let site = Site::new()?;
     let clients = json!([{ "clientId": "till", "secret": "ab${cd}e" }]);
     site.write("in.json", &json!({ "realm": "shop", "displayName": "x${A:b}", "clients": clients }))?;
@@ -90,7 +90,7 @@ fn an_export_over_an_earlier_one_leaves_neither_its_users_nor_its_modes() -> Res
 }
 
 #[tokio::test]
-async fn a_broken_file_at_the_first_start_leaves_no_administrator_whom_nobody_knows() -> Result<()> {
+async fn broken_file_at_first_start_leaves_no_administrator_with_an_unknown_password() -> Result<()> {
     let site = Site::new()?;
     let lost = json!({ "realm": "shop", "users": [{ "username": "alice", "groups": ["/no"] }] });
     // Only the database finds this out.
@@ -110,7 +110,7 @@ async fn a_broken_file_at_the_first_start_leaves_no_administrator_whom_nobody_kn
 }
 
 #[tokio::test]
-async fn an_imported_master_gets_the_first_administrator_unless_it_has_people() -> Result<()> {
+async fn imported_master_gets_the_bootstrap_administrator_unless_it_has_users() -> Result<()> {
     let old = Site::new()?;
     old.import(&json!({ "realm": "shop" }))?;
     let mut master = old.export("master")?;
@@ -127,7 +127,7 @@ async fn an_imported_master_gets_the_first_administrator_unless_it_has_people() 
 }
 
 #[tokio::test]
-async fn a_master_that_names_no_roles_can_be_governed() -> Result<()> {
+async fn imported_master_without_roles_can_be_administered() -> Result<()> {
     let site = Site::new()?;
     site.write("data/import/master-realm.json", &json!({ "realm": "master", "enabled": true }))?;
 
@@ -142,7 +142,7 @@ async fn a_master_that_names_no_roles_can_be_governed() -> Result<()> {
 }
 
 #[test]
-fn a_user_who_does_not_fit_is_named() -> Result<()> {
+fn import_error_names_the_invalid_user() -> Result<()> {
     let site = Site::new()?;
     let alice = json!({ "username": "alice", "email": "a@x.org" });
     site.write("in/shop-realm.json", &json!({ "realm": "shop", "users": [alice] }))?;
@@ -163,7 +163,7 @@ fn a_user_who_does_not_fit_is_named() -> Result<()> {
 }
 
 #[test]
-fn a_slip_of_the_hand_is_refused_and_replaces_nothing() -> Result<()> {
+fn mistaken_input_is_rejected_and_replaces_nothing() -> Result<()> {
     let site = Site::new()?;
     site.import(&json!({ "realm": "shop", "users": [{ "username": "alice" }] }))?;
     site.write("shop-users-0.json", &json!({ "realm": "shop", "users": [{ "username": "bob" }] }))?;
@@ -184,7 +184,7 @@ fn a_slip_of_the_hand_is_refused_and_replaces_nothing() -> Result<()> {
 }
 
 #[test]
-fn an_export_of_nothing_is_no_backup() -> Result<()> {
+fn empty_export_is_an_error() -> Result<()> {
     let site = Site::new()?;
 
     let why = site.ends(1, "export --file out.json", &[])?;

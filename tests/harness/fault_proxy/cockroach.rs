@@ -1,8 +1,8 @@
 //! Makes PostgreSQL behave as `CockroachDB` is documented to, one client message at a time.
 
-use super::{Message, Weather};
+use super::{Condition, Message};
 
-/// In [`Weather::Cockroach`], one in this many commits fails with a serialization error.
+/// In [`Condition::Cockroach`], one in this many commits fails with a serialization error.
 const COMMITS: u32 = 15;
 /// The same for statements outside a transaction.
 const STATEMENTS: u32 = 40;
@@ -31,7 +31,7 @@ pub(super) struct Session {
 
 impl Session {
     /// Decides about a message, and may rewrite it.
-    pub(super) fn judge(&mut self, weather: Weather, message: &mut Message) -> Verdict {
+    pub(super) fn decide(&mut self, condition: Condition, message: &mut Message) -> Verdict {
         let text = message.text();
         let is_begin = text.starts_with("BEGIN");
         if text.ends_with("ROLLBACK") || message.is_commit() {
@@ -42,11 +42,11 @@ impl Session {
         let reads_range = message.is_statement()
             || message.is_commit()
             || (message.kind == b'Q' && text.contains(" FROM "));
-        match weather {
-            Weather::Refusing(code) if reads_range => Verdict::Refuse(code),
-            Weather::Stalled if reads_range => Verdict::Hold,
-            Weather::Draining => Verdict::Disconnect("57P01"),
-            Weather::Cockroach => {
+        match condition {
+            Condition::Refusing(code) if reads_range => Verdict::Refuse(code),
+            Condition::Stalled if reads_range => Verdict::Hold,
+            Condition::Draining => Verdict::Disconnect("57P01"),
+            Condition::Cockroach => {
                 if message.kind == b'Q' && text.contains("version()") {
                     *message = Message::query(&text.replace("version()", "'CockroachDB CCL v26.1.0'::text"));
                 }

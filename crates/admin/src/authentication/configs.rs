@@ -1,10 +1,10 @@
 //! `authentication/config`, and the configuration below an execution.
 
-use keyraft_core::flows::{ConfigInput, FlowError};
+use keyraft_core::admin::flows::{ConfigInput, FlowError};
 use keyraft_model::FlowId;
 use serde_json::json;
 
-use super::Sentences;
+use super::FlowErrorMessages;
 use crate::{context::Context, error::Error, reply::Reply};
 
 /// `POST executions/{executionId}/config`: replaces the execution's configuration.
@@ -20,13 +20,13 @@ pub(crate) async fn create_alone(cx: Context) -> Result<Reply, Error> {
 async fn create_for(cx: &Context, execution: Option<&FlowId>) -> Result<Reply, Error> {
     let input: ConfigInput = cx.input()?;
     let alias = input.alias.as_deref().unwrap_or_default();
-    let sentences = Sentences {
+    let messages = FlowErrorMessages {
         no_alias: "Failed to create authentication execution configuration with empty alias name",
         taken: format!("Authentication execution configuration {alias} already exists"),
-        ..Sentences::default()
+        ..FlowErrorMessages::default()
     };
     let created = cx.core.create_authenticator_config(&cx.actor, &cx.realm, execution, &input).await;
-    Ok(cx.created(created.map_err(|error| sentences.say(error))?.as_str()))
+    Ok(cx.created(created.map_err(|error| messages.into_error(error))?.as_str()))
 }
 
 /// `GET config/{id}`, also below an execution.
@@ -39,11 +39,11 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     cx.core
         .update_authenticator_config(&cx.actor, &cx.realm, &cx.parameter("id").into(), &cx.input()?)
         .await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE config/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     cx.core.delete_authenticator_config(&cx.actor, &cx.realm, &cx.parameter("id").into()).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

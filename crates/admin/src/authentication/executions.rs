@@ -1,10 +1,10 @@
 //! `authentication/executions`, and the executions below a flow.
 
-use keyraft_core::flows::{Direction, ExecutionUpdate, ProviderExecutionInput, SubFlowInput};
+use keyraft_core::admin::flows::{Direction, ExecutionUpdate, ProviderExecutionInput, SubFlowInput};
 use keyraft_model::{Flow, FlowId};
 use serde_json::Value;
 
-use super::{Sentences, address, shapes, string};
+use super::{FlowErrorMessages, representations, resource_url, string};
 use crate::{context::Context, error::Error, json::Object, reply::Reply};
 
 const NO_PARENT: &str = "Parent flow doesn't exist";
@@ -18,8 +18,8 @@ fn path_flow(cx: &Context) -> Option<&Flow> {
     cx.realm.flow_by_alias(cx.parameter("flowAlias"))
 }
 
-fn built_in(text: &'static str) -> Sentences {
-    Sentences { built_in: text, ..Sentences::default() }
+fn built_in(text: &'static str) -> FlowErrorMessages {
+    FlowErrorMessages { built_in: text, ..FlowErrorMessages::default() }
 }
 
 /// The `priority` of a free-form body.
@@ -42,8 +42,8 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
         extra: body,
     };
     let added = cx.core.add_execution(&cx.actor, &cx.realm, parent, &input).await;
-    let id = added.map_err(|error| built_in(BUILT_IN_PARENT).say(error))?;
-    Ok(Reply::Created(address(&cx, &format!("executions/{id}"))))
+    let id = added.map_err(|error| built_in(BUILT_IN_PARENT).into_error(error))?;
+    Ok(Reply::Created(resource_url(&cx, &format!("executions/{id}"))))
 }
 
 /// `POST flows/{flowAlias}/executions/flow`.
@@ -59,27 +59,30 @@ pub(crate) async fn add_flow(cx: Context) -> Result<Reply, Error> {
         extra: body,
     };
     let added = cx.core.add_sub_flow(&cx.actor, &cx.realm, parent, &input).await;
-    let id =
-        added.map_err(|error| built_in("It is illegal to add sub-flow to a built in flow").say(error))?;
-    Ok(Reply::Created(address(&cx, &format!("flows/{id}"))))
+    let id = added
+        .map_err(|error| built_in("It is illegal to add sub-flow to a built in flow").into_error(error))?;
+    Ok(Reply::Created(resource_url(&cx, &format!("flows/{id}"))))
 }
 
 /// `PUT flows/{flowAlias}/executions`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let input: ExecutionUpdate = cx.input()?;
     let flow = path_flow(&cx).ok_or_else(|| Error::not_found("flow not found"))?;
-    let sentences = Sentences { taken: "Flow alias name already exists".to_owned(), ..Sentences::default() };
+    let messages = FlowErrorMessages {
+        taken: "Flow alias name already exists".to_owned(),
+        ..FlowErrorMessages::default()
+    };
     cx.core
         .update_execution(&cx.actor, &cx.realm, flow, &input)
         .await
-        .map_err(|error| sentences.say(error))?;
-    Ok(Reply::Nothing)
+        .map_err(|error| messages.into_error(error))?;
+    Ok(Reply::NoContent)
 }
 
 /// `POST executions`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let created = cx.core.create_execution(&cx.actor, &cx.realm, &cx.input()?).await;
-    Ok(cx.created(created.map_err(|error| built_in(BUILT_IN_PARENT).say(error))?.as_str()))
+    Ok(cx.created(created.map_err(|error| built_in(BUILT_IN_PARENT).into_error(error))?.as_str()))
 }
 
 /// `GET executions/{executionId}`.
@@ -88,24 +91,26 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let of = |flow: &Flow| flow.executions.iter().position(|step| step.id == id);
     let found = cx.realm.flows.iter().find_map(|flow| Some((flow, flow.executions.get(of(flow)?)?)));
     let (flow, step) = found.ok_or_else(|| Error::not_found("Illegal execution"))?;
-    Ok(Reply::Json(shapes::execution(flow, step)))
+    Ok(Reply::Json(representations::execution(flow, step)))
 }
 
 /// `DELETE executions/{executionId}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let deleted = cx.core.delete_execution(&cx.actor, &cx.realm, &path_id(&cx)).await;
-    deleted.map_err(|error| built_in("It is illegal to remove execution from a built in flow").say(error))?;
-    Ok(Reply::Nothing)
+    deleted.map_err(|error| {
+        built_in("It is illegal to remove execution from a built in flow").into_error(error)
+    })?;
+    Ok(Reply::NoContent)
 }
 
 /// `POST executions/{executionId}/raise-priority`.
 pub(crate) async fn raise(cx: Context) -> Result<Reply, Error> {
     cx.core.move_execution(&cx.actor, &cx.realm, &path_id(&cx), Direction::Raise).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST executions/{executionId}/lower-priority`.
 pub(crate) async fn lower(cx: Context) -> Result<Reply, Error> {
     cx.core.move_execution(&cx.actor, &cx.realm, &path_id(&cx), Direction::Lower).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }

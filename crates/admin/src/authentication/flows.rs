@@ -1,10 +1,10 @@
 //! `authentication/flows`.
 
-use keyraft_core::flows::{CopyInput, FlowInput};
+use keyraft_core::admin::flows::{CopyInput, FlowInput};
 use keyraft_model::{Flow, FlowId};
 use serde_json::json;
 
-use super::{Sentences, shapes, string};
+use super::{FlowErrorMessages, representations, string};
 use crate::{context::Context, error::Error, reply::Reply};
 
 /// Returns the flow or sub-flow whose alias is in the path.
@@ -17,47 +17,48 @@ pub(super) fn by_alias(cx: &Context) -> Result<&Flow, Error> {
 
 /// `GET flows`: the top-level flows.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let flows = keyraft_core::flows::top_level(&cx.realm.flows).into_iter();
-    Ok(Reply::Json(flows.map(|flow| shapes::flow(&cx.realm, flow)).collect()))
+    let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
+    Ok(Reply::Json(flows.map(|flow| representations::flow(&cx.realm, flow)).collect()))
 }
 
 /// `POST flows`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input: FlowInput = cx.input()?;
     let taken = format!("Flow {} already exists", input.alias.as_deref().unwrap_or_default());
-    let sentences = Sentences { taken, ..Sentences::default() };
+    let messages = FlowErrorMessages { taken, ..FlowErrorMessages::default() };
     let made = cx.core.create_flow(&cx.actor, &cx.realm, &input).await;
-    Ok(cx.created(made.map_err(|error| sentences.say(error))?.as_str()))
+    Ok(cx.created(made.map_err(|error| messages.into_error(error))?.as_str()))
 }
 
 /// `GET flows/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let flow = cx.realm.flows.iter().find(|flow| flow.id.as_str() == cx.parameter("id"));
     let flow = flow.ok_or_else(|| Error::not_found("Could not find flow with id"))?;
-    Ok(Reply::Json(shapes::flow(&cx.realm, flow)))
+    Ok(Reply::Json(representations::flow(&cx.realm, flow)))
 }
 
 /// `PUT flows/{id}`: expects the full representation.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let input: FlowInput = cx.input()?;
     let id = FlowId::from(cx.parameter("id"));
-    let sentences = Sentences {
+    let messages = FlowErrorMessages {
         no_flow: "Could not find flow with id",
         no_alias: "Failed to update flow with empty alias name",
         taken: "Flow alias name already exists".to_owned(),
-        ..Sentences::default()
+        ..FlowErrorMessages::default()
     };
     let done = cx.core.update_flow(&cx.actor, &cx.realm, &id, &input).await;
-    done.map_err(|error| sentences.say(error))?;
-    Ok(Reply::Nothing)
+    done.map_err(|error| messages.into_error(error))?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE flows/{id}`, including its executions and sub-flows.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let sentences = Sentences { built_in: "Can't delete built in flow", ..Sentences::default() };
+    let messages =
+        FlowErrorMessages { built_in: "Can't delete built in flow", ..FlowErrorMessages::default() };
     let done = cx.core.delete_flow(&cx.actor, &cx.realm, &FlowId::from(cx.parameter("id"))).await;
-    done.map_err(|error| sentences.say(error))?;
-    Ok(Reply::Nothing)
+    done.map_err(|error| messages.into_error(error))?;
+    Ok(Reply::NoContent)
 }
 
 /// `POST flows/{flowAlias}/copy`.
@@ -70,7 +71,8 @@ pub(crate) async fn copy(cx: Context) -> Result<Reply, Error> {
 
 /// `GET flows/{flowAlias}/executions`: all executions, depth first.
 pub(crate) async fn executions(cx: Context) -> Result<Reply, Error> {
-    let steps = keyraft_core::flows::walk(&cx.realm, by_alias(&cx)?);
-    let shown: Result<Vec<_>, Error> = steps.iter().map(|step| shapes::info(&cx.realm, step)).collect();
-    Ok(Reply::Json(json!(shown?)))
+    let steps = keyraft_core::admin::flows::walk(&cx.realm, by_alias(&cx)?);
+    let output: Result<Vec<_>, Error> =
+        steps.iter().map(|step| representations::info(&cx.realm, step)).collect();
+    Ok(Reply::Json(json!(output?)))
 }

@@ -1,43 +1,43 @@
 //! Lists and descriptions of execution providers.
 
-use keyraft_core::flows::catalog::{self, Provider, by_kind, find};
+use keyraft_core::admin::flows::catalog::{self, Provider, by_kind, find};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
-fn listed(providers: &[Provider]) -> Reply {
+fn list_reply(providers: &[Provider]) -> Reply {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
-    struct Shown<'a> {
+    struct ProviderRepresentation<'a> {
         #[serde(skip_serializing_if = "Option::is_none")]
         supports_secret: Option<bool>,
         display_name: &'a str,
         description: &'a str,
         id: &'a str,
     }
-    let shown = providers.iter().map(|provider| Shown {
+    let output = providers.iter().map(|provider| ProviderRepresentation {
         supports_secret: provider.supports_secret,
         display_name: &provider.display_name,
         description: &provider.description,
         id: &provider.id,
     });
-    Reply::Json(json!(shown.collect::<Vec<_>>()))
+    Reply::Json(json!(output.collect::<Vec<_>>()))
 }
 
 /// `GET authenticator-providers`.
 pub(crate) async fn authenticators(_: Context) -> Result<Reply, Error> {
-    Ok(listed(by_kind()[0]))
+    Ok(list_reply(by_kind()[0]))
 }
 
 /// `GET client-authenticator-providers`.
 pub(crate) async fn client_authenticators(_: Context) -> Result<Reply, Error> {
-    Ok(listed(by_kind()[1]))
+    Ok(list_reply(by_kind()[1]))
 }
 
 /// `GET form-action-providers`.
 pub(crate) async fn form_actions(_: Context) -> Result<Reply, Error> {
-    Ok(listed(by_kind()[2]))
+    Ok(list_reply(by_kind()[2]))
 }
 
 /// `GET form-providers`.

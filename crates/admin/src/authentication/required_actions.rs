@@ -3,7 +3,7 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    flows::{
+    admin::flows::{
         ActionConfigInput, ActionRegistration, Direction, FlowError,
         catalog::{self, ActionProvider},
     },
@@ -14,18 +14,18 @@ use serde_json::json;
 use super::string;
 use crate::{context::Context, error::Error, reply::Reply};
 
-fn found(cx: &Context) -> Result<&RequiredAction, Error> {
+fn find_action(cx: &Context) -> Result<&RequiredAction, Error> {
     let alias = cx.parameter("alias");
     let action = cx.realm.required_actions.iter().find(|action| action.alias == alias);
     action.ok_or_else(|| Error::not_found("Failed to find required action"))
 }
 
 /// The 404 for deleting or moving an action, whose message in Keycloak ends with a period.
-fn gone_meanwhile() -> Error {
+fn not_found_with_period() -> Error {
     Error::not_found("Failed to find required action.")
 }
 
-fn gone(error: CoreError) -> Error {
+fn map_not_found(error: CoreError) -> Error {
     match error {
         CoreError::NotFound(_) => Error::not_found("Failed to find required action"),
         other => other.into(),
@@ -39,7 +39,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `GET required-actions/{alias}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(found(&cx)?)))
+    Ok(Reply::Json(json!(find_action(&cx)?)))
 }
 
 /// `PUT required-actions/{alias}`: expects the full representation.
@@ -47,15 +47,15 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     cx.core
         .update_required_action(&cx.actor, &cx.realm, cx.parameter("alias"), &cx.input()?)
         .await
-        .map_err(gone)?;
-    Ok(Reply::Nothing)
+        .map_err(map_not_found)?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE required-actions/{alias}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let alias = found(&cx).map_err(|_| gone_meanwhile())?.alias.as_str();
+    let alias = find_action(&cx).map_err(|_| not_found_with_period())?.alias.as_str();
     cx.core.delete_required_action(&cx.actor, &cx.realm, alias).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET unregistered-required-actions`.
@@ -84,7 +84,7 @@ pub(crate) async fn register(cx: Context) -> Result<Reply, Error> {
         }
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// Whether an action has configuration properties.
@@ -95,7 +95,7 @@ pub(crate) fn is_configurable(action: &RequiredAction) -> bool {
 /// `GET required-actions/{alias}/config`.
 pub(crate) async fn read_config(cx: Context) -> Result<Reply, Error> {
     cx.realm.required_action_properties(cx.parameter("alias"))?;
-    Ok(Reply::Json(json!({"config": found(&cx)?.config})))
+    Ok(Reply::Json(json!({"config": find_action(&cx)?.config})))
 }
 
 /// `GET required-actions/{alias}/config-description`.
@@ -119,13 +119,13 @@ pub(crate) async fn delete_config(cx: Context) -> Result<Reply, Error> {
 
 async fn configure(cx: &Context, input: Option<&ActionConfigInput>) -> Result<Reply, Error> {
     cx.core.configure_required_action(&cx.actor, &cx.realm, cx.parameter("alias"), input).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
-    let alias = found(&cx).map_err(|_| gone_meanwhile())?.alias.as_str();
-    cx.core.move_required_action(&cx.actor, &cx.realm, alias, direction).await.map_err(gone)?;
-    Ok(Reply::Nothing)
+    let alias = find_action(&cx).map_err(|_| not_found_with_period())?.alias.as_str();
+    cx.core.move_required_action(&cx.actor, &cx.realm, alias, direction).await.map_err(map_not_found)?;
+    Ok(Reply::NoContent)
 }
 
 /// `POST required-actions/{alias}/raise-priority`.

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    brokers::{self, discovery},
+    admin::identity_providers::{self, discovery},
 };
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};
@@ -17,8 +17,8 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         known(kind)?;
         return Ok(Reply::Json(discovery::parse(kind, file).map_err(import_error)?.into()));
     }
-    let given = cx.object("{*}")?;
-    let text = |name: &str| body::text(&given, name).filter(|text| !text.is_empty());
+    let representation = cx.object("{*}")?;
+    let text = |name: &str| body::text(&representation, name).filter(|text| !text.is_empty());
     let (Some(kind), Some(address)) = (text("providerId"), text("fromUrl")) else {
         return Err(Error::plain("HTTP 400 Bad Request"));
     };
@@ -32,7 +32,7 @@ fn known(kind: &str) -> Result<(), Error> {
         let what = "SAML is not part of this release".to_owned();
         return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
     }
-    brokers::provider(kind).map(|_| ()).ok_or_else(Error::confused)
+    identity_providers::provider(kind).map(|_| ()).ok_or_else(Error::malformed)
 }
 
 /// Keycloak answers 500 if the metadata cannot be fetched or parsed.
@@ -41,12 +41,12 @@ fn import_error(error: CoreError) -> Error {
         CoreError::Invalid { field, rule } if field == "metadata" => {
             Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "invalid_request", rule)
         }
-        CoreError::Invalid { .. } => Error::confused(),
+        CoreError::Invalid { .. } => Error::malformed(),
         other => other.into(),
     }
 }
 
 /// `POST upload-certificate`: returns the contents of a key file.
 pub(crate) async fn upload_certificate(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(key_files::uploaded(&cx)?.shown().into()))
+    Ok(Reply::Json(key_files::uploaded(&cx)?.into_representation().into()))
 }

@@ -1,6 +1,6 @@
 //! The classes of request bodies as JSON Schema, for the `OpenAPI` document.
 
-use keyraft_core::json::shape::{Shape, classes};
+use keyraft_core::transfer::json::shape::{Shape, classes};
 use serde_json::{Map, Value, json};
 
 /// Returns a `$ref` to the schema of a class.
@@ -11,10 +11,10 @@ pub(crate) fn schema(class: &str) -> Value {
 /// Returns the schemas of all classes. Additional properties are not allowed, because the API rejects them.
 pub(crate) fn schemas() -> Map<String, Value> {
     let mut schemas = Map::new();
-    for (class, members) in classes() {
-        let members: Map<String, Value> =
-            members.iter().map(|(name, shape)| ((*name).to_owned(), of(shape))).collect();
-        let schema = json!({ "type": "object", "properties": members, "additionalProperties": false });
+    for (class, fields) in classes() {
+        let fields: Map<String, Value> =
+            fields.iter().map(|(name, shape)| ((*name).to_owned(), of(shape))).collect();
+        let schema = json!({ "type": "object", "properties": fields, "additionalProperties": false });
         schemas.insert((*class).to_owned(), schema);
     }
     schemas.sort_keys();

@@ -4,35 +4,38 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, UserRecord, groups::GroupInput, organizations};
+use keyraft_core::{
+    Error as CoreError, UserRecord,
+    admin::{groups::GroupInput, organizations},
+};
 use keyraft_model::{Group, GroupId, Organization, UserId};
 use serde_json::Value;
 
-use super::{brokers, found, members};
+use super::{find_organization, identity_providers, members};
 use crate::{
     context::Context,
     error::Error,
-    groups::{client_ids, is_named},
+    groups::{client_ids, name_matches},
     query::DEFAULT_MAX,
     reply::Reply,
     representation::{self, GroupShape},
     users::attributes,
 };
 
-fn missing(sentence: &str) -> Error {
-    Error::Message(StatusCode::NOT_FOUND, sentence.to_owned())
+fn missing(message: &str) -> Error {
+    Error::Message(StatusCode::NOT_FOUND, message.to_owned())
 }
 
 /// Returns the groups of an organization, sorted by name.
-fn all<'a>(cx: &'a Context, of: &'a Organization) -> Vec<&'a Group> {
-    let mut all: Vec<_> = organizations::groups_of(&cx.realm, &of.id).collect();
+fn all<'a>(cx: &'a Context, organization: &'a Organization) -> Vec<&'a Group> {
+    let mut all: Vec<_> = organizations::groups_of(&cx.realm, &organization.id).collect();
     all.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     all
 }
 
 /// Returns a group of the organization in the path.
 fn named<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
-    let (organization, id) = (found(cx)?, GroupId::from(id));
+    let (organization, id) = (find_organization(cx)?, GroupId::from(id));
     let group = cx.realm.tree_of(&id).find(&id).ok_or_else(|| missing("Group does not exist"))?;
     let is_its = all(cx, organization).iter().any(|own| own.id == group.id);
     if is_its { Ok(group) } else { Err(Error::message("Group does not belong to the organization")) }
@@ -44,7 +47,7 @@ pub(crate) fn group(cx: &Context) -> Result<&Group, Error> {
 }
 
 /// Represents a list of groups, brief unless the query requests the full form.
-async fn shown(cx: &Context, groups: Vec<&Group>, may_be_full: bool) -> Result<Reply, Error> {
+async fn represent(cx: &Context, groups: Vec<&Group>, may_be_full: bool) -> Result<Reply, Error> {
     let full = may_be_full && cx.query.flag("briefRepresentation") == Some(false);
     let names = if full { client_ids(cx, &groups).await? } else { HashMap::new() };
     let counted = cx.query.flag("subGroupsCount") == Some(true);
@@ -54,14 +57,14 @@ async fn shown(cx: &Context, groups: Vec<&Group>, may_be_full: bool) -> Result<R
 }
 
 /// Whether a group's name matches the query's `search`.
-fn is_searched(cx: &Context, group: &Group) -> bool {
+fn matches_search(cx: &Context, group: &Group) -> bool {
     let exact = cx.query.flag("exact").unwrap_or(false);
-    cx.query.filled("search").is_none_or(|text| is_named(group, text.trim(), exact))
+    cx.query.filled("search").is_none_or(|text| name_matches(group, text.trim(), exact))
 }
 
 /// `GET …`: the top-level groups, or search results at any depth.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let (organization, page) = (found(&cx)?, cx.query.page(None)?);
+    let (organization, page) = (find_organization(&cx)?, cx.query.page(None)?);
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
     let searches = cx.query.filled("search").is_some() || !pairs.is_empty();
     let has = |group: &Group| {
@@ -73,19 +76,19 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let is_top = |group: &Group| group.parent.as_ref().map(GroupId::as_str) == Some(organization.id.as_str());
     let found = all(&cx, organization).into_iter();
     let found =
-        found.filter(|group| if searches { is_searched(&cx, group) && has(group) } else { is_top(group) });
-    shown(&cx, page.of(found), true).await
+        found.filter(|group| if searches { matches_search(&cx, group) && has(group) } else { is_top(group) });
+    represent(&cx, page.of(found), true).await
 }
 
 /// `GET organizations/{org-id}/identity-providers/{alias}/groups`: the groups that the provider's users may join, which
 /// is all of them.
 pub(crate) async fn of_broker(cx: Context) -> Result<Reply, Error> {
-    brokers::own(&cx, brokers::FOREIGN)?;
+    identity_providers::find_linked(&cx, identity_providers::NOT_ASSOCIATED)?;
     list(cx).await
 }
 
 /// Creates a group below `parent`, or moves an existing one there if the representation has an id.
-async fn make(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Group>, Error> {
+async fn create_or_move(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Group>, Error> {
     let input: GroupInput = cx.input()?;
     let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     name.ok_or_else(|| Error::message("Group name is missing"))?;
@@ -103,31 +106,31 @@ async fn make(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Grou
 
 /// Returns 201 with the created group and its URL, or 204 after a move.
 async fn created(cx: &Context, made: Option<Group>, full: bool) -> Result<Reply, Error> {
-    let Some(group) = made else { return Ok(Reply::Nothing) };
-    let realm = cx.core.realm(&cx.realm.realm.realm).await?.ok_or_else(Error::no_path)?;
+    let Some(group) = made else { return Ok(Reply::NoContent) };
+    let realm = cx.core.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
     let names = HashMap::new();
     let shape = GroupShape { full: full.then_some(&names), counted: false, access: None };
     let shown = representation::group(&realm, &group, shape, vec![]);
-    Ok(Reply::CreatedWith(cx.below(group.id.as_str()), shown))
+    Ok(Reply::CreatedWith(cx.child_url(group.id.as_str()), shown))
 }
 
 /// `POST …`.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
-    let top = GroupId::from(found(&cx)?.id.as_str());
-    let made = make(&cx, &top, "Group with the given name already exists.").await?;
+    let top = GroupId::from(find_organization(&cx)?.id.as_str());
+    let made = create_or_move(&cx, &top, "Group with the given name already exists.").await?;
     created(&cx, made, false).await
 }
 
 /// `POST …/{group-id}/children`.
 pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     let parent = group(&cx)?.id.clone();
-    let made = make(&cx, &parent, "Sibling group with the given name already exists").await?;
+    let made = create_or_move(&cx, &parent, "Sibling group with the given name already exists").await?;
     created(&cx, made, true).await
 }
 
 /// `GET …/group-by-path/{path}`.
 pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     let path = format!("/{}", cx.parameter("path").trim_start_matches('/'));
     let mut all = all(&cx, organization).into_iter();
     let group = all.find(|group| cx.realm.organization_groups.path(&group.id) == path);
@@ -154,29 +157,31 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
         CoreError::Conflict { .. } => Error::duplicate(),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{group-id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
     cx.core.delete_group(&cx.actor, &cx.realm, group).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET …/{group-id}/children`: always the brief form.
 pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     let (group, page) = (group(&cx)?, cx.query.page(None)?);
     let children = cx.realm.organization_groups.children(Some(&group.id)).into_iter();
-    let children = children.filter(|child| is_searched(&cx, child));
-    shown(&cx, page.of(children), false).await
+    let children = children.filter(|child| matches_search(&cx, child));
+    represent(&cx, page.of(children), false).await
 }
 
 /// `GET …/{group-id}/members`. A caller who may only query users gets an empty list.
 pub(crate) async fn list_members(cx: Context) -> Result<Reply, Error> {
-    let (organization, group, page) = (found(&cx)?, group(&cx)?, cx.query.page(Some(DEFAULT_MAX))?);
+    let (organization, group, page) =
+        (find_organization(&cx)?, group(&cx)?, cx.query.page(Some(DEFAULT_MAX))?);
     let users = cx.core.list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
-    members::listed(&cx, organization, &users, cx.query.flag("briefRepresentation").unwrap_or(false)).await
+    members::list_reply(&cx, organization, &users, cx.query.flag("briefRepresentation").unwrap_or(false))
+        .await
 }
 
 /// The group and the user of the path.
@@ -191,19 +196,20 @@ async fn member(cx: &Context) -> Result<(&Group, std::sync::Arc<UserRecord>), Er
 pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
     cx.core.join_group(&cx.actor, &cx.realm, &record, group).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{group-id}/members/{userId}`; does nothing if the user is not a member.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
     cx.core.leave_group(&cx.actor, &cx.realm, &record, group).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET organizations/{org-id}/members/{member-id}/groups`.
 pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
     let (record, page) = (members::member(&cx).await?, cx.query.page(Some(DEFAULT_MAX))?);
-    let held = all(&cx, found(&cx)?).into_iter().filter(|group| record.groups.contains(&group.id));
-    shown(&cx, page.of(held.filter(|group| is_searched(&cx, group))), true).await
+    let held =
+        all(&cx, find_organization(&cx)?).into_iter().filter(|group| record.groups.contains(&group.id));
+    represent(&cx, page.of(held.filter(|group| matches_search(&cx, group))), true).await
 }

@@ -6,13 +6,13 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    mail::MailError,
-    organizations::{InvitationInput, Invitations},
+    admin::organizations::{InvitationInput, Invitations},
+    services::mail::MailError,
 };
 use keyraft_model::{Invitation, InvitationId, Organization, UserId};
 use serde_json::Value;
 
-use super::found;
+use super::find_organization;
 use crate::{
     context::Context,
     emails::failed,
@@ -20,7 +20,7 @@ use crate::{
     form::Form,
     query::Query,
     reply::Reply,
-    representation::{Members, put, put_some},
+    representation::{JsonFields, put, put_some},
 };
 
 /// Returns the invitation in the path if it belongs to the organization.
@@ -45,14 +45,14 @@ fn field(cx: &Context, name: &str) -> Option<String> {
     if let Some(form) = Form::of(cx) {
         return form.text(name).map(str::to_owned);
     }
-    let is_form = cx.takes("application/x-www-form-urlencoded").is_ok();
+    let is_form = cx.require_media_type("application/x-www-form-urlencoded").is_ok();
     let form = Query::read(std::str::from_utf8(&cx.body).ok().filter(|_| is_form));
     form.get(name).map(str::to_owned)
 }
 
 /// Returns Keycloak's `OrganizationInvitationRepresentation`, with times in seconds.
-fn shown(invitation: &Invitation, is_expired: bool) -> Value {
-    let mut shown = Members::new();
+fn represent(invitation: &Invitation, is_expired: bool) -> Value {
+    let mut shown = JsonFields::new();
     put(&mut shown, "id", invitation.id.as_str());
     put(&mut shown, "organizationId", invitation.organization.as_str());
     put(&mut shown, "email", invitation.email.as_str());
@@ -67,7 +67,7 @@ fn shown(invitation: &Invitation, is_expired: bool) -> Value {
 /// `GET …`: sorted by id.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     let now = cx.core.sessions.view().await?.now();
     let text = |name: &str| cx.query.filled(name).unwrap_or_default().to_owned();
     let query = Invitations {
@@ -79,32 +79,32 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             "" => None,
             "PENDING" => Some((false, now)),
             "EXPIRED" => Some((true, now)),
-            _ => return Err(Error::confused()),
+            _ => return Err(Error::malformed()),
         },
     };
     let page = (page.offset(), page.limit());
     let listed = cx.core.list_invitations(&cx.actor, &cx.realm, &organization.id, &query, page).await?;
-    Ok(Reply::Json(listed.iter().map(|one| shown(one, one.is_expired(now))).collect()))
+    Ok(Reply::Json(listed.iter().map(|one| represent(one, one.is_expired(now))).collect()))
 }
 
 /// `GET …/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let invitation = invitation(&cx, found(&cx)?).await?;
+    let invitation = invitation(&cx, find_organization(&cx)?).await?;
     let now = cx.core.sessions.view().await?.now();
-    Ok(Reply::Json(shown(&invitation, invitation.is_expired(now))))
+    Ok(Reply::Json(represent(&invitation, invitation.is_expired(now))))
 }
 
 /// `DELETE …/{id}`: invalidates the invitation's link.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    let invitation = invitation(&cx, found(&cx)?).await?;
+    let invitation = invitation(&cx, find_organization(&cx)?).await?;
     cx.core.delete_invitation(&cx.actor, &cx.realm, &invitation).await?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `POST …/{id}/resend`: replaces the invitation with one that has a new link.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
     let id = InvitationId::from(cx.parameter("id"));
-    reply(cx.core.resend_invitation(&cx.actor, &cx.realm, found(&cx)?, &id, &cx).await)
+    reply(cx.core.resend_invitation(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx).await)
 }
 
 /// `POST members/invite-user`: invites an email address, whether or not it has an account yet.
@@ -114,17 +114,17 @@ pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
         first_name: field(&cx, "firstName"),
         last_name: field(&cx, "lastName"),
     };
-    reply(cx.core.invite(&cx.actor, &cx.realm, found(&cx)?, &input, &cx).await)
+    reply(cx.core.invite(&cx.actor, &cx.realm, find_organization(&cx)?, &input, &cx).await)
 }
 
 /// `POST members/invite-existing-user`.
 pub(crate) async fn invite_user(cx: Context) -> Result<Reply, Error> {
     let id = UserId::from(field(&cx, "id").unwrap_or_default());
-    reply(cx.core.invite_user(&cx.actor, &cx.realm, found(&cx)?, &id, &cx).await)
+    reply(cx.core.invite_user(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx).await)
 }
 
 fn reply(sent: Result<Result<(), MailError>, CoreError>) -> Result<Reply, Error> {
     sent.map_err(refused)?
-        .map(|()| Reply::Nothing)
+        .map(|()| Reply::NoContent)
         .map_err(|_| failed("Failed to send invite email".to_owned()))
 }

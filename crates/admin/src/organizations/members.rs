@@ -1,11 +1,14 @@
 //! `organizations/{org-id}/members`: users who belong to an organization.
 
-use keyraft_core::{Error as CoreError, UserRecord, actor::Permission, organizations::Members};
+use keyraft_core::{
+    Error as CoreError, UserRecord,
+    admin::{actor::Permission, organizations::Members},
+};
 use keyraft_model::{Organization, User, UserId};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-use super::{DEFAULT_MAX, found, switched_on};
+use super::{DEFAULT_MAX, find_organization, require_enabled};
 use crate::{
     context::Context,
     error::Error,
@@ -19,7 +22,7 @@ const KINDS: [(&str, bool); 2] = [("MANAGED", true), ("UNMANAGED", false)];
 
 /// Returns the member in the path.
 pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
-    let organization = found(cx)?;
+    let organization = find_organization(cx)?;
     let record = user(cx).await?;
     let is_member = record.user.membership(&organization.id).is_some();
     if is_member { Ok(record) } else { Err(Error::no_path()) }
@@ -33,9 +36,9 @@ async fn user(cx: &Context) -> Result<Arc<UserRecord>, Error> {
 
 /// Returns Keycloak's `MemberRepresentation`. `totp` is whether the user has an OTP credential, or `None` for the brief
 /// form.
-fn as_member(cx: &Context, user: &User, of: &Organization, totp: Option<bool>) -> Value {
+fn as_member(cx: &Context, user: &User, organization: &Organization, totp: Option<bool>) -> Value {
     let mut shown = representation::user(&cx.realm, user, totp);
-    let managed = user.membership(&of.id).is_some_and(|membership| membership.managed);
+    let managed = user.membership(&organization.id).is_some_and(|membership| membership.managed);
     let kind = KINDS.iter().find(|(_, of_managed)| *of_managed == managed);
     put(&mut shown, "membershipType", kind.map_or("", |(name, _)| *name));
     Value::Object(shown)
@@ -43,9 +46,9 @@ fn as_member(cx: &Context, user: &User, of: &Organization, totp: Option<bool>) -
 
 /// Represents a list of members; the brief form omits credential data. A caller who may only query users gets an empty
 /// list.
-pub(super) async fn listed(
+pub(super) async fn list_reply(
     cx: &Context,
-    of: &Organization,
+    organization: &Organization,
     members: &[User],
     brief: bool,
 ) -> Result<Reply, Error> {
@@ -55,7 +58,7 @@ pub(super) async fn listed(
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, members).await?) };
     let shown = members.iter().map(|user| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
-        as_member(cx, user, of, totp)
+        as_member(cx, user, organization, totp)
     });
     Ok(Reply::Json(shown.collect()))
 }
@@ -63,10 +66,10 @@ pub(super) async fn listed(
 /// `GET …`: sorted by username.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     let kind = cx.query.filled("membershipType").map(|kind| {
         let known = KINDS.iter().find(|(name, _)| name.eq_ignore_ascii_case(kind));
-        known.map(|(_, managed)| *managed).ok_or_else(Error::confused)
+        known.map(|(_, managed)| *managed).ok_or_else(Error::malformed)
     });
     let query = Members {
         search: cx.query.filled("search").unwrap_or_default().to_owned(),
@@ -76,12 +79,12 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = (page.offset(), page.limit());
     let members =
         cx.core.list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page).await?;
-    listed(&cx, organization, &members, true).await
+    list_reply(&cx, organization, &members, true).await
 }
 
 /// `GET …/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     let count = cx.core.count_organization_members(&cx.actor, &cx.realm, &organization.id).await?;
     Ok(Reply::Json(json!(count)))
 }
@@ -90,14 +93,14 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;
     let totp = crate::users::has_otp(&cx, &record.user).await?;
-    Ok(Reply::Json(as_member(&cx, &record.user, found(&cx)?, Some(totp))))
+    Ok(Reply::Json(as_member(&cx, &record.user, find_organization(&cx)?, Some(totp))))
 }
 
 /// `POST …`: the body is a user's id, with quotes or without.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
-    cx.takes("application/json")?;
-    let organization = found(&cx)?;
-    let id = super::brokers::word(&cx.body);
+    cx.require_media_type("application/json")?;
+    let organization = find_organization(&cx)?;
+    let id = super::identity_providers::string_body(&cx.body);
     let joined =
         cx.core.join_organization(&cx.actor, &cx.realm, organization, &UserId::from(id.as_str())).await;
     joined.map_err(|error| match error {
@@ -109,26 +112,26 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE …/{member-id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    let organization = found(&cx)?;
+    let organization = find_organization(&cx)?;
     let id = UserId::from(cx.parameter("member-id"));
     let left = cx.core.leave_organization(&cx.actor, &cx.realm, organization, &id).await;
     left.map_err(|error| match error {
         CoreError::NotFound(_) => Error::no_path(),
         other => other.into(),
     })?;
-    Ok(Reply::Nothing)
+    Ok(Reply::NoContent)
 }
 
 /// `GET …/{member-id}/organizations`: a member's organizations.
 pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;
-    Ok(super::listed(&cx, cx.realm.organizations.of_user(&record.user)))
+    Ok(super::list_reply(&cx, cx.realm.organizations.of_user(&record.user)))
 }
 
 /// `GET organizations/members/{member-id}/organizations`: a user's organizations.
 pub(crate) async fn of_user(cx: Context) -> Result<Reply, Error> {
-    switched_on(&cx)?;
+    require_enabled(&cx)?;
     let record = user(&cx).await?;
     let seen = cx.actor.has(Permission::ViewOrganizations);
-    Ok(super::listed(&cx, cx.realm.organizations.of_user(&record.user).into_iter().filter(|_| seen)))
+    Ok(super::list_reply(&cx, cx.realm.organizations.of_user(&record.user).into_iter().filter(|_| seen)))
 }

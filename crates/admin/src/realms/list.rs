@@ -6,8 +6,10 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use keyraft_core::{
     Core,
-    actor::{Actor, MASTER, Permission},
-    lists::RealmSummary,
+    admin::{
+        actor::{Actor, MASTER, Permission},
+        lists::RealmSummary,
+    },
 };
 use serde_json::{Value, json};
 
@@ -18,13 +20,13 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let permissions = cx.actor.privileges();
     let own = &cx.principal.realm;
-    let is_master = own.realm.realm == MASTER;
+    let is_master = own.settings.name == MASTER;
     let pages = if is_master {
         cx.core.list_realms(&cx.actor).await?
     } else {
         // The caller can only administer their own realm, which is cached.
         cx.require(Permission::AnyAdmin)?;
-        vec![vec![RealmSummary::from(&*own.realm)]]
+        vec![vec![RealmSummary::from(&*own.settings)]]
     };
     let mut pages = pages.into_iter();
     let first = pages.next().ok_or_else(Error::forbidden)?;
@@ -37,14 +39,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         return Ok(Reply::Json(first.into_iter().chain(pages.flatten()).map(show).collect()));
     }
     // The first page is read before the status is sent, so that an outage is a 503.
-    let first = whole(&cx.core, &cx.actor, &first).await?;
+    let first = full_representations(&cx.core, &cx.actor, &first).await?;
     if pages.len() == 0 {
         return Ok(Reply::Json(first.into()));
     }
     let (core, actor) = (cx.core.clone(), cx.actor.clone());
     let rest = stream::iter(pages).then(move |page| {
         let (core, actor) = (core.clone(), actor.clone());
-        async move { whole(&core, &actor, &page).await }
+        async move { full_representations(&core, &actor, &page).await }
     });
     let mut separator = "";
     let elements = stream::iter([Ok(first)]).chain(rest).map_ok(move |page| {
@@ -61,10 +63,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 }
 
 /// The full representations of a page.
-async fn whole(core: &Core, actor: &Actor, page: &[RealmSummary]) -> Result<Vec<Value>, keyraft_core::Error> {
+async fn full_representations(
+    core: &Core,
+    actor: &Actor,
+    page: &[RealmSummary],
+) -> Result<Vec<Value>, keyraft_core::Error> {
     let may_view = |realm: &RealmSummary| actor.privileges().allows(&realm.id, Permission::ViewRealm);
     let views = core.list_realm_settings(actor, page).await?;
-    let views: HashMap<_, _> = views.iter().map(|view| (&view.realm.id, view)).collect();
+    let views: HashMap<_, _> = views.iter().map(|view| (&view.id, view)).collect();
     let show = |realm: &RealmSummary| {
         if may_view(realm) {
             views.get(&realm.id).map(|view| representation::realm(view))

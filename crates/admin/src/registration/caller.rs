@@ -1,14 +1,14 @@
 //! Authenticates the caller of the client registration endpoint.
 
 use http::{StatusCode, header};
-use keyraft_core::{
+use keyraft_core::admin::{
     actor::{Actor, Principal, RequestInfo},
     initial_access::RegistrationToken,
 };
 use keyraft_oidc::{
     Oidc,
-    asked::Asked,
     bearer::{self, BearerError},
+    realm_request::RealmRequest,
 };
 
 use crate::error::Error;
@@ -25,19 +25,24 @@ impl Caller {
     ///
     /// # Errors
     /// 401 for a token that is invalid or from another realm.
-    pub(super) async fn find(oidc: &Oidc, asked: &Asked) -> Result<Self, Error> {
-        let request = RequestInfo { ip: asked.ip(), issuer: Some(asked.issuer.clone()), resource_path: None };
+    pub(super) async fn find(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Self, Error> {
+        let request = RequestInfo {
+            ip: realm_request.ip(),
+            issuer: Some(realm_request.issuer.clone()),
+            resource_path: None,
+        };
         let caller = |actor: Actor, token: Option<String>| Self { actor: actor.with_request(request), token };
-        let realm = &asked.realm.realm;
-        let line = asked.header(header::AUTHORIZATION).map_err(|_| undecodable())?;
+        let realm = &realm_request.realm.settings;
+        let line = realm_request.header(header::AUTHORIZATION).map_err(|_| undecodable())?;
         let parts = line.and_then(|line| line.split_once(' '));
         let Some((_, presented)) = parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) else {
             return Ok(caller(Actor::registrant(&realm.id), None));
         };
         let presented = presented.trim();
-        let Some(token) = oidc.core.read_registration_token(&asked.realm, &asked.issuer, presented).await?
+        let Some(token) =
+            oidc.core.read_registration_token(&realm_request.realm, &realm_request.issuer, presented).await?
         else {
-            return Ok(caller(administrator(oidc, asked).await?, None));
+            return Ok(caller(administrator(oidc, realm_request).await?, None));
         };
         let own = match &token {
             RegistrationToken::Own { .. } => Some(presented.to_owned()),
@@ -53,18 +58,18 @@ impl Caller {
 }
 
 /// The actor for an access token of this realm.
-async fn administrator(oidc: &Oidc, asked: &Asked) -> Result<Actor, Error> {
-    let found = bearer::bearer(oidc, &asked.origin, &asked.headers).await;
+async fn administrator(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Actor, Error> {
+    let found = bearer::bearer(oidc, &realm_request.origin, &realm_request.headers).await;
     let found = found.map_err(|error| match error {
         BearerError::Failure(error) => error.into(),
         BearerError::Unauthorized | BearerError::ForeignOrigin => undecodable(),
     })?;
-    if found.realm.realm.id != asked.realm.realm.id {
+    if found.realm.id != realm_request.realm.id {
         return Err(undecodable());
     }
     let principal =
         Principal { realm: found.realm, user: found.user, client: found.client, scopes: found.scopes };
-    Ok(oidc.core.administrator(&principal, &asked.realm).await?)
+    Ok(oidc.core.administrator(&principal, &realm_request.realm).await?)
 }
 
 fn undecodable() -> Error {
@@ -72,6 +77,6 @@ fn undecodable() -> Error {
 }
 
 /// 401 with a message.
-pub(super) fn invalid_token(sentence: &str) -> Error {
-    Error::Described(StatusCode::UNAUTHORIZED, "invalid_token", sentence.to_owned())
+pub(super) fn invalid_token(message: &str) -> Error {
+    Error::Described(StatusCode::UNAUTHORIZED, "invalid_token", message.to_owned())
 }

@@ -2,48 +2,50 @@
 
 use keyraft_core::{
     RealmView,
-    actor::{Actor, Permission},
-    clients::{self, VisibleClient},
+    admin::{
+        actor::{Actor, Permission},
+        clients::{self, VisibleClient},
+    },
 };
 use keyraft_model::{ClientScope, ProtocolMapper};
 use serde_json::{Value, json};
 
-use super::{Members, plain, put, put_some};
+use super::{JsonFields, plain, put, put_some};
 
 /// A client as Keycloak's `ClientRepresentation`, with the caller's `access`.
-pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, by: &Actor) -> Members {
-    let mut shown = clients::representation(realm, &visible.client);
-    let manage = by.has(Permission::ManageClients) && !visible.is_management;
+pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, permissions: &Actor) -> JsonFields {
+    let mut output = clients::representation(realm, &visible.client);
+    let manage = permissions.has(Permission::ManageClients) && !visible.is_management;
     put(
-        &mut shown,
+        &mut output,
         "access",
-        json!({"view": by.has(Permission::ViewClients), "configure": manage, "manage": manage}),
+        json!({"view": permissions.has(Permission::ViewClients), "configure": manage, "manage": manage}),
     );
-    shown
+    output
 }
 
 /// A client scope as Keycloak's `ClientScopeRepresentation`.
 pub(crate) fn client_scope(scope: &ClientScope) -> Value {
-    let mut shown = plain(scope);
-    shown.shift_remove("_scopeMappings");
-    shown.into()
+    let mut output = plain(scope);
+    output.shift_remove("_scopeMappings");
+    output.into()
 }
 
 /// Returns the short form of a client scope for lists. A realm's lists include the protocol.
 pub(crate) fn scope_reference(scope: &ClientScope, protocol: bool) -> Value {
-    let mut shown = Members::new();
-    put(&mut shown, "id", scope.id.as_str());
-    put(&mut shown, "name", scope.name.as_str());
-    put_some(&mut shown, "protocol", scope.protocol.clone().filter(|_| protocol));
-    shown.into()
+    let mut output = JsonFields::new();
+    put(&mut output, "id", scope.id.as_str());
+    put(&mut output, "name", scope.name.as_str());
+    put_some(&mut output, "protocol", scope.protocol.clone().filter(|_| protocol));
+    output.into()
 }
 
 /// Returns a mapper as the mapper endpoints show it, with the effective values of unset options filled in.
 pub(crate) fn effective_mapper(mapper: &ProtocolMapper) -> Value {
-    let mut shown = mapper.clone();
+    let mut output = mapper.clone();
     let kind = mapper.protocol_mapper.as_str();
     if !kind.starts_with("oidc-") {
-        return plain(&shown).into();
+        return plain(&output).into();
     }
     let set = &mapper.config;
     let is_on = |name: &str| set.get(name).is_some_and(|value| value == "true").to_string();
@@ -52,24 +54,24 @@ pub(crate) fn effective_mapper(mapper: &ProtocolMapper) -> Value {
         "oidc-audience-resolve-mapper" | "oidc-allowed-origins-mapper" => {
             for name in [ACCESS, INTROSPECTION] {
                 let is_on = set.get(name).is_none_or(|value| value == "true");
-                shown.config.insert(name.to_owned(), is_on.to_string());
+                output.config.insert(name.to_owned(), is_on.to_string());
             }
         }
         "oidc-nonce-backwards-compatible-mapper" => {}
         "oidc-organization-membership-mapper" => {
             for (name, value) in ORGANIZATION_DEFAULTS {
-                shown.config.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+                output.config.entry(name.to_owned()).or_insert_with(|| value.to_owned());
             }
         }
         _ => {
             for (from, to) in [(ACCESS, INTROSPECTION), (ID, USERINFO)] {
                 if set.contains_key(from) {
-                    shown.config.entry(to.to_owned()).or_insert_with(|| is_on(from));
+                    output.config.entry(to.to_owned()).or_insert_with(|| is_on(from));
                 }
             }
         }
     }
-    plain(&shown).into()
+    plain(&output).into()
 }
 
 const ACCESS: &str = "access.token.claim";

@@ -2,66 +2,69 @@
 
 use keyraft_core::{
     RealmView,
-    actor::{Actor, Permission},
-    lists::RealmSummary,
-    realms::MASKED,
+    admin::{
+        actor::{Actor, Permission},
+        lists::RealmSummary,
+        realms::MASKED,
+    },
 };
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, Realm, Secrets as _, WebAuthnPolicy};
 use serde_json::{Value, json};
 
-use super::{Members, plain, put, put_some, role};
+use super::{JsonFields, plain, put, put_some, role};
 
 /// A realm as Keycloak's `RealmRepresentation`.
 pub(crate) fn realm(view: &RealmView) -> Value {
-    let mut realm = Realm::clone(&view.realm);
+    let mut realm = Realm::clone(&view.settings);
     // Permission to view the settings must not reveal credentials for other systems, or data that needs another
     // permission.
-    realm.rest.retain(|name, _| !APART.contains(&name.as_str()));
+    realm.extra.retain(|name, _| !OMITTED_FIELDS.contains(&name.as_str()));
     realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
-    let mut shown = plain(&realm);
+    let mut output = plain(&realm);
     let is_hidden = |name: &str, value: &Value| {
-        name == Realm::LOCALIZATION_TEXTS && value.as_object().is_some_and(Members::is_empty)
+        name == Realm::LOCALIZATION_TEXTS && value.as_object().is_some_and(JsonFields::is_empty)
     };
-    shown.retain(|name, value| !(name.starts_with('_') || is_hidden(name, value)));
-    put(&mut shown, "smtpServer", json!(realm.smtp_server));
+    output.retain(|name, value| !(name.starts_with('_') || is_hidden(name, value)));
+    put(&mut output, "smtpServer", json!(realm.smtp_server));
     if let Some(default) = view.roles.find(&realm.default_role) {
-        put(&mut shown, "defaultRole", role(view, default, true));
+        put(&mut output, "defaultRole", role(view, default, true));
     }
     let groups = realm.default_groups.iter().filter(|id| view.groups.find(id).is_some());
     let paths: Vec<String> = groups.map(|id| view.groups.path(id)).collect();
     if !paths.is_empty() {
-        put(&mut shown, "defaultGroups", json!(paths));
+        put(&mut output, "defaultGroups", json!(paths));
     }
-    in_order(shown).into()
+    in_order(output).into()
 }
 
 /// Fields that are stored with the realm but that Keycloak omits from its representation.
-const APART: [&str; 3] = [IdentityProvider::LIST, IdentityProviderMapper::LIST, Realm::FEDERATED_USERS];
+const OMITTED_FIELDS: [&str; 3] =
+    [IdentityProvider::LIST, IdentityProviderMapper::LIST, Realm::FEDERATED_USERS];
 
 /// Returns a realm's `briefRepresentation`.
 pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {
-    let mut shown = Members::new();
-    put(&mut shown, "id", realm.id.as_str());
-    put(&mut shown, "realm", realm.realm.as_str());
-    put_some(&mut shown, "displayName", realm.display_name.clone());
-    put_some(&mut shown, "displayNameHtml", realm.display_name_html.clone());
-    put(&mut shown, "enabled", realm.enabled);
-    shown.into()
+    let mut output = JsonFields::new();
+    put(&mut output, "id", realm.id.as_str());
+    put(&mut output, "realm", realm.realm.as_str());
+    put_some(&mut output, "displayName", realm.display_name.clone());
+    put_some(&mut output, "displayNameHtml", realm.display_name_html.clone());
+    put(&mut output, "enabled", realm.enabled);
+    output.into()
 }
 
 /// Returns the fields of a realm that are visible to an administrator who may not view its settings.
-pub(crate) fn realm_outline(realm: &Realm, by: &Actor) -> Value {
-    let mut shown = Members::new();
-    put(&mut shown, "realm", realm.realm.as_str());
-    put_some(&mut shown, "displayName", realm.display_name.clone());
-    if by.has(Permission::ViewUsers) {
-        put(&mut shown, "registrationEmailAsUsername", realm.registration_email_as_username);
+pub(crate) fn realm_outline(realm: &Realm, permissions: &Actor) -> Value {
+    let mut output = JsonFields::new();
+    put(&mut output, "realm", realm.name.as_str());
+    put_some(&mut output, "displayName", realm.display_name.clone());
+    if permissions.has(Permission::ViewUsers) {
+        put(&mut output, "registrationEmailAsUsername", realm.registration_email_as_username);
     }
-    put(&mut shown, "bruteForceProtected", realm.brute_force_protected);
-    put(&mut shown, "supportedLocales", json!(realm.supported_locales.clone().unwrap_or_default()));
-    put_some(&mut shown, "defaultLocale", realm.default_locale.clone());
-    put(&mut shown, "organizationsEnabled", realm.organizations_enabled());
-    shown.into()
+    put(&mut output, "bruteForceProtected", realm.brute_force_protected);
+    put(&mut output, "supportedLocales", json!(realm.supported_locales.clone().unwrap_or_default()));
+    put_some(&mut output, "defaultLocale", realm.default_locale.clone());
+    put(&mut output, "organizationsEnabled", realm.organizations_enabled());
+    output.into()
 }
 
 /// Extra fields, each with the field that follows it in Keycloak's order.
@@ -74,18 +77,18 @@ const BEFORE: [(&str, &str); 5] = [
 ];
 
 /// Moves a few extra fields to their positions in Keycloak's order; the others stay at the end.
-fn in_order(mut shown: Members) -> Members {
+fn in_order(mut output: JsonFields) -> JsonFields {
     let mut moved: Vec<(&str, String, Value)> = Vec::new();
     for (name, before) in BEFORE {
-        moved.extend(shown.shift_remove(name).map(|value| (before, name.to_owned(), value)));
+        moved.extend(output.shift_remove(name).map(|value| (before, name.to_owned(), value)));
     }
     let passkeys: Vec<String> =
-        shown.keys().filter(|name| name.starts_with(WebAuthnPolicy::FIELD_PREFIX)).cloned().collect();
+        output.keys().filter(|name| name.starts_with(WebAuthnPolicy::FIELD_PREFIX)).cloned().collect();
     for name in passkeys {
-        moved.extend(shown.shift_remove(&name).map(|value| ("browserSecurityHeaders", name, value)));
+        moved.extend(output.shift_remove(&name).map(|value| ("browserSecurityHeaders", name, value)));
     }
-    let mut ordered = Members::new();
-    for (name, value) in shown {
+    let mut ordered = JsonFields::new();
+    for (name, value) in output {
         for (_, name, value) in moved.extract_if(.., |(before, _, _)| *before == name) {
             ordered.insert(name, value);
         }

@@ -2,69 +2,69 @@
 
 use keyraft_core::{
     RealmView,
-    actor::{Actor, Permission},
-    eligibility,
-    user_profile::Editor,
+    admin::actor::{Actor, Permission},
+    auth::eligibility,
+    realm::user_profile::Editor,
 };
 use keyraft_model::{Credential, User};
 use serde_json::{Value, json};
 
-use super::{Members, put, put_some};
+use super::{JsonFields, put, put_some};
 
 /// Returns Keycloak's `UserRepresentation`, without `access`.
 ///
 /// `totp` is whether the user has an OTP credential, or `None` for the brief form. `enabled` is also false while the
 /// user's organization or federation provider is disabled.
-pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> Members {
+pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> JsonFields {
     let profile = realm.profile();
-    let mut shown = Members::new();
+    let mut output = JsonFields::new();
     let visible = |name: &str| profile.may_view(name, Editor::Admin);
-    put(&mut shown, "id", user.id.as_str());
-    put(&mut shown, "username", user.username.as_str());
-    put_some(&mut shown, "firstName", user.first_name.clone().filter(|_| visible("firstName")));
-    put_some(&mut shown, "lastName", user.last_name.clone().filter(|_| visible("lastName")));
-    put_some(&mut shown, "email", user.email.clone().filter(|_| visible("email")));
-    put(&mut shown, "emailVerified", user.email_verified);
+    put(&mut output, "id", user.id.as_str());
+    put(&mut output, "username", user.username.as_str());
+    put_some(&mut output, "firstName", user.first_name.clone().filter(|_| visible("firstName")));
+    put_some(&mut output, "lastName", user.last_name.clone().filter(|_| visible("lastName")));
+    put_some(&mut output, "email", user.email.clone().filter(|_| visible("email")));
+    put(&mut output, "emailVerified", user.email_verified);
     if totp.is_some() {
         let attributes = profile.visible(user, Editor::Admin);
-        put_some(&mut shown, "attributes", (!attributes.is_empty()).then(|| json!(attributes)));
+        put_some(&mut output, "attributes", (!attributes.is_empty()).then(|| json!(attributes)));
     }
-    put(&mut shown, "enabled", eligibility::check_account(realm, user).is_ok());
-    put(&mut shown, "createdTimestamp", user.created_timestamp);
+    put(&mut output, "enabled", eligibility::check_account(realm, user).is_ok());
+    put(&mut output, "createdTimestamp", user.created_timestamp);
     if let Some(totp) = totp {
-        put(&mut shown, "totp", totp);
-        put_some(&mut shown, "federationLink", user.federation_link.clone());
-        put(&mut shown, "disableableCredentialTypes", json!([]));
-        put(&mut shown, "requiredActions", json!(user.required_actions));
-        put(&mut shown, "notBefore", user.not_before);
+        put(&mut output, "totp", totp);
+        put_some(&mut output, "federationLink", user.federation_link.clone());
+        put(&mut output, "disableableCredentialTypes", json!([]));
+        put(&mut output, "requiredActions", json!(user.required_actions));
+        put(&mut output, "notBefore", user.not_before);
     }
-    shown
+    output
 }
 
 /// Returns the `access` field: the caller's permissions on a user.
-pub(crate) fn access(by: &Actor) -> Value {
-    let manage = by.has(Permission::ManageUsers);
+pub(crate) fn access(permissions: &Actor) -> Value {
+    let manage = permissions.has(Permission::ManageUsers);
     json!({
         "manageGroupMembership": manage,
         "resetPassword": manage,
-        "view": by.has(Permission::ViewUsers),
+        "view": permissions.has(Permission::ViewUsers),
         "mapRoles": manage,
-        "impersonate": by.has(Permission::Impersonate),
+        "impersonate": permissions.has(Permission::Impersonate),
         "manage": manage,
     })
 }
 
 /// Returns Keycloak's `CredentialRepresentation`, with the credential's metadata but never its secret.
-pub(crate) fn credential(credential: &Credential) -> Members {
-    let mut shown = Members::new();
-    put(&mut shown, "id", credential.id.as_str());
-    put(&mut shown, "type", credential.kind.as_str());
-    put_some(&mut shown, "userLabel", credential.user_label.clone());
-    put(&mut shown, "createdDate", credential.created_date);
+pub(crate) fn credential(credential: &Credential) -> JsonFields {
+    let mut output = JsonFields::new();
+    put(&mut output, "id", credential.id.as_str());
+    put(&mut output, "type", credential.kind.as_str());
+    put_some(&mut output, "userLabel", credential.user_label.clone());
+    put(&mut output, "createdDate", credential.created_date);
     put_some(
-        &mut shown,
+        &mut output,
         "credentialData",
         Some(credential.credential_data.clone()).filter(|data| !data.is_empty()),
     );
-    shown
+    output
 }

@@ -17,14 +17,14 @@ const BEGIN: &str = "<!-- operations: KEYRAFT_README=write cargo test -p keyraft
 const END: &str = "\n<!-- /operations -->";
 
 /// The operations that each client library has verified, one per line.
-const SHOWN: [&str; 3] = [
+const VERIFIED: [&str; 3] = [
     include_str!("../../../../tests/clients/keycloak_crate/shown.txt"),
     include_str!("../../../../tests/clients/node/shown.txt"),
     include_str!("../../../../tests/clients/python/shown.txt"),
 ];
 
 /// The implemented operations that none of those libraries can verify.
-const SILENT: [&str; 8] = [
+const UNVERIFIABLE: [&str; 8] = [
     // No library sends the body that it expects.
     "POST ~/client-description-converter",
     // These return no data, here and in Keycloak with its default features.
@@ -41,13 +41,13 @@ const SILENT: [&str; 8] = [
 /// The number of operations in each category.
 #[derive(Default)]
 struct Count {
-    shown: usize,
-    silent: usize,
+    verified: usize,
+    unverifiable: usize,
     unbuilt: usize,
 }
 
 fn count() -> Count {
-    let shown: HashSet<&str> = SHOWN.iter().flat_map(|list| list.lines()).collect();
+    let verified: HashSet<&str> = VERIFIED.iter().flat_map(|list| list.lines()).collect();
     let mut count = Count::default();
     for described in specification::all() {
         let path = described.path.replacen('~', "/admin/realms/{realm}", 1);
@@ -56,10 +56,10 @@ fn count() -> Count {
             panic!("no row for {} {}", described.method, described.path)
         };
         let name = format!("{} {}", route.method, route.path);
-        let (is_shown, is_silent) = (shown.contains(&*name), SILENT.contains(&&*name));
+        let (is_shown, is_silent) = (verified.contains(&*name), UNVERIFIABLE.contains(&&*name));
         match (route.is_built(), is_shown, is_silent) {
-            (true, true, false) => count.shown += 1,
-            (true, false, true) => count.silent += 1,
+            (true, true, false) => count.verified += 1,
+            (true, false, true) => count.unverifiable += 1,
             (true, false, false) => panic!("no client has read back what {name} did"),
             (true, true, true) => panic!("{name} is verified but listed as unverifiable"),
             (false, false, false) => {
@@ -78,19 +78,19 @@ fn compatibility_page_states_the_operation_counts() {
     let page = std::fs::read_to_string(file).expect("the compatibility page");
     let (before, rest) = page.split_once(BEGIN).expect("a mark");
     let (said, after) = rest.split_once(END).expect("its end");
-    let Count { shown, silent, unbuilt } = count();
+    let Count { verified, unverifiable, unbuilt } = count();
 
-    let sentence = format!(
-        "Keycloak's admin REST API describes {} operations. {shown} are verified with Keycloak client libraries, which \
-         read\nback what they wrote. {silent} more are implemented but cannot be verified that way, and {unbuilt} \
+    let message = format!(
+        "Keycloak's admin REST API describes {} operations. {verified} are verified with Keycloak client libraries, which \
+         read\nback what they wrote. {unverifiable} more are implemented but cannot be verified that way, and {unbuilt} \
          return 501.",
-        shown + silent + unbuilt
+        verified + unverifiable + unbuilt
     );
-    println!("{sentence}");
+    println!("{message}");
 
     if std::env::var("KEYRAFT_README").is_ok_and(|what| what == "write") {
-        std::fs::write(file, format!("{before}{BEGIN}{sentence}{END}{after}")).expect("written");
+        std::fs::write(file, format!("{before}{BEGIN}{message}{END}{after}")).expect("written");
     } else {
-        assert_eq!(said, sentence, "run this test with KEYRAFT_README=write to update the page");
+        assert_eq!(said, message, "run this test with KEYRAFT_README=write to update the page");
     }
 }

@@ -21,7 +21,7 @@ pub(crate) enum Body {
 
 /// An operation in the specification.
 #[derive(Debug)]
-pub(crate) struct Described {
+pub(crate) struct SpecifiedOperation {
     /// `GET`, `POST`, `PUT` or `DELETE`.
     pub(crate) method: &'static str,
     /// The path, in the notation of the route table.
@@ -32,7 +32,7 @@ pub(crate) struct Described {
     pub(crate) body: Body,
 }
 
-impl Described {
+impl SpecifiedOperation {
     /// Whether a route is this operation, ignoring the names of path parameters.
     pub(crate) fn is(&self, route: &Route) -> bool {
         self.method == route.method && bare(self.path).eq(bare(route.path))
@@ -64,6 +64,6 @@ fn bare(path: &'static str) -> impl Iterator<Item = &'static str> {
 }
 
 /// Returns all operations.
-pub(crate) fn all() -> impl Iterator<Item = Described> {
-    TEXT.lines().filter(|line| !line.starts_with('#')).filter_map(Described::read)
+pub(crate) fn all() -> impl Iterator<Item = SpecifiedOperation> {
+    TEXT.lines().filter(|line| !line.starts_with('#')).filter_map(SpecifiedOperation::read)
 }

@@ -1,6 +1,6 @@
 //! Tests of the route table: no duplicates, Keycloak's responses to unmatched requests, and permissions.
 
-use keyraft_core::actor::{AdminRole, AdminRoles};
+use keyraft_core::admin::actor::{AdminRole, AdminRoles};
 
 use super::*;
 
@@ -18,7 +18,7 @@ fn row(method: &str, text: &str) -> &'static Route {
 }
 
 #[test]
-fn every_operation_of_the_original_stands_in_the_table_once() {
+fn every_keycloak_operation_has_exactly_one_route() {
     let mut seen = std::collections::HashSet::new();
 
     assert!(all().all(|route| seen.insert((route.method, route.path))));
@@ -26,7 +26,7 @@ fn every_operation_of_the_original_stands_in_the_table_once() {
 }
 
 #[test]
-fn the_nearest_row_answers() {
+fn most_specific_route_matches() {
     assert_eq!(row("GET", "~/users/count").path, "~/users/count");
     assert_eq!(row("GET", "~/users/u").path, "~/users/{user-id}");
     assert_eq!(row("GET", "~/client-templates").path, "~/client-scopes");
@@ -35,7 +35,7 @@ fn the_nearest_row_answers() {
 }
 
 #[test]
-fn where_no_row_fits_the_answer_is_keycloaks() {
+fn unmatched_requests_get_keycloaks_404_or_405() {
     let not_found = |method, text| matches!(find(method, &path(text)), Match::NotFound);
     let wrong_method = |method, text| matches!(find(method, &path(text)), Match::WrongMethod);
 
@@ -48,7 +48,7 @@ fn where_no_row_fits_the_answer_is_keycloaks() {
 }
 
 #[test]
-fn each_admin_role_may_do_what_it_may_on_the_original() {
+fn admin_role_permissions_match_keycloak() {
     let mut checked = 0;
     for line in include_str!("matrix.txt").lines().filter(|line| !line.starts_with('#')) {
         let (request, allowed) = line.split_once(" = ").expect("a line of the matrix");
@@ -71,7 +71,7 @@ fn each_admin_role_may_do_what_it_may_on_the_original() {
 }
 
 #[test]
-fn what_takes_two_admin_roles_takes_both() {
+fn routes_that_need_two_admin_roles_require_both() {
     use AdminRole as R;
     let pairs = [
         ("GET ~/organizations/o/members", R::ViewOrganizations, R::ViewUsers),
@@ -106,7 +106,7 @@ fn held(role: AdminRole) -> AdminRoles {
 const JUDGED: &str = include_str!("judged.txt");
 
 #[test]
-fn every_write_was_judged_by_what_it_can_give() {
+fn every_write_is_classified_for_privilege_escalation() {
     let mut judged = std::collections::HashMap::new();
     let mut heading = "";
     for line in JUDGED.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {

@@ -4,16 +4,21 @@
 //! a stock realm contains or that the admin API manages: mappers, required actions, identity and storage providers.
 
 use keyraft_core::{
-    brokers, client_policies, components,
-    events::LISTENERS,
-    flows::{
-        self,
-        catalog::{self as steps, Provider},
+    admin::{
+        components,
+        flows::{
+            self,
+            catalog::{self as steps, Provider},
+        },
+        identity_providers, mappers,
     },
-    mappers,
-    policies::password,
-    settings::{self, registration_policies, required_actions, validators},
-    support::Support,
+    realm::{
+        client_policies,
+        policies::password,
+        settings::{self, registration_policies, required_actions, validators},
+        support::Support,
+    },
+    services::events::LISTENERS,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
@@ -47,7 +52,7 @@ pub(super) fn by_spi() -> Value {
         "eventsListener": spi(LISTENERS.into_iter().filter(|id| *id != "email")),
         "form-action": form_actions,
         "form-authenticator": spi(steps::form_ids()),
-        "identity-provider-mapper": spi(brokers::mapper_types().iter().map(|mapper| mapper.id.as_str())),
+        "identity-provider-mapper": spi(identity_providers::mapper_types().iter().map(|mapper| mapper.id.as_str())),
         "identity_provider": spi(identity_providers(false).map(|provider| provider.id.as_str())),
         "keys": spi(component_ids(KEY_PROVIDER).filter(|id| *id != "java-keystore")),
         "ldap-mapper": spi(component_ids("org.keycloak.storage.ldap.mappers.LDAPStorageMapper")),
@@ -87,7 +92,8 @@ pub(super) fn component_types() -> Value {
         let all = identity_providers(is_social).map(|provider| describe(&provider.id, &provider.properties));
         types.insert(format!("org.keycloak.broker.{name}"), all.collect());
     }
-    let mappers = brokers::mapper_types().iter().map(|mapper| describe(&mapper.id, &mapper.properties));
+    let mappers =
+        identity_providers::mapper_types().iter().map(|mapper| describe(&mapper.id, &mapper.properties));
     types.insert("org.keycloak.broker.provider.IdentityProviderMapper".to_owned(), mappers.collect());
     types.into()
 }
@@ -108,8 +114,8 @@ fn grouped(is_social: bool) -> impl Iterator<Item = Value> {
         .map(move |provider| json!({"groupName": group, "name": provider.name, "id": provider.id}))
 }
 
-fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static brokers::Provider> {
-    brokers::providers()
+fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::Provider> {
+    identity_providers::providers()
         .iter()
         .filter(move |provider| USER_DEFINED.contains(&provider.id.as_str()) != is_social)
 }

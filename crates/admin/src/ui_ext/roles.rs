@@ -1,6 +1,6 @@
 //! The available and effective client roles of a user, group, client, client scope or role.
 
-use keyraft_core::{RolesOf, authz};
+use keyraft_core::{RolesOf, realm::authz};
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
 use serde_json::{Value, json};
 
@@ -19,44 +19,44 @@ enum Holder {
 }
 
 /// A holder with its direct and effective roles.
-struct Held {
+struct RoleMappings {
     holder: Holder,
-    given: Vec<RoleId>,
+    direct: Vec<RoleId>,
     effective: Vec<RoleId>,
 }
 
-async fn held(cx: &Context) -> Result<Held, Error> {
+async fn load_mappings(cx: &Context) -> Result<RoleMappings, Error> {
     let ids = |roles: Vec<&Role>| roles.into_iter().map(|role| role.id.clone()).collect::<Vec<_>>();
     let id = cx.parameter("id");
-    let (holder, given) = match cx.parameter("kind") {
+    let (holder, direct) = match cx.parameter("kind") {
         "users" => {
             let user = cx.core.user(&cx.realm, &UserId::from(id)).await?;
             let user = user.ok_or_else(|| Error::not_found("User not found"))?;
             let effective = ids(authz::held_roles(&cx.realm, &user));
-            return Ok(Held {
+            return Ok(RoleMappings {
                 holder: Holder::User(user.user.id.clone()),
-                given: user.roles.clone(),
+                direct: user.roles.clone(),
                 effective,
             });
         }
         "groups" => {
-            let group = cx.group_named("id", "Could not find group")?;
+            let group = cx.group_from_path("id", "Could not find group")?;
             (Holder::Group(group.id.clone()), group.roles.clone())
         }
         "clients" => {
-            let client = cx.client_named("id", "Could not find client").await?;
+            let client = cx.client_from_path("id", "Could not find client").await?;
             (Holder::Client(client.client.id.clone()), client.scope_mappings.clone())
         }
         "clientScopes" => {
-            let scope = cx.scope_named("id", "Could not find client scope")?;
+            let scope = cx.scope_from_path("id", "Could not find client scope")?;
             (Holder::Scope(scope.id.clone()), scope.scope_mappings.clone())
         }
         // For any role, Keycloak reports the realm's default role.
-        "roles" => (Holder::Role(RoleId::from(id)), vec![cx.realm.realm.default_role.clone()]),
+        "roles" => (Holder::Role(RoleId::from(id)), vec![cx.realm.default_role.clone()]),
         _ => return Err(Error::no_path()),
     };
-    let effective = ids(cx.realm.roles.effective(&given));
-    Ok(Held { holder, given, effective })
+    let effective = ids(cx.realm.roles.effective(&direct));
+    Ok(RoleMappings { holder, direct, effective })
 }
 
 /// Returns rows of client roles, sorted by client and name.
@@ -82,11 +82,11 @@ async fn rows(cx: &Context, roles: Vec<&Role>) -> Result<Vec<Value>, Error> {
 /// `GET available-roles/{kind}/{id}`.
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(PAGE))?;
-    let held = held(&cx).await?;
+    let mapped = load_mappings(&cx).await?;
     let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
     let is_free = |role: &&Role| {
         role.client.is_some()
-            && !held.given.contains(&role.id)
+            && !mapped.direct.contains(&role.id)
             && role.name.to_lowercase().contains(&search)
             && cx.actor.may_grant(&cx.realm, &role.id)
     };
@@ -96,8 +96,8 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
 
 /// `GET effective-roles/{kind}/{id}`.
 pub(crate) async fn effective(cx: Context) -> Result<Reply, Error> {
-    let held = held(&cx).await?;
-    let roles = held.effective.iter().filter_map(|id| cx.realm.roles.find(id));
+    let mapped = load_mappings(&cx).await?;
+    let roles = mapped.effective.iter().filter_map(|id| cx.realm.roles.find(id));
     let of_clients = roles.filter(|role| role.client.is_some()).collect();
     Ok(Reply::Json(rows(&cx, of_clients).await?.into()))
 }
@@ -119,19 +119,19 @@ pub(crate) async fn delete(mut cx: Context) -> Result<Reply, Error> {
         return Err(Error::no_path());
     }
     cx.parameters.insert("kind", kind);
-    let held = held(&cx).await?;
+    let mapped = load_mappings(&cx).await?;
     let mut roles = Vec::new();
-    for given in cx.list("RoleDeleteRequest")?.iter().filter_map(Value::as_object) {
-        let role = body::text(given, "roleId").and_then(|id| cx.realm.roles.find(&RoleId::from(id)));
+    for direct in cx.list("RoleDeleteRequest")?.iter().filter_map(Value::as_object) {
+        let role = body::text(direct, "roleId").and_then(|id| cx.realm.roles.find(&RoleId::from(id)));
         roles.push(role.ok_or_else(|| Error::not_found("Could not find role"))?.id.clone());
     }
-    let from = match &held.holder {
+    let from = match &mapped.holder {
         Holder::User(user) => RolesOf::User(user),
         Holder::Group(group) => RolesOf::Group(group),
         Holder::Client(client) => RolesOf::Client(client),
         Holder::Scope(scope) => RolesOf::Scope(scope),
         Holder::Role(role) => RolesOf::Role(role),
     };
-    cx.core.take_roles_by_id(&cx.actor, &cx.realm, from, &roles).await?;
-    Ok(Reply::Nothing)
+    cx.core.revoke_roles_by_id(&cx.actor, &cx.realm, from, &roles).await?;
+    Ok(Reply::NoContent)
 }

@@ -10,17 +10,17 @@ use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
 
 /// `GET sessions`.
 pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
-    shown(&cx, None).await
+    represent(&cx, None).await
 }
 
 /// `GET sessions/client`.
 pub(crate) async fn of_client(cx: Context) -> Result<Reply, Error> {
-    let id = ClientUuid::from(cx.query.filled("clientId").ok_or_else(Error::confused)?);
-    let client = cx.core.client_by_id(&cx.realm, &id).await?.ok_or_else(Error::confused)?;
-    shown(&cx, Some(&client.client.id)).await
+    let id = ClientUuid::from(cx.query.filled("clientId").ok_or_else(Error::malformed)?);
+    let client = cx.core.client_by_id(&cx.realm, &id).await?.ok_or_else(Error::malformed)?;
+    represent(&cx, Some(&client.client.id)).await
 }
 
-async fn shown(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, Error> {
+async fn represent(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let kinds: &[Kind] = match cx.query.filled("type") {
         None | Some("ALL") => &[Kind::Online, Kind::Offline],

@@ -27,7 +27,7 @@ const FILLERS: usize = 64;
 
 /// The arguments of a node, the same for every benchmarked program.
 #[derive(Args, Debug)]
-pub(crate) struct Place {
+pub(crate) struct NodeOptions {
     /// Node id: 1, 2 or 3.
     id: u64,
     /// Directory for the log.
@@ -40,21 +40,21 @@ pub(crate) struct Place {
 }
 
 /// Runs the node until its standard input is closed. The log runs on its own thread, as in a server.
-pub(crate) async fn serve(place: Place, runtime: Handle) -> Result<()> {
-    let ports: Vec<&str> = place.ports.split(',').collect();
+pub(crate) async fn serve(node: NodeOptions, runtime: Handle) -> Result<()> {
+    let ports: Vec<&str> = node.ports.split(',').collect();
     let members: BTreeMap<u64, Member> = (1..)
         .zip(ports.chunks(2))
         .map(|(id, ports)| (id, Member::new(format!("node-{id}"), format!("127.0.0.1:{}", ports[0]))))
         .collect();
-    let Member { name, addr } = members.get(&place.id).context("no ports were given for this node")?.clone();
-    let mut settings = Settings::new(place.folder);
+    let Member { name, addr } = members.get(&node.id).context("no ports were given for this node")?.clone();
+    let mut settings = Settings::new(node.folder);
     settings.group = Group::Network(Box::new(NetworkSettings {
         cluster: "bench".to_owned(),
         name,
         listen: addr.parse()?,
         advertise: addr,
         tls: Tls::Derived(vec![CaSeed::new([1; 32])]),
-        formation: Formation::Fixed { id: place.id, members },
+        formation: Formation::Fixed { id: node.id, members },
     }));
     settings.runtime = Some(runtime);
     let cluster = Cluster::open(settings).await?;
@@ -79,7 +79,7 @@ impl Log {
 }
 
 impl Replica for Log {
-    async fn leads(&self) -> bool {
+    async fn is_leader(&self) -> bool {
         self.cluster.metrics().is_leader && self.cluster.has_recent_leader_contact()
     }
 

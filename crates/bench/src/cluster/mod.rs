@@ -6,8 +6,8 @@
 
 pub(crate) mod log;
 
-mod front;
 mod group;
+mod refresh;
 mod replica;
 mod syncs;
 mod table;
@@ -22,10 +22,10 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 
 use self::{
-    group::{Group, Kept, Program},
-    table::{Findings, Logged, Rate},
+    group::{Group, LogStorage, Program},
+    table::{LogResults, Rate, Results},
 };
-use crate::{process, say};
+use crate::{print_line, process};
 
 /// The numbers of concurrent writers.
 const WRITERS: [usize; 3] = [1, 64, 512];
@@ -99,105 +99,117 @@ pub(crate) async fn run(options: Options) -> Result<()> {
     let _ = tokio::fs::remove_dir_all(&on_disk).await;
     let _ = tokio::fs::remove_dir_all(&in_memory).await;
     let text = measured?.markdown()?;
-    say(&format!("\n{text}"));
+    print_line(&format!("\n{text}"));
     if let Some(path) = &options.markdown {
         tokio::fs::write(path, text).await?;
     }
     Ok(())
 }
 
-async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> Result<Findings> {
+async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> Result<Results> {
     tokio::fs::create_dir_all(on_disk).await?;
-    let mut findings =
-        Findings { sync: syncs::median(on_disk)?, load: process::load(), ..Findings::default() };
+    let mut results = Results { sync: syncs::median(on_disk)?, load: process::load(), ..Results::default() };
     for disk in &options.disks {
-        findings.disks.push((disk.name.clone(), syncs::median(&disk.folder)?));
+        results.disks.push((disk.name.clone(), syncs::median(&disk.folder)?));
     }
-    say(&format!("{} µs per fsync of 4 KiB; load {}", findings.sync.as_micros(), findings.load));
+    print_line(&format!("{} µs per fsync of 4 KiB; load {}", results.sync.as_micros(), results.load));
     let own = Program {
         name: "Keyraft".to_owned(),
         binary: std::env::current_exe()?,
-        words: vec!["node".to_owned()],
-        kept: &[Kept::Disk, Kept::Memory],
+        arguments: vec!["node".to_owned()],
+        storage: &[LogStorage::Disk, LogStorage::Memory],
     };
     let peers = options.peers.iter().map(|peer| {
         let (name, binary) = peer.split_once('=').with_context(|| format!("{peer:?} is not NAME=PROGRAM"))?;
-        let kept = &[Kept::Disk, Kept::Memory, Kept::Process];
-        Ok(Program { name: name.to_owned(), binary: binary.into(), words: Vec::new(), kept })
+        let storage = &[LogStorage::Disk, LogStorage::Memory, LogStorage::Process];
+        Ok(Program { name: name.to_owned(), binary: binary.into(), arguments: Vec::new(), storage })
     });
     let programs = std::iter::once(Ok(own)).chain(peers).collect::<Result<Vec<_>>>()?;
     for (at, program) in programs.iter().enumerate() {
-        let mut logged = Logged::new(&program.name);
-        for kept in program.kept.iter().copied() {
-            let folder = if kept == Kept::Disk { on_disk } else { in_memory };
-            let mut group = Group::start(program, kept, folder).await?;
+        let mut log_results = LogResults::new(&program.name);
+        for storage in program.storage.iter().copied() {
+            let folder = if storage == LogStorage::Disk { on_disk } else { in_memory };
+            let mut group = Group::start(program, storage, folder).await?;
             for writers in WRITERS {
                 let rate = best(&mut group, writers, 0, options).await?;
-                say(&format!("{} on {kept:?}, {writers} writers: {}", program.name, rate.told()));
-                logged.rates.push((kept, writers, rate));
+                print_line(&format!(
+                    "{} on {storage:?}, {writers} writers: {}",
+                    program.name,
+                    rate.summary()
+                ));
+                log_results.rates.push((storage, writers, rate));
             }
-            if kept == Kept::Disk {
+            if storage == LogStorage::Disk {
                 let steady = best(&mut group, 64, STEADY, options).await?;
-                say(&format!("{}, 64 writers limited to {STEADY}: {}", program.name, steady.told()));
-                logged.steady = Some(steady);
+                print_line(&format!(
+                    "{}, 64 writers limited to {STEADY}: {}",
+                    program.name,
+                    steady.summary()
+                ));
+                log_results.steady = Some(steady);
                 let kills = if at == 0 { options.kills } else { options.kills_of_peers };
-                logged.failovers = failovers(&mut group, kills).await?;
-                say(&format!("{}: a leader killed {kills} times: {}", program.name, logged.failover()));
-            } else if kept == Kept::Memory && options.sessions > 0 {
-                logged.bytes = group.fill(options.sessions).await?;
+                log_results.failovers = failovers(&mut group, kills).await?;
+                print_line(&format!(
+                    "{}: a leader killed {kills} times: {}",
+                    program.name,
+                    log_results.failover()
+                ));
+            } else if storage == LogStorage::Memory && options.sessions > 0 {
+                log_results.bytes = group.fill(options.sessions).await?;
             }
             group.end().await?;
         }
         for disk in &options.disks {
-            logged.disks.push(on(disk, program, options).await?);
+            log_results.disks.push(measure_disk(disk, program, options).await?);
         }
-        findings.logs.push(logged);
+        results.logs.push(log_results);
     }
     if let (Some(binary), Some(database)) = (&options.server, &options.database) {
         let span = Duration::from_secs_f64(options.seconds);
-        findings.front = Some(front::measure(binary, database, on_disk, (span, options.rounds)).await?);
+        results.refresh_rates =
+            Some(refresh::measure(binary, database, on_disk, (span, options.rounds)).await?);
     }
-    Ok(findings)
+    Ok(results)
 }
 
 /// Measures 64 writers on another disk, unthrottled and rate-limited.
-async fn on(disk: &Disk, program: &Program, options: &Options) -> Result<(Rate, Rate)> {
-    let mut group = Group::start(program, Kept::Disk, &disk.folder).await?;
+async fn measure_disk(disk: &Disk, program: &Program, options: &Options) -> Result<(Rate, Rate)> {
+    let mut group = Group::start(program, LogStorage::Disk, &disk.folder).await?;
     let (most, steady) =
         (best(&mut group, 64, 0, options).await?, best(&mut group, 64, STEADY, options).await?);
     group.end().await?;
-    say(&format!(
+    print_line(&format!(
         "{} on {}, 64 writers: {}, rate-limited: {}",
         program.name,
         disk.name,
-        most.told(),
-        steady.told()
+        most.summary(),
+        steady.summary()
     ));
     Ok((most, steady))
 }
 
 /// Returns the best round after one warm-up round: the highest throughput or, with a rate limit, the lowest latency.
-async fn best(group: &mut Group, writers: usize, held_to: u32, options: &Options) -> Result<Rate> {
+async fn best(group: &mut Group, writers: usize, rate_limit: u32, options: &Options) -> Result<Rate> {
     let span = Duration::from_secs_f64(options.seconds);
-    group.burst(writers, span / 2, held_to).await?;
+    group.burst(writers, span / 2, rate_limit).await?;
     let mut rounds = Vec::new();
     for _ in 0..options.rounds.max(1) {
-        let (burst, cpu) = group.burst(writers, span, held_to).await?;
+        let (burst, cpu) = group.burst(writers, span, rate_limit).await?;
         ensure!(burst.count > 0, "nothing was written");
         rounds.push(Rate { burst, cpu });
     }
-    let merit = |rate: &Rate| if held_to == 0 { rate.per_second() } else { 1.0 / rate.burst.p99 as f64 };
+    let merit = |rate: &Rate| if rate_limit == 0 { rate.per_second() } else { 1.0 / rate.burst.p99 as f64 };
     rounds.into_iter().max_by(|one, other| merit(one).total_cmp(&merit(other))).context("no round")
 }
 
 /// Returns the failover times in ascending order.
 async fn failovers(group: &mut Group, kills: usize) -> Result<Vec<Duration>> {
-    let (mut took, mut told) = (Vec::new(), Instant::now());
+    let (mut took, mut last_report) = (Vec::new(), Instant::now());
     for kill in 0..kills {
-        took.push(group.lose_leader().await?);
-        if told.elapsed() > Duration::from_secs(30) {
-            say(&format!("  {} of {kills} leaders killed", kill + 1));
-            told = Instant::now();
+        took.push(group.kill_leader().await?);
+        if last_report.elapsed() > Duration::from_secs(30) {
+            print_line(&format!("  {} of {kills} leaders killed", kill + 1));
+            last_report = Instant::now();
         }
     }
     took.sort_unstable();

@@ -30,12 +30,12 @@ pub(crate) const VALUE: usize = 100;
 pub(crate) const WRITERS: usize = 512;
 
 /// The timeout of a write while the leader may be down.
-const AGAIN: Duration = Duration::from_millis(300);
+const RETRY_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A node of a replicated log.
 pub(crate) trait Replica: Send + Sync + 'static {
     /// Whether it is the leader, so that its writes need no forwarding.
-    fn leads(&self) -> impl Future<Output = bool> + Send;
+    fn is_leader(&self) -> impl Future<Output = bool> + Send;
 
     /// Writes [`VALUE`] bytes for one writer, and waits until a majority has stored them as durably as the log is
     /// configured to.
@@ -60,11 +60,11 @@ pub(crate) struct Burst {
 }
 
 impl Burst {
-    fn of(mut each: Vec<u64>, took: Duration) -> Self {
-        each.sort_unstable();
-        let at = |share: usize| each.get(each.len() * share / 1_000).copied().unwrap_or_default();
+    fn from_latencies(mut latencies: Vec<u64>, took: Duration) -> Self {
+        latencies.sort_unstable();
+        let at = |share: usize| latencies.get(latencies.len() * share / 1_000).copied().unwrap_or_default();
         let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        Self { count: each.len() as u64, micros, p50: at(500), p99: at(990), p999: at(999) }
+        Self { count: latencies.len() as u64, micros, p50: at(500), p99: at(990), p999: at(999) }
     }
 }
 
@@ -96,7 +96,7 @@ pub(crate) async fn serve<R: Replica>(replica: R) -> Result<()> {
     while let Some(line) = lines.next_line().await? {
         let words: Vec<&str> = line.split(' ').collect();
         let answer = match words[..] {
-            ["leads"] => u8::from(replica.leads().await).to_string(),
+            ["leads"] => u8::from(replica.is_leader().await).to_string(),
             ["once"] => once(&*replica).await,
             ["write", writers, millis, rate] => {
                 let span = Duration::from_millis(millis.parse()?);
@@ -116,7 +116,7 @@ pub(crate) async fn serve<R: Replica>(replica: R) -> Result<()> {
 
 /// Retries a write after a fixed timeout, regardless of the log's own timeouts, until it succeeds.
 async fn once<R: Replica>(replica: &R) -> String {
-    while !matches!(timeout(AGAIN, replica.write(0)).await, Ok(Ok(()))) {
+    while !matches!(timeout(RETRY_TIMEOUT, replica.write(0)).await, Ok(Ok(()))) {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     "1".to_owned()
@@ -132,27 +132,28 @@ async fn write<R: Replica>(replica: &Arc<R>, writers: usize, span: Duration, rat
     for writer in 0..writers {
         let replica = Arc::clone(replica);
         tasks.spawn(async move {
-            let (mut each, mut times) = (Vec::new(), pause.map(|pause| turns(began, writer, writers, pause)));
+            let (mut latencies, mut times) =
+                (Vec::new(), pause.map(|pause| schedule(began, writer, writers, pause)));
             while began.elapsed() < span {
                 if let Some(times) = &mut times {
                     times.tick().await;
                 }
                 let since = Instant::now();
-                replica.write(writer).await.with_context(|| format!("after {} writes", each.len()))?;
-                each.push(u64::try_from(since.elapsed().as_micros())?);
+                replica.write(writer).await.with_context(|| format!("after {} writes", latencies.len()))?;
+                latencies.push(u64::try_from(since.elapsed().as_micros())?);
             }
-            Ok::<_, anyhow::Error>(each)
+            Ok::<_, anyhow::Error>(latencies)
         });
     }
     let mut all = Vec::new();
-    while let Some(each) = tasks.join_next().await {
-        all.append(&mut each??);
+    while let Some(latencies) = tasks.join_next().await {
+        all.append(&mut latencies??);
     }
-    Ok(Burst::of(all, began.elapsed()))
+    Ok(Burst::from_latencies(all, began.elapsed()))
 }
 
 /// Returns the schedule of one writer, which writes once per `pause`. The writers are staggered evenly.
-fn turns(began: Instant, writer: usize, writers: usize, pause: Duration) -> Interval {
+fn schedule(began: Instant, writer: usize, writers: usize, pause: Duration) -> Interval {
     let share = writer as f64 / writers as f64;
     tokio::time::interval_at((began + pause.mul_f64(share)).into(), pause)
 }

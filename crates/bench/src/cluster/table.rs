@@ -7,18 +7,18 @@ use std::{
 
 use super::{
     STEADY, WRITERS,
-    front::Front,
-    group::Kept,
+    group::LogStorage,
+    refresh::RefreshRates,
     replica::{Burst, VALUE},
 };
 use crate::{process, table::count};
 
 /// The results of one run.
 #[derive(Debug, Default)]
-pub(crate) struct Findings {
+pub(crate) struct Results {
     /// The first is the one that the others are compared with.
-    pub(crate) logs: Vec<Logged>,
-    pub(crate) front: Option<Front>,
+    pub(crate) logs: Vec<LogResults>,
+    pub(crate) refresh_rates: Option<RefreshRates>,
     /// The duration of one fsync.
     pub(crate) sync: Duration,
     /// Other disks, each with the duration of one fsync.
@@ -29,12 +29,12 @@ pub(crate) struct Findings {
 
 /// The results for one log.
 #[derive(Debug, Default)]
-pub(crate) struct Logged {
+pub(crate) struct LogResults {
     name: String,
-    pub(crate) rates: Vec<(Kept, usize, Rate)>,
+    pub(crate) rates: Vec<(LogStorage, usize, Rate)>,
     /// The result of 64 writers limited to [`STEADY`], synced to disk.
     pub(crate) steady: Option<Rate>,
-    /// For each of [`Findings::disks`]: 64 writers unthrottled, and limited to [`STEADY`].
+    /// For each of [`Results::disks`]: 64 writers unthrottled, and limited to [`STEADY`].
     pub(crate) disks: Vec<(Rate, Rate)>,
     /// Failover times in ascending order.
     pub(crate) failovers: Vec<Duration>,
@@ -56,25 +56,25 @@ impl Rate {
     }
 
     /// Formats the throughput and latencies.
-    pub(crate) fn told(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let Burst { p50, p99, p999, .. } = self.burst;
         format!("{} ({} / {} / {})", count(self.per_second()), millis(p50), millis(p99), millis(p999))
     }
 }
 
-impl Logged {
+impl LogResults {
     /// Creates empty results for the named log.
     pub(crate) fn new(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
     }
 
-    fn rate(&self, kept: Kept, writers: usize) -> Option<&Rate> {
-        let found = self.rates.iter().find(|(of, count, _)| (*of, *count) == (kept, writers));
+    fn rate(&self, storage: LogStorage, writers: usize) -> Option<&Rate> {
+        let found = self.rates.iter().find(|(of, count, _)| (*of, *count) == (storage, writers));
         found.map(|(_, _, rate)| rate)
     }
 
     fn cpu(&self) -> Option<String> {
-        let rate = self.rate(Kept::Disk, 64)?;
+        let rate = self.rate(LogStorage::Disk, 64)?;
         Some(format!("{:.2} s", rate.cpu * 10_000.0 / rate.burst.count as f64))
     }
 
@@ -84,12 +84,12 @@ impl Logged {
         let (Some(median), Some(most), Some(last)) = (at(50), at(99), self.failovers.last()) else {
             return "–".to_owned();
         };
-        let told = [median, most, last].map(|took| count(took.as_secs_f64() * 1e3)).join(" / ");
-        format!("{told} ms ({} kills)", self.failovers.len())
+        let times = [median, most, last].map(|took| count(took.as_secs_f64() * 1e3)).join(" / ");
+        format!("{times} ms ({} kills)", self.failovers.len())
     }
 }
 
-impl Findings {
+impl Results {
     /// Formats the results as Markdown.
     ///
     /// # Errors
@@ -101,45 +101,45 @@ impl Findings {
         let heads = others.iter().fold(String::new(), |heads, log| heads + " " + &log.name + " |");
         writeln!(text, "| Three nodes with TLS | {first} |{heads}")?;
         writeln!(text, "|---|---:|{}", "---:|".repeat(others.len()))?;
-        let mut row = |what: &str, cell: &dyn Fn(&Logged) -> Option<String>| {
+        let mut row = |what: &str, cell: &dyn Fn(&LogResults) -> Option<String>| {
             let cells = self.logs.iter().map(|log| cell(log).unwrap_or_else(|| "–".to_owned()));
             let cells = cells.fold(String::new(), |cells, cell| cells + " " + &cell + " |");
             writeln!(text, "| {what} |{cells}")
         };
-        for (kept, what) in [
-            (Kept::Disk, "fsynced to disk"),
-            (Kept::Memory, "log files on tmpfs"),
-            (Kept::Process, "no log files"),
+        for (storage, what) in [
+            (LogStorage::Disk, "fsynced to disk"),
+            (LogStorage::Memory, "log files on tmpfs"),
+            (LogStorage::Process, "no log files"),
         ] {
             for writers in WRITERS {
                 let plural = if writers == 1 { "" } else { "s" };
                 let what = format!("commands/s, {what}, {writers} writer{plural} (p50 / p99 / p99.9)");
-                row(&what, &|log| log.rate(kept, writers).map(Rate::told))?;
+                row(&what, &|log| log.rate(storage, writers).map(Rate::summary))?;
             }
         }
         let held = format!(
             "commands/s, fsynced to disk, 64 writers limited to {} (p50 / p99 / p99.9)",
             count(STEADY.into())
         );
-        row(&held, &|log| log.steady.map(|rate| rate.told()))?;
+        row(&held, &|log| log.steady.map(|rate| rate.summary()))?;
         for (at, (name, sync)) in self.disks.iter().enumerate() {
-            let on = |log: &Logged| log.disks.get(at).copied();
+            let on = |log: &LogResults| log.disks.get(at).copied();
             let what = format!("commands/s, fsynced to {name} (one fsync: {}), 64 writers", took(*sync));
-            row(&what, &|log| on(log).map(|(most, _)| most.told()))?;
+            row(&what, &|log| on(log).map(|(most, _)| most.summary()))?;
             let held =
                 format!("commands/s, fsynced to {name}, 64 writers limited to {}", count(STEADY.into()));
-            row(&held, &|log| on(log).map(|(_, steady)| steady.told()))?;
+            row(&held, &|log| on(log).map(|(_, steady)| steady.summary()))?;
         }
-        row("CPU time of all nodes per 10,000 fsynced commands, 64 writers", &Logged::cpu)?;
+        row("CPU time of all nodes per 10,000 fsynced commands, 64 writers", &LogResults::cpu)?;
         let killed = "failover: leader killed to next command (p50 / p99 / max)";
         row(killed, &|log| Some(log.failover()))?;
-        let bytes = |log: &Logged| {
+        let bytes = |log: &LogResults| {
             log.bytes.map(|(own, all)| format!("{} accounted, {} resident", count(own), count(all)))
         };
         row("bytes per session with two clients, on the leader", &bytes)?;
-        if let Some(front) = &self.front {
+        if let Some(refresh_rates) = &self.refresh_rates {
             let rest = " |".repeat(others.len());
-            for (what, rate) in front.rows() {
+            for (what, rate) in refresh_rates.rows() {
                 let (all, cpu) = (count(rate.per_second), count(rate.per_cpu_second));
                 writeln!(text, "| {what} | {all} ({cpu} per CPU-second) |{rest}")?;
             }
@@ -168,24 +168,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_and_failovers_are_told_with_what_seldom_happens() {
+    fn rates_and_failovers_include_tail_percentiles() {
         let burst = Burst { count: 60_000, micros: 3_000_000, p50: 1_234, p99: 2_900, p999: 31_400 };
         let rate = Rate { burst, cpu: 3.0 };
         let failovers = (1..=100).map(|at| Duration::from_millis(at * 10)).collect();
-        let logged = Logged { failovers, rates: vec![(Kept::Disk, 64, rate)], ..Logged::new("it") };
+        let log_results =
+            LogResults { failovers, rates: vec![(LogStorage::Disk, 64, rate)], ..LogResults::new("it") };
 
-        assert_eq!(rate.told(), "20,000 (1.23 ms / 2.90 ms / 31 ms)");
-        assert_eq!(logged.failover(), "510 / 1,000 / 1,000 ms (100 kills)");
-        assert_eq!(logged.cpu().as_deref(), Some("0.50 s"));
-        assert_eq!(Logged::new("none").failover(), "–");
+        assert_eq!(rate.summary(), "20,000 (1.23 ms / 2.90 ms / 31 ms)");
+        assert_eq!(log_results.failover(), "510 / 1,000 / 1,000 ms (100 kills)");
+        assert_eq!(log_results.cpu().as_deref(), Some("0.50 s"));
+        assert_eq!(LogResults::new("none").failover(), "–");
     }
 
     #[test]
     fn each_log_has_a_column() {
-        let mut logs = vec![Logged::new("one"), Logged::new("two")];
+        let mut logs = vec![LogResults::new("one"), LogResults::new("two")];
         logs[1].disks.push((Rate::default(), Rate::default()));
         let disks = vec![("another disk".to_owned(), Duration::from_micros(160))];
-        let text = Findings { logs, disks, ..Findings::default() }.markdown().expect("text");
+        let text = Results { logs, disks, ..Results::default() }.markdown().expect("text");
 
         assert!(text.starts_with("| Three nodes with TLS | one | two |\n|---|---:|---:|\n"), "{text}");
         assert!(text.contains("64 writers (p50 / p99 / p99.9) | – | – |"), "{text}");

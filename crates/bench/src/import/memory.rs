@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::{process, say};
+use crate::{print_line, process};
 
 /// The interval at which the kernel's high-water mark is read. A peak within the last interval would be missed.
 const POLL: Duration = Duration::from_millis(20);
@@ -44,7 +44,7 @@ pub(super) fn measure(
         let is_whole = words.starts_with("export") || output.contains(&format!(" {users} users"));
         ensure!(status.success() && is_whole, "{words} failed: {output}");
         let (mib, seconds) = (peak / f64::from(1 << 20), began.elapsed().as_secs_f64());
-        say(&format!("  {words}: {users} users, peak {mib:.1} MiB, {seconds:.0} s"));
+        print_line(&format!("  {words}: {users} users, peak {mib:.1} MiB, {seconds:.0} s"));
     }
     Ok(())
 }

@@ -5,7 +5,7 @@
 //! no secrets: handles and codes are SHA-256 hashes. Variants may only be appended to the enum.
 
 mod attempt;
-mod notice;
+mod notification;
 mod once;
 mod outcome;
 mod pending;
@@ -17,7 +17,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     attempt::{Attempt, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures},
-    notice::{EndUser, EndWithNotice, NewNotice, Notice, NoticeTo, Settled},
+    notification::{
+        EndAndNotify, EndUser, LogoutNotification, NewNotification, NotificationTargets, Settled,
+    },
     once::{AfterStep, OnceKey, OnceKind, TakeStep},
     outcome::{Outcome, Redemption, Rotation},
     pending::{
@@ -227,21 +229,21 @@ pub enum Command {
         client: ClientUuid,
     },
     /// Ends a user session or one client session, and queues a logout notification for the clients that want one.
-    EndWithNotice(EndWithNotice),
+    EndAndNotify(EndAndNotify),
     /// Queues logout notifications for sessions that were ended by other means.
     Notify {
         /// The notifications.
-        notices: Vec<NewNotice>,
+        notifications: Vec<NewNotification>,
     },
     /// Leases due logout notifications for delivery. No other caller gets them until the lease expires.
-    TakeNotices {
+    TakeNotifications {
         /// The maximum number of notifications.
         max: u32,
         /// The duration of the lease.
         lifespan: DurationMs,
     },
     /// Records the delivery results of logout notifications.
-    SettleNotices {
+    SettleNotifications {
         /// Notification IDs with their results.
         settled: Vec<(u64, Settled)>,
     },
@@ -298,7 +300,7 @@ pub enum Command {
     },
     /// [`Command::AttachClient`] for a client that exchanged a token of the given client. Records it as a
     /// token-exchange client of that client.
-    AttachHeir(AttachClient, ClientUuid),
+    AttachExchangeClient(AttachClient, ClientUuid),
     /// Revokes a token and removes its client's token-exchange clients from the online session. Returns `Done`, or
     /// `NoSession` for a refresh token whose client session had already ended.
     RevokeGrant(RevokeGrant),
@@ -308,7 +310,7 @@ pub enum Command {
         /// Session IDs and kinds, without duplicates; at most 256.
         sessions: Vec<(String, Kind)>,
         /// The clients to notify.
-        notify: NoticeTo,
+        notify: NotificationTargets,
     },
     /// Atomically runs [`Command::SignIn`] and approves the device with this user code in that session. Returns
     /// `Decided(false)` if no such request is pending.

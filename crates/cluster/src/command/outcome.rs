@@ -3,7 +3,7 @@
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
-use super::{Attempt, LeaseState, Loading, Lockout, Notice, Polled};
+use super::{Attempt, LeaseState, Loading, Lockout, LogoutNotification, Polled};
 use crate::{
     row::RowKey,
     session::{Notes, UserSession},
@@ -72,7 +72,7 @@ pub enum Outcome {
     /// `PollDevice`.
     Polled(Polled),
     /// `TakeNotifications`: the notifications to deliver.
-    Notices(Vec<Notice>),
+    Notifications(Vec<LogoutNotification>),
     /// `TakeLease`: the current lease on the job.
     Lease(LeaseState),
 }

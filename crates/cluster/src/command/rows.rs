@@ -73,11 +73,11 @@ pub enum Loading {
     /// The session is now in memory, or its absence is recorded.
     Loaded,
     /// It was in memory already.
-    Stands,
+    AlreadyLoaded,
     /// It has ended and is permanently absent.
     Ended,
     /// It has expired or a fence ended it, and it is permanently absent.
-    Over,
+    Expired,
     /// Something in its slot was ended or evicted after the database was read: read again.
     Refused,
     /// The state is at capacity; evict first.

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 /// The time for which an address stays proposed after DNS stops returning it.
 const STALE: Duration = Duration::from_mins(10);
 /// The maximum number of proposed addresses, so that a wrong name cannot cause unbounded connections.
-const MOST: usize = 64;
+const MAX_ADDRESSES: usize = 64;
 
 /// The method for finding other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,7 +86,7 @@ impl Finder {
         // The newest first: they are the likeliest to answer.
         let mut addresses: Vec<_> = found.iter().map(|(address, seen)| (*seen, address.clone())).collect();
         addresses.sort_by(|a, b| b.0.cmp(&a.0).then_with(|| a.1.cmp(&b.1)));
-        addresses.truncate(MOST);
+        addresses.truncate(MAX_ADDRESSES);
         addresses.into_iter().map(|(_, address)| address).collect()
     }
 }

@@ -14,9 +14,9 @@ use crate::{
     command::Outcome,
     engine::{
         frame::damaged,
-        growth::Growth,
+        growth::LogGrowth,
         serve::entries,
-        snapshot::{Head, SnapshotFile, Snapshots},
+        snapshot::{Header, SnapshotFile, Snapshots},
         types::{LogId, Payload, Reply, Snapshot, SnapshotMeta, StoredMembership, Types},
     },
     machine::image::Image,
@@ -24,14 +24,14 @@ use crate::{
 };
 
 /// The maximum number of entries applied before waiters are woken.
-const AT_ONCE: usize = 64;
+const APPLY_BATCH: usize = 64;
 
 /// Applies entries to the shared state.
 #[derive(Debug)]
 pub(crate) struct Applier {
     shared: Arc<Shared>,
     snapshots: Snapshots,
-    growth: Arc<Growth>,
+    growth: Arc<LogGrowth>,
     applied: Option<LogId>,
     members: StoredMembership,
     /// Publishes the number of applied entries.
@@ -43,7 +43,7 @@ impl Applier {
     pub(crate) fn new(
         shared: Arc<Shared>,
         snapshots: Snapshots,
-        growth: Arc<Growth>,
+        growth: Arc<LogGrowth>,
         meta: SnapshotMeta,
     ) -> Self {
         let SnapshotMeta { last_log_id: applied, last_membership: members } = meta;
@@ -93,7 +93,7 @@ impl RaftStateMachine<Types> for Applier {
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
         // Wake waiters once per batch of ready entries.
-        let mut ready = entries.ready_chunks(AT_ONCE);
+        let mut ready = entries.ready_chunks(APPLY_BATCH);
         while let Some(entries) = ready.next().await {
             let mut answers = Vec::with_capacity(entries.len());
             let applied = entries.into_iter().try_for_each(|entry| {
@@ -121,7 +121,7 @@ impl RaftStateMachine<Types> for Applier {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, file: SnapshotFile) -> io::Result<()> {
         let snapshots = self.snapshots.clone();
         let (head, state) = blocking(move || snapshots.adopt(&file)?.load()).await?;
-        if head != Head::of(meta) {
+        if head != Header::of(meta) {
             return Err(damaged("the snapshot does not match its announced metadata"));
         }
         self.shared.install(state);
@@ -152,8 +152,9 @@ impl RaftSnapshotBuilder<Types> for Builder {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let image = self.image.take().ok_or_else(|| io::Error::other("a snapshot builder can be used only once"))?;
-        let (snapshots, head) = (self.snapshots.clone(), Head::of(&self.meta));
+        let image =
+            self.image.take().ok_or_else(|| io::Error::other("a snapshot builder can be used only once"))?;
+        let (snapshots, head) = (self.snapshots.clone(), Header::of(&self.meta));
         let snapshot = blocking(move || snapshots.save(&head, image)).await?;
         Ok(Snapshot { meta: self.meta.clone(), snapshot })
     }

@@ -8,16 +8,19 @@ use openraft::raft::{
 };
 
 use super::types::{LogEntry, Types};
-use crate::net::wire::{Append, AppendResult, Ballot, Transfer, Transferred, Voted, Word};
+use crate::net::wire::{Append, AppendResult, Ballot, ContactStamp, Transfer, Transferred, Voted};
 
 /// Converts an `AppendEntries` request to its wire form, with the leader's contact stamp if there is one.
-pub(crate) fn append(rpc: &AppendEntriesRequest<Types>, word: Option<Word>) -> io::Result<Append> {
+pub(crate) fn append(
+    rpc: &AppendEntriesRequest<Types>,
+    leader_contact: Option<ContactStamp>,
+) -> io::Result<Append> {
     Ok(Append {
         vote: (&rpc.vote).into(),
         previous: rpc.prev_log_id.as_ref().map(Into::into),
         entries: rpc.entries.iter().map(TryInto::try_into).collect::<io::Result<_>>()?,
         commit: rpc.leader_commit.as_ref().map(Into::into),
-        word,
+        leader_contact,
     })
 }
 

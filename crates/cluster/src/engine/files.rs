@@ -8,7 +8,7 @@ use std::{
 use crate::{
     Error,
     engine::{
-        identity::Identity,
+        identity::DiskIdentity,
         log_store::LogStore,
         snapshot::{Snapshots, make_dir},
         types::SnapshotMeta,
@@ -17,8 +17,8 @@ use crate::{
 };
 
 /// The contents of a data folder.
-pub(crate) struct Opened {
-    pub(crate) identity: Identity,
+pub(crate) struct DataFolder {
+    pub(crate) identity: DiskIdentity,
     pub(crate) snapshots: Snapshots,
     pub(crate) log: LogStore,
     pub(crate) meta: SnapshotMeta,
@@ -28,18 +28,18 @@ pub(crate) struct Opened {
 }
 
 /// Opens a folder off the async threads.
-pub(crate) async fn open(dir: PathBuf) -> Result<Opened, Error> {
+pub(crate) async fn open(dir: PathBuf) -> Result<DataFolder, Error> {
     let opened = tokio::task::spawn_blocking(move || open_blocking(&dir)).await;
     opened.map_err(|error| Error::Storage(io::Error::other(error)))?
 }
 
-fn open_blocking(dir: &Path) -> Result<Opened, Error> {
+fn open_blocking(dir: &Path) -> Result<DataFolder, Error> {
     let (log_dir, snapshot_dir) = (dir.join("log"), dir.join("snapshot"));
     for dir in [dir, &log_dir, &snapshot_dir] {
         make_dir(dir).map_err(Error::Storage)?;
     }
     let lock = LogStore::lock(&log_dir).map_err(Error::Storage)?;
-    let identity = Identity::next(dir).map_err(|error| of_file(&dir.join("identity"), error))?;
+    let identity = DiskIdentity::next(dir).map_err(|error| of_file(&dir.join("identity"), error))?;
     let snapshots = Snapshots::new(snapshot_dir.clone());
     let (meta, state) = match snapshots.current() {
         Some(file) => {
@@ -50,7 +50,8 @@ fn open_blocking(dir: &Path) -> Result<Opened, Error> {
     };
     let log = LogStore::open(&log_dir, lock).map_err(|error| of_file(&log_dir, error))?;
     if identity.is_formed && log.is_empty() {
-        let what = "the log is missing; a node must not continue under an id whose votes and entries are lost";
+        let what =
+            "the log is missing; a node must not continue under an id whose votes and entries are lost";
         return Err(Error::Damaged { path: log_dir, what: what.to_owned() });
     }
     if log.purged() > meta.last_log_id {
@@ -59,7 +60,7 @@ fn open_blocking(dir: &Path) -> Result<Opened, Error> {
     }
     identity.save(dir).map_err(Error::Storage)?;
     let skips = Skips::load(dir).map_err(Error::Storage)?;
-    Ok(Opened { identity, snapshots, log, meta, state, skips })
+    Ok(DataFolder { identity, snapshots, log, meta, state, skips })
 }
 
 /// Maps an I/O error, distinguishing corruption from a disk failure.

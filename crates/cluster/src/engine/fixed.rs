@@ -4,20 +4,20 @@ use futures::{FutureExt, future, future::BoxFuture};
 
 use crate::{
     NetworkSettings,
-    engine::{identity::Identity, serve::Gate},
+    engine::{identity::DiskIdentity, serve::Admission},
     net::Formation,
-    net::wire::{ClusterVersion, Hello, Refusal},
+    net::wire::{ClusterVersion, Hello, Rejection},
     time::wall_us,
     versions,
 };
 
 /// Admits every authenticated peer.
 #[derive(Debug)]
-pub(crate) struct FixedGate(Hello);
+pub(crate) struct FixedAdmission(Hello);
 
-impl FixedGate {
+impl FixedAdmission {
     /// Creates the admission check for this node.
-    pub(crate) fn new(network: &NetworkSettings, identity: &Identity) -> Self {
+    pub(crate) fn new(network: &NetworkSettings, identity: &DiskIdentity) -> Self {
         let id = match network.formation {
             Formation::Fixed { id, .. } => Some(id),
             Formation::Founded(_) => None,
@@ -38,16 +38,16 @@ impl FixedGate {
     }
 }
 
-impl Gate for FixedGate {
+impl Admission for FixedAdmission {
     fn hello(&self) -> Hello {
         Hello { clock: wall_us() / 1_000, ..self.0.clone() }
     }
 
-    fn admit(&self, _: &Hello) -> Result<(), Refusal> {
+    fn admit(&self, _: &Hello) -> Result<(), Rejection> {
         Ok(())
     }
 
-    fn place(&self, _: u64) -> Option<String> {
+    fn discovered_address(&self, _: u64) -> Option<String> {
         None
     }
 

@@ -7,31 +7,31 @@ use tokio::sync::oneshot;
 
 use crate::{
     engine::types::Types,
-    lab::{self, Plant},
+    test_hooks::{self, InjectedBug},
 };
 
 /// The receiver to notify when a write is on disk.
-pub(crate) enum Flushed {
+pub(crate) enum FlushCallback {
     /// openraft's callback for appended entries, with the time of submission.
     Entries(IOFlushed<Types>, Instant),
     /// A waiting task.
     Waiter(oneshot::Sender<io::Result<()>>),
     /// No receiver.
-    Nobody,
+    Discard,
 }
 
-impl Flushed {
+impl FlushCallback {
     /// Wraps openraft's callback for entries that are submitted now.
     pub(crate) fn entries(flushed: IOFlushed<Types>) -> Self {
-        if lab::is_planted(Plant::AckBeforeFsync) {
+        if test_hooks::is_injected(InjectedBug::AckBeforeFsync) {
             flushed.io_completed(Ok(()));
-            return Self::Nobody;
+            return Self::Discard;
         }
         Self::Entries(flushed, Instant::now())
     }
 }
 
-impl Flushed {
+impl FlushCallback {
     /// Reports the result of the write.
     pub(crate) fn send(self, result: io::Result<()>) {
         match self {
@@ -41,7 +41,7 @@ impl Flushed {
             }
             // The waiter may be gone; the write is unaffected.
             Self::Waiter(waiter) => drop(waiter.send(result)),
-            Self::Nobody => {}
+            Self::Discard => {}
         }
     }
 }

@@ -8,7 +8,7 @@ use tokio::{
 };
 
 use crate::{
-    engine::proposer::{Lead, Who},
+    engine::proposer::{LeaderInfo, LeaderLocation},
     net::{
         Lane, Net,
         wire::{Proposed, Request, Response},
@@ -20,7 +20,7 @@ const BATCH: usize = 512;
 /// The maximum size of a batch in bytes, unless a single entry is larger.
 const BATCH_BYTES: usize = 512 << 10;
 /// The maximum number of batches in flight. Entries that arrive meanwhile make the next batches larger.
-const UNDER_WAY: usize = 16;
+const MAX_IN_FLIGHT: usize = 16;
 
 /// The queue of entries to forward. Its length is bounded by the number of commands in flight.
 #[derive(Debug)]
@@ -43,9 +43,9 @@ impl Drop for Forwarder {
 
 impl Forwarder {
     /// Starts forwarding to the current leader.
-    pub(crate) fn start(net: Net, lead: watch::Receiver<Lead>, patience: std::time::Duration) -> Self {
+    pub(crate) fn start(net: Net, lead: watch::Receiver<LeaderInfo>, deadline: std::time::Duration) -> Self {
         let (waiting, queue) = mpsc::unbounded_channel();
-        let task = tokio::spawn(run(queue, net, lead, patience)).abort_handle();
+        let task = tokio::spawn(run(queue, net, lead, deadline)).abort_handle();
         Self { waiting, task }
     }
 
@@ -60,10 +60,10 @@ impl Forwarder {
 async fn run(
     mut queue: mpsc::UnboundedReceiver<Item>,
     net: Net,
-    lead: watch::Receiver<Lead>,
-    patience: std::time::Duration,
+    lead: watch::Receiver<LeaderInfo>,
+    deadline: std::time::Duration,
 ) {
-    let under_way = Arc::new(Semaphore::new(UNDER_WAY));
+    let under_way = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
     let mut held_over = None;
     loop {
         let Some(first) = (match held_over.take() {
@@ -75,11 +75,11 @@ async fn run(
         let Ok(permit) = Arc::clone(&under_way).acquire_owned().await else { return };
         let (batch, left) = gather(first, &mut queue);
         held_over = left;
-        let Who::At(leader) = lead.borrow().who.clone() else { continue };
+        let LeaderLocation::Remote(leader) = lead.borrow().location.clone() else { continue };
         let (entries, answers): (Vec<_>, _) = batch.into_iter().map(|item| (item.entry, item.answer)).unzip();
         metrics::counter!("keyraft_cluster_forwarded_total").increment(entries.len() as u64);
-        let call = net.call(&leader, Lane::Raft, &Request::Propose(entries), patience);
-        tokio::spawn(hand_out(call, answers, permit));
+        let call = net.call(&leader, Lane::Raft, &Request::Propose(entries), deadline);
+        tokio::spawn(dispatch_results(call, answers, permit));
     }
 }
 
@@ -101,7 +101,7 @@ fn gather(first: Item, queue: &mut mpsc::UnboundedReceiver<Item>) -> (Vec<Item>,
     (batch, None)
 }
 
-async fn hand_out(
+async fn dispatch_results(
     call: impl Future<Output = Result<Response, crate::net::CallError>>,
     answers: Vec<oneshot::Sender<Proposed>>,
     permit: OwnedSemaphorePermit,

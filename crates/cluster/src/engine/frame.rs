@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_flipped_bit_is_damage_and_every_cut_is_an_end() {
+    fn bit_flips_are_corruption_and_truncation_is_end_of_file() {
         let mut frame = Vec::new();
         write(&mut frame, b"payload").unwrap();
 
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_format_is_refused_by_name() {
+    fn newer_format_is_rejected_with_its_version() {
         let error = decode::<u8>(&[FORMAT + 1, 0]).unwrap_err().to_string();
 
         assert!(error.contains("format 3"), "{error}");

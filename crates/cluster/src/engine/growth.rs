@@ -6,14 +6,14 @@ use tokio::sync::Notify;
 
 /// The log's growth since the last snapshot, which triggers the next one.
 #[derive(Debug, Default)]
-pub(crate) struct Growth {
+pub(crate) struct LogGrowth {
     /// Bytes written since the last snapshot started.
     unsaved: AtomicU64,
     /// Notified on every write.
     grown: Notify,
 }
 
-impl Growth {
+impl LogGrowth {
     /// Resets the counter when a snapshot starts.
     pub(crate) fn begin_snapshot(&self) {
         self.unsaved.store(0, Ordering::Relaxed);

@@ -17,7 +17,7 @@ use crate::{
 /// The interval between checks for due work.
 const TICK: Duration = Duration::from_millis(500);
 /// The delay before a snapshot is triggered again.
-const AGAIN: Duration = Duration::from_millis(200);
+const SNAPSHOT_RETRY: Duration = Duration::from_millis(200);
 /// The interval between metric updates.
 const PUBLISH: Duration = Duration::from_secs(5);
 
@@ -91,7 +91,7 @@ pub(crate) async fn make_snapshot(proposer: &Proposer) -> Result<(), Error> {
             }
             Ok(())
         };
-        if let Ok(made) = timeout(AGAIN, is_made).await {
+        if let Ok(made) = timeout(SNAPSHOT_RETRY, is_made).await {
             return made;
         }
     }

@@ -19,20 +19,20 @@ const NAME: &str = "identity";
 
 /// The identity of a data folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Identity {
+pub(crate) struct DiskIdentity {
     /// A random value, generated when the folder is created.
     pub(crate) incarnation: [u8; 16],
     /// The number of starts, including this one.
     pub(crate) boot: u64,
     /// Its identity in a group, which never changes once assigned.
-    pub(crate) seat: Option<Seat>,
+    pub(crate) member_identity: Option<MemberIdentity>,
     /// Whether it has participated in the group, in which case a log must exist.
     pub(crate) is_formed: bool,
 }
 
 /// The identity of a member within a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Seat {
+pub(crate) struct MemberIdentity {
     /// The cluster's name; empty for a standalone node without a network.
     pub(crate) cluster: String,
     /// The group's epoch, from 1.
@@ -43,19 +43,21 @@ pub(crate) struct Seat {
     pub(crate) founders: BTreeMap<u64, Member>,
 }
 
-impl Seat {
+impl MemberIdentity {
     /// Returns the identity of a standalone node.
     pub(crate) fn alone() -> Self {
         Self { cluster: String::new(), epoch: 1, id: 1, founders: BTreeMap::new() }
     }
 }
 
-impl Identity {
+impl DiskIdentity {
     /// Reads or creates the identity and increments the boot counter, without saving it. Blocking.
     pub(crate) fn next(dir: &Path) -> io::Result<Self> {
         match Self::read(dir)? {
             Some(identity) => Ok(Self { boot: identity.boot + 1, ..identity }),
-            None => Ok(Self { incarnation: rand::random(), boot: 1, seat: None, is_formed: false }),
+            None => {
+                Ok(Self { incarnation: rand::random(), boot: 1, member_identity: None, is_formed: false })
+            }
         }
     }
 

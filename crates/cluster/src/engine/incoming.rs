@@ -34,7 +34,7 @@ pub(crate) enum Step {
     /// The response to send.
     Answer(Received),
     /// All chunks have arrived and the file is valid.
-    Whole(SnapshotFile),
+    Complete(SnapshotFile),
 }
 
 impl Incoming {
@@ -85,7 +85,7 @@ impl Transfer {
         self.file.sync_all()?;
         let file = SnapshotFile(path);
         file.check()?;
-        Ok(Step::Whole(file))
+        Ok(Step::Complete(file))
     }
 }
 
@@ -103,12 +103,12 @@ mod tests {
     fn answer(step: Step) -> Received {
         match step {
             Step::Answer(received) => received,
-            Step::Whole(_) => panic!("whole"),
+            Step::Complete(_) => panic!("whole"),
         }
     }
 
     #[tokio::test]
-    async fn pieces_come_in_order_and_damage_is_never_kept() {
+    async fn snapshot_chunks_must_be_in_order_and_corrupt_data_is_discarded() {
         let dir = std::env::temp_dir().join(format!("keyraft-incoming-{:032x}", rand::random::<u128>()));
         std::fs::create_dir_all(&dir).unwrap();
         let mut incoming = Incoming::new(&Snapshots::new(dir.clone()));

@@ -12,9 +12,9 @@ use std::{
 use crate::engine::{
     frame::damaged,
     layout::{Checkpoint, Entry, LogId, Record, Vote},
-    stored::{Place, Stored},
+    stored::{DiskEntries, RecordLocation},
     types,
-    wal::Written,
+    wal::WalRecord,
 };
 
 /// Bytes at the end of the log that stay in memory, whichever file they are in. Up-to-date followers and the state
@@ -26,9 +26,9 @@ const KEPT_BYTES: u64 = 1 << 20;
 pub(crate) struct Index {
     vote: Option<Vote>,
     purged: Option<LogId>,
-    stored: Stored,
+    stored: DiskEntries,
     /// The entries after those in `stored`, without gaps.
-    entries: VecDeque<Held>,
+    entries: VecDeque<CachedEntry>,
     /// The last entry before the first remaining file, according to that file's checkpoint.
     before: Option<LogId>,
     has_records: bool,
@@ -36,10 +36,10 @@ pub(crate) struct Index {
 
 /// An entry in memory.
 #[derive(Clone, Debug)]
-struct Held {
+struct CachedEntry {
     entry: Entry,
     /// Its location on disk, if it is in a file.
-    place: Option<Place>,
+    location: Option<RecordLocation>,
 }
 
 impl Index {
@@ -57,38 +57,38 @@ impl Index {
     }
 
     fn last_id(&self) -> Option<LogId> {
-        let held = self.entries.back().map(|held| held.entry.id);
-        held.or_else(|| self.stored.last()).or_else(|| later(self.before, self.purged))
+        let cached = self.entries.back().map(|cached| cached.entry.id);
+        cached.or_else(|| self.stored.last()).or_else(|| later(self.before, self.purged))
     }
 
     /// Returns the entries of a range that are in memory.
     pub(crate) fn entries(&self, range: &impl RangeBounds<u64>) -> impl Iterator<Item = &Entry> {
-        let first = self.entries.front().map_or(0, |held| held.entry.id.index);
+        let first = self.entries.front().map_or(0, |cached| cached.entry.id.index);
         let offset = |index: u64| usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX);
         let (from, to) = ends(range);
         let (from, to) = (offset(from), offset(to).min(self.entries.len()));
-        self.entries.range(from.min(to)..to).map(|held| &held.entry)
+        self.entries.range(from.min(to)..to).map(|cached| &cached.entry)
     }
 
     /// Returns the indexes and locations of a range's entries that are only on disk. They precede those in memory.
-    pub(crate) fn stored(&self, range: &impl RangeBounds<u64>) -> Vec<(u64, Place)> {
+    pub(crate) fn stored(&self, range: &impl RangeBounds<u64>) -> Vec<(u64, RecordLocation)> {
         let (from, to) = ends(range);
         self.stored.between(from, to)
     }
 
     /// Drops the entries before a log offset from memory. They must be in closed files and known to be synced.
     pub(crate) fn release(&mut self, before: u64) {
-        while let Some(Held { entry, place: Some(place) }) = self.entries.front()
-            && place.end() <= before
+        while let Some(CachedEntry { entry, location: Some(location) }) = self.entries.front()
+            && location.end() <= before
         {
-            self.stored.push(entry.id, *place);
+            self.stored.push(entry.id, *location);
             self.entries.pop_front();
         }
     }
 
     /// Returns the index of the first entry.
     fn first(&self) -> Option<u64> {
-        self.stored.first().or_else(|| self.entries.front().map(|held| held.entry.id.index))
+        self.stored.first().or_else(|| self.entries.front().map(|cached| cached.entry.id.index))
     }
 
     /// Whether nothing was ever written.
@@ -106,7 +106,7 @@ impl Index {
             }
             Record::TruncateAfter(last) => {
                 let from = last.map_or(0, |last| last.index + 1);
-                while self.entries.back().is_some_and(|held| held.entry.id.index >= from) {
+                while self.entries.back().is_some_and(|cached| cached.entry.id.index >= from) {
                     self.entries.pop_back();
                 }
                 self.stored.truncate(from);
@@ -116,7 +116,7 @@ impl Index {
             Record::Purge(upto) => {
                 self.purged = Some(*upto);
                 self.stored.purge(upto.index);
-                while self.entries.front().is_some_and(|held| held.entry.id.index <= upto.index) {
+                while self.entries.front().is_some_and(|cached| cached.entry.id.index <= upto.index) {
                     self.entries.pop_front();
                 }
                 self.entries.shrink_to(2 * self.entries.len());
@@ -128,13 +128,13 @@ impl Index {
     }
 
     /// Appends the next entry together with its location on disk.
-    pub(crate) fn append(&mut self, entry: Entry, place: Option<Place>) -> io::Result<()> {
+    pub(crate) fn append(&mut self, entry: Entry, location: Option<RecordLocation>) -> io::Result<()> {
         let index = entry.id.index;
         // An empty log may start at any index: openraft starts at 0, and after a snapshot at the following index.
         if self.last_id().is_some_and(|last| last.index + 1 != index) {
             return Err(damaged(format!("entry {index} does not follow the one before it")));
         }
-        self.entries.push_back(Held { entry, place });
+        self.entries.push_back(CachedEntry { entry, location });
         Ok(())
     }
 
@@ -149,19 +149,19 @@ impl Index {
     }
 
     /// Applies a record read from disk.
-    pub(crate) fn replay(&mut self, written: Written, place: Place) -> io::Result<()> {
+    pub(crate) fn replay(&mut self, written: WalRecord, location: RecordLocation) -> io::Result<()> {
         match written {
-            Written::Change(Record::Append(entry)) => {
-                self.append(entry, Some(place))?;
-                self.release(releasable(place.start, place.file, place.file));
+            WalRecord::Change(Record::Append(entry)) => {
+                self.append(entry, Some(location))?;
+                self.release(releasable(location.start, location.file, location.file));
             }
-            Written::Change(record) => self.record(&record)?,
-            Written::Checkpoint(checkpoint) if self.has_records => {
+            WalRecord::Change(record) => self.record(&record)?,
+            WalRecord::Checkpoint(checkpoint) if self.has_records => {
                 if checkpoint != self.checkpoint() {
                     return Err(damaged("a log file does not start where the previous one ended"));
                 }
             }
-            Written::Checkpoint(checkpoint) => {
+            WalRecord::Checkpoint(checkpoint) => {
                 self.vote = checkpoint.vote;
                 self.purged = checkpoint.purged;
                 self.before = checkpoint.last.filter(|last| later(Some(*last), self.purged) != self.purged);

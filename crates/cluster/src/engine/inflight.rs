@@ -23,7 +23,7 @@ struct Numbers {
 /// One command in flight. Dropping it signals that the response arrived or is no longer awaited.
 #[derive(Debug)]
 pub(crate) struct Ticket<'a> {
-    of: &'a Inflight,
+    inflight: &'a Inflight,
     /// The command's sequence number.
     pub(crate) sequence: u64,
     /// The oldest sequence number in flight.
@@ -44,7 +44,7 @@ impl Inflight {
         numbers.next += 1;
         numbers.waiting.insert(sequence);
         let oldest = numbers.waiting.first().copied().unwrap_or(sequence);
-        Ok(Ticket { of: self, sequence, oldest })
+        Ok(Ticket { inflight: self, sequence, oldest })
     }
 
     fn lock(&self) -> MutexGuard<'_, Numbers> {
@@ -54,6 +54,6 @@ impl Inflight {
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        self.of.lock().waiting.remove(&self.sequence);
+        self.inflight.lock().waiting.remove(&self.sequence);
     }
 }

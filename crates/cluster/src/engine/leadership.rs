@@ -13,9 +13,9 @@ use tokio::sync::watch;
 use crate::{
     Member,
     engine::{
-        proposer::{Lead, Who},
+        leader_contact::LeaderContact,
+        proposer::{LeaderInfo, LeaderLocation},
         types::{Raft, Types},
-        word::Word,
     },
     net::{Net, Target},
     shared::Shared,
@@ -25,26 +25,32 @@ use crate::{
 pub(crate) fn follow(
     raft: &Raft,
     shared: Arc<Shared>,
-    word: Arc<Word>,
+    leader_contact: Arc<LeaderContact>,
     net: Net,
-    publish: watch::Sender<Lead>,
+    publish: watch::Sender<LeaderInfo>,
 ) -> impl Future<Output = ()> + Send + 'static + use<> {
     // Capture only the channel: a Raft handle in the task would keep a stopped engine alive.
     let metrics = raft.server_metrics();
-    async move { run(metrics, &shared, &word, &net, &publish).await }
+    async move { run(metrics, &shared, &leader_contact, &net, &publish).await }
 }
 
-async fn run(mut metrics: Metrics, shared: &Shared, word: &Word, net: &Net, publish: &watch::Sender<Lead>) {
+async fn run(
+    mut metrics: Metrics,
+    shared: &Shared,
+    leader_contact: &LeaderContact,
+    net: &Net,
+    publish: &watch::Sender<LeaderInfo>,
+) {
     let (mut begun, mut heard) = (None, false);
     let mut kept = BTreeMap::new();
     loop {
-        let seen = Seen::of(&metrics.borrow_watched());
+        let seen = ServerView::of(&metrics.borrow_watched());
         if seen.peers != kept {
             net.keep(&seen.peers);
             kept.clone_from(&seen.peers);
         }
         if seen.is_leader {
-            word.lead(seen.lead.term, &seen.voters);
+            leader_contact.lead(seen.lead.term, &seen.voters);
             if begun != Some(seen.lead.term) {
                 // Must precede every proposal of this term, so that the leader's time does not start from a stale base.
                 shared.begin_leadership(!heard);
@@ -52,16 +58,16 @@ async fn run(mut metrics: Metrics, shared: &Shared, word: &Word, net: &Net, publ
                 tracing::info!(term = seen.lead.term, "this node is now the leader");
             }
         } else {
-            word.follow();
+            leader_contact.follow();
         }
-        heard |= seen.is_leader || matches!(seen.lead.who, Who::At(_));
+        heard |= seen.is_leader || matches!(seen.lead.location, LeaderLocation::Remote(_));
         publish.send_if_modified(|lead| {
             let is_new = *lead != seen.lead;
             *lead = seen.lead.clone();
             is_new
         });
         if metrics.changed().await.is_err() {
-            publish.send_modify(|lead| lead.who = Who::Stopped);
+            publish.send_modify(|lead| lead.location = LeaderLocation::Stopped);
             return;
         }
     }
@@ -70,28 +76,28 @@ async fn run(mut metrics: Metrics, shared: &Shared, word: &Word, net: &Net, publ
 type Metrics = WatchReceiverOf<Types, RaftServerMetrics<Types>>;
 
 /// The relevant part of openraft's server metrics.
-struct Seen {
-    lead: Lead,
+struct ServerView {
+    lead: LeaderInfo,
     is_leader: bool,
     voters: Vec<BTreeSet<u64>>,
     peers: BTreeMap<u64, Member>,
 }
 
-impl Seen {
+impl ServerView {
     fn of(metrics: &RaftServerMetrics<Types>) -> Self {
         let membership = metrics.membership_config.membership();
         let is_leader = metrics.state == ServerState::Leader;
-        let who = match metrics.current_leader {
-            _ if is_leader => Who::Here,
+        let location = match metrics.current_leader {
+            _ if is_leader => LeaderLocation::Local,
             Some(id) if id != metrics.id => match membership.get_node(&id) {
-                Some(member) => Who::At(Target::member(id, member)),
-                None => Who::Unknown,
+                Some(member) => LeaderLocation::Remote(Target::member(id, member)),
+                None => LeaderLocation::Unknown,
             },
-            _ => Who::Unknown,
+            _ => LeaderLocation::Unknown,
         };
         let peers = membership.nodes().filter(|(id, _)| **id != metrics.id);
         Self {
-            lead: Lead { term: metrics.vote.leader_id.term, who },
+            lead: LeaderInfo { term: metrics.vote.leader_id.term, location },
             is_leader,
             voters: membership.get_joint_config().clone(),
             peers: peers.map(|(id, member)| (*id, member.clone())).collect(),

@@ -11,13 +11,13 @@ use std::{
 use tokio::sync::oneshot;
 
 use crate::engine::{
-    flushed::Flushed,
-    found::Found,
-    growth::Growth,
+    entry_range::EntryRange,
+    flushed::FlushCallback,
+    growth::LogGrowth,
     index::{Index, releasable},
     layout::{Entry, Record},
     types::{LogEntry, LogId, Vote},
-    wal::{Lock, Wal, Written},
+    wal::{Lock, Wal, WalRecord},
 };
 
 mod raft;
@@ -26,7 +26,7 @@ mod raft;
 #[derive(Clone, Debug)]
 pub(crate) struct LogStore {
     inner: Arc<Mutex<Inner>>,
-    growth: Arc<Growth>,
+    growth: Arc<LogGrowth>,
 }
 
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl Inner {
     }
 
     /// Submits the pending records, and starts a new file if the current one is full.
-    fn flush(&mut self, flushed: Flushed) -> io::Result<()> {
+    fn flush(&mut self, flushed: FlushCallback) -> io::Result<()> {
         let wal = self.wal.as_mut().ok_or_else(closed)?;
         wal.flush(flushed)?;
         if wal.is_full() {
@@ -53,14 +53,14 @@ impl Inner {
     }
 
     /// Returns the log's entries in a range.
-    fn find(&self, range: &impl RangeBounds<u64>) -> io::Result<Found> {
+    fn find(&self, range: &impl RangeBounds<u64>) -> io::Result<EntryRange> {
         let stored = self.index.stored(range);
         let files = match &self.wal {
             _ if stored.is_empty() => None,
             Some(wal) => Some(wal.files()),
             None => return Err(closed()),
         };
-        Ok(Found { stored, files, here: self.index.entries(range).cloned().collect() })
+        Ok(EntryRange { stored, files, in_memory: self.index.entries(range).cloned().collect() })
     }
 }
 
@@ -73,9 +73,9 @@ impl LogStore {
     /// Replays the log in a folder. Blocking.
     pub(crate) fn open(dir: &Path, lock: Lock) -> io::Result<Self> {
         let mut index = Index::default();
-        let wal = Wal::open(dir, lock, |written, place| index.replay(written, place))?;
+        let wal = Wal::open(dir, lock, |written, location| index.replay(written, location))?;
         index.check()?;
-        let growth = Arc::<Growth>::default();
+        let growth = Arc::<LogGrowth>::default();
         growth.add(wal.size());
         Ok(Self { inner: Arc::new(Mutex::new(Inner { wal: Some(wal), index })), growth })
     }
@@ -97,9 +97,9 @@ impl LogStore {
 
     /// Writes a vote, appends an entry, and waits until both are on disk.
     pub(crate) async fn write_last(&self, vote: Vote, entry: LogEntry) -> io::Result<()> {
-        self.write_record(Record::Vote((&vote).into()), Flushed::Nobody)?;
+        self.write_record(Record::Vote((&vote).into()), FlushCallback::Discard)?;
         let (flushed, done) = oneshot::channel();
-        self.write_entries([entry], Flushed::Waiter(flushed))?;
+        self.write_entries([entry], FlushCallback::Waiter(flushed))?;
         done.await.map_err(|_| io::Error::other("the log has stopped"))?
     }
 
@@ -114,7 +114,7 @@ impl LogStore {
     }
 
     /// Returns the tracker of the log's growth.
-    pub(crate) fn growth(&self) -> Arc<Growth> {
+    pub(crate) fn growth(&self) -> Arc<LogGrowth> {
         Arc::clone(&self.growth)
     }
 
@@ -130,22 +130,26 @@ impl LogStore {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write_entries(&self, entries: impl IntoIterator<Item = LogEntry>, flushed: Flushed) -> io::Result<()> {
+    fn write_entries(
+        &self,
+        entries: impl IntoIterator<Item = LogEntry>,
+        flushed: FlushCallback,
+    ) -> io::Result<()> {
         let mut inner = self.lock_inner();
         let before = inner.wal()?.end();
         for entry in entries {
             let entry = Entry::try_from(&entry)?;
-            let place = inner.wal()?.append(&Written::Change(Record::Append(entry.clone())))?;
-            inner.index.append(entry, Some(place))?;
+            let location = inner.wal()?.append(&WalRecord::Change(Record::Append(entry.clone())))?;
+            inner.index.append(entry, Some(location))?;
         }
         self.growth.add(inner.wal()?.end() - before);
         inner.flush(flushed)
     }
 
-    fn write_record(&self, record: Record, flushed: Flushed) -> io::Result<()> {
+    fn write_record(&self, record: Record, flushed: FlushCallback) -> io::Result<()> {
         let mut inner = self.lock_inner();
         inner.index.record(&record)?;
-        inner.wal()?.append(&Written::Change(record))?;
+        inner.wal()?.append(&WalRecord::Change(record))?;
         inner.flush(flushed)
     }
 }

@@ -10,12 +10,11 @@
 
 mod applier;
 mod convert;
-pub(crate) mod entities;
+mod entry_range;
 mod files;
 mod fixed;
 mod flushed;
 mod forward;
-mod found;
 pub(crate) mod frame;
 mod growth;
 pub(crate) mod housekeeping;
@@ -24,11 +23,13 @@ mod incoming;
 mod index;
 mod inflight;
 pub(crate) mod layout;
+mod leader_contact;
 mod leadership;
 mod log_store;
 mod network;
 pub(crate) mod offline;
 mod outgoing;
+pub(crate) mod peer_queries;
 pub(crate) mod proposer;
 mod reads;
 pub(crate) mod serve;
@@ -36,7 +37,6 @@ mod snapshot;
 mod stored;
 pub(crate) mod types;
 mod wal;
-mod word;
 
 #[cfg(test)]
 mod sim;
@@ -54,23 +54,23 @@ use crate::{
     command::{Command, Outcome},
     engine::{
         applier::{Applier, blocking},
-        entities::Entities,
-        files::Opened,
-        fixed::FixedGate,
+        files::DataFolder,
+        fixed::FixedAdmission,
         forward::Forwarder,
-        identity::{Identity, Seat},
+        identity::{DiskIdentity, MemberIdentity},
         incoming::Incoming,
         inflight::Inflight,
+        leader_contact::LeaderContact,
         log_store::LogStore,
-        network::{Nobody, Routes},
-        proposer::{Lead, Peers, Proposer, Who},
-        reads::Rounds,
-        serve::{Copies, Gate, Server},
+        network::{NoNetwork, Routes},
+        peer_queries::PeerQueries,
+        proposer::{LeaderInfo, LeaderLocation, Peers, Proposer},
+        reads::ReadRounds,
+        serve::{Admission, PeerQueryHandler, Server},
         types::{Member, Raft, Types},
-        word::Word,
     },
     machine::{Body, entry::UnknownCommand, usage::Map},
-    members::{Door, Members},
+    members::{MemberAdmission, Members},
     net::{self, Formation, Net, Tcp},
     shared::Shared,
     time::boot_us,
@@ -84,7 +84,7 @@ const SAVE_AT_STOP: u64 = 1 << 20;
 /// The timeout for that snapshot.
 const SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for a leadership transfer.
-const HAND_OVER: Duration = Duration::from_secs(2);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The engine of one node.
 #[derive(Debug)]
@@ -95,7 +95,7 @@ pub(crate) struct Engine {
     /// The number of leading elements of `tasks` that never finish by themselves.
     endless: usize,
     members: Option<Arc<Members>>,
-    entities: Option<Arc<Entities>>,
+    peer_queries: Option<Arc<PeerQueries>>,
 }
 
 impl Drop for Engine {
@@ -122,26 +122,27 @@ impl Engine {
         }
     }
 
-    async fn open_alone(settings: Settings, opened: Opened) -> Result<(Self, Arc<Shared>), Error> {
-        let Opened { identity, snapshots, log, meta, state, skips } = opened;
+    async fn open_alone(settings: Settings, opened: DataFolder) -> Result<(Self, Arc<Shared>), Error> {
+        let DataFolder { identity, snapshots, log, meta, state, skips } = opened;
         let shared = Arc::new(Shared::new(state, skips));
         let applier = Applier::new(Arc::clone(&shared), snapshots.clone(), log.growth(), meta);
         let applied = applier.progress();
-        let seat = identity.seat.clone().unwrap_or_else(Seat::alone);
+        let member_identity = identity.member_identity.clone().unwrap_or_else(MemberIdentity::alone);
         let config = config(&settings.timing, 0)?;
-        let raft = Raft::new(seat.id, config, Nobody, log.clone(), applier).await.map_err(failed)?;
-        lead(&raft, seat.id).await?;
-        keep_seat(&settings, &identity, &seat).await?;
+        let raft =
+            Raft::new(member_identity.id, config, NoNetwork, log.clone(), applier).await.map_err(failed)?;
+        lead(&raft, member_identity.id).await?;
+        save_member_identity(&settings, &identity, &member_identity).await?;
         shared.begin_leadership(true);
         let proposer = Arc::new(Proposer {
             raft,
             shared: Arc::clone(&shared),
             inflight: Inflight::default(),
-            id: seat.id,
+            id: member_identity.id,
             boot: identity.boot,
             epoch: 0,
-            word: Arc::new(Word::new(seat.id, boot_us)),
-            lead: watch::channel(Lead::default()).1,
+            leader_contact: Arc::new(LeaderContact::new(member_identity.id, boot_us)),
+            lead: watch::channel(LeaderInfo::default()).1,
             applied,
             peers: None,
         });
@@ -150,15 +151,15 @@ impl Engine {
         }
         let tasks = housekeeping::start(&proposer, &log, snapshots, &settings);
         let endless = tasks.len();
-        Ok((Self { proposer, log, tasks, endless, members: None, entities: None }, shared))
+        Ok((Self { proposer, log, tasks, endless, members: None, peer_queries: None }, shared))
     }
 
     async fn open_network(
         settings: Settings,
-        opened: Opened,
+        opened: DataFolder,
         network: &NetworkSettings,
     ) -> Result<(Self, Arc<Shared>), Error> {
-        let Opened { identity, snapshots, log, meta, state, skips } = opened;
+        let DataFolder { identity, snapshots, log, meta, state, skips } = opened;
         let boot = identity.boot;
         let was_formed = identity.is_formed;
         let members = match &network.formation {
@@ -168,30 +169,31 @@ impl Engine {
                 Some(Members::new(dir, network, founding.clone(), settings.timing, identity.clone()))
             }
         };
-        let gate: Arc<dyn Gate> = match &members {
-            Some(members) => Arc::new(Door(Arc::clone(members))),
-            None => Arc::new(FixedGate::new(network, &identity)),
+        let admission: Arc<dyn Admission> = match &members {
+            Some(members) => Arc::new(MemberAdmission(Arc::clone(members))),
+            None => Arc::new(FixedAdmission::new(network, &identity)),
         };
-        let server = Arc::new(Server::new(gate, Incoming::new(&snapshots)));
+        let server = Arc::new(Server::new(admission, Incoming::new(&snapshots)));
         let net = listen(network, &settings.timing, &server).await?;
-        let seat = match (&network.formation, &members) {
+        let member_identity = match (&network.formation, &members) {
             (Formation::Fixed { id, members }, _) => {
                 let founders = members.clone();
-                let seat = Seat { cluster: network.cluster.clone(), epoch: 1, id: *id, founders };
-                keep_seat(&settings, &identity, &seat).await?;
-                seat
+                let member_identity =
+                    MemberIdentity { cluster: network.cluster.clone(), epoch: 1, id: *id, founders };
+                save_member_identity(&settings, &identity, &member_identity).await?;
+                member_identity
             }
-            (_, Some(members)) => members.seat(&net).await?,
+            (_, Some(members)) => members.acquire_identity(&net).await?,
             (Formation::Founded(_), None) => return Err(Error::Stopped),
         };
-        let founders = seat.founders.clone();
+        let founders = member_identity.founders.clone();
         let shared = Arc::new(Shared::new(state, skips));
         if let Some(members) = &members {
-            shared.time.heed(members.clocks());
+            shared.time.set_peer_clocks(members.clocks());
         }
         let applier = Applier::new(Arc::clone(&shared), snapshots.clone(), log.growth(), meta);
-        let parts = Parts {
-            seat,
+        let parts = NodeParts {
+            member_identity,
             boot,
             net: net.clone(),
             timing: settings.timing,
@@ -200,8 +202,9 @@ impl Engine {
         };
         let (proposer, follow) = assemble(parts, log.clone(), applier, Arc::clone(&shared)).await?;
         server.serve(&proposer);
-        let entities = Arc::new(Entities::new(proposer.applied.clone(), Arc::clone(&proposer.word)));
-        server.set_copies(Arc::clone(&entities) as Arc<dyn Copies>);
+        let peer_queries =
+            Arc::new(PeerQueries::new(proposer.applied.clone(), Arc::clone(&proposer.leader_contact)));
+        server.set_query_handler(Arc::clone(&peer_queries) as Arc<dyn PeerQueryHandler>);
         if !founders.is_empty() && (members.is_none() || !was_formed) {
             form(&proposer.raft, &founders).await?;
         }
@@ -211,7 +214,7 @@ impl Engine {
         if let Some(members) = &members {
             tasks.extend(members.start(&net, &proposer));
         }
-        Ok((Self { proposer, log, tasks, endless, members, entities: Some(entities) }, shared))
+        Ok((Self { proposer, log, tasks, endless, members, peer_queries: Some(peer_queries) }, shared))
     }
 
     /// Returns the membership manager, unless the node is standalone or its members are fixed.
@@ -240,12 +243,12 @@ impl Engine {
     }
 
     /// Whether the local state is current without a read round.
-    pub(crate) fn is_informed(&self) -> bool {
-        self.proposer.is_informed()
+    pub(crate) fn has_recent_leader_contact(&self) -> bool {
+        self.proposer.has_recent_leader_contact()
     }
 
-    pub(crate) async fn informed(&self) -> bool {
-        self.proposer.informed().await
+    pub(crate) async fn wait_until_current(&self) -> bool {
+        self.proposer.wait_until_current().await
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -276,11 +279,13 @@ impl Engine {
         let mut lead = self.proposer.lead.clone();
         let handed_over = async {
             self.proposer.raft.trigger().transfer_leader(best).await.map_err(|_| Error::Stopped)?;
-            let is_elsewhere = |lead: &Lead| matches!(lead.who, Who::At(_) | Who::Stopped);
+            let is_elsewhere = |lead: &LeaderInfo| {
+                matches!(lead.location, LeaderLocation::Remote(_) | LeaderLocation::Stopped)
+            };
             lead.wait_for(is_elsewhere).await.map_err(|_| Error::Stopped)?;
             Ok::<_, Error>(())
         };
-        if !matches!(tokio::time::timeout(HAND_OVER, handed_over).await, Ok(Ok(()))) {
+        if !matches!(tokio::time::timeout(TRANSFER_TIMEOUT, handed_over).await, Ok(Ok(()))) {
             tracing::warn!("leadership transfer failed; the other nodes will hold an election");
         }
     }
@@ -333,8 +338,8 @@ async fn listen(network: &NetworkSettings, timing: &Timing, server: &Arc<Server>
 }
 
 /// The components of a group member, apart from its log and state.
-pub(crate) struct Parts {
-    pub(crate) seat: Seat,
+pub(crate) struct NodeParts {
+    pub(crate) member_identity: MemberIdentity,
     pub(crate) boot: u64,
     pub(crate) net: Net,
     pub(crate) timing: Timing,
@@ -346,7 +351,7 @@ pub(crate) struct Parts {
 
 /// Assembles a group member. The returned handle aborts the task that follows leader changes.
 pub(crate) async fn assemble<L>(
-    parts: Parts,
+    parts: NodeParts,
     log: L,
     applier: Applier,
     shared: Arc<Shared>,
@@ -354,20 +359,27 @@ pub(crate) async fn assemble<L>(
 where
     L: openraft::storage::RaftLogStorage<Types>,
 {
-    let Parts { seat, boot, net, timing, kept_entries, clock } = parts;
-    let word = Arc::new(Word::new(seat.id, clock));
+    let NodeParts { member_identity, boot, net, timing, kept_entries, clock } = parts;
+    let leader_contact = Arc::new(LeaderContact::new(member_identity.id, clock));
     let applied = applier.progress();
-    let routes = Routes { net: net.clone(), word: Arc::clone(&word), timing, kept: Arc::default() };
+    let routes = Routes {
+        net: net.clone(),
+        leader_contact: Arc::clone(&leader_contact),
+        timing,
+        kept: Arc::default(),
+    };
     let config = config(&timing, kept_entries)?;
-    let raft = Raft::new(seat.id, config, routes, log, applier).await.map_err(failed)?;
-    let (publish, lead) = watch::channel(Lead::default());
+    let raft = Raft::new(member_identity.id, config, routes, log, applier).await.map_err(failed)?;
+    let (publish, lead) = watch::channel(LeaderInfo::default());
     let forwarder = Forwarder::start(net.clone(), lead.clone(), timing.lost);
-    let follow = leadership::follow(&raft, Arc::clone(&shared), Arc::clone(&word), net.clone(), publish);
+    let follow =
+        leadership::follow(&raft, Arc::clone(&shared), Arc::clone(&leader_contact), net.clone(), publish);
     let follow = tokio::spawn(follow).abort_handle();
-    let peers = Some(Peers { net, forwarder, rounds: Rounds::start() });
+    let peers = Some(Peers { net, forwarder, rounds: ReadRounds::start() });
     let inflight = Inflight::default();
-    let Seat { id, epoch, .. } = seat;
-    let proposer = Arc::new(Proposer { raft, shared, inflight, id, boot, epoch, word, lead, applied, peers });
+    let MemberIdentity { id, epoch, .. } = member_identity;
+    let proposer =
+        Arc::new(Proposer { raft, shared, inflight, id, boot, epoch, leader_contact, lead, applied, peers });
     if let Some(peers) = &proposer.peers {
         peers.rounds.serve(&proposer);
     }
@@ -388,11 +400,16 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<u64, Member>) -> Result
 }
 
 /// Records on disk that this node participates in the group.
-async fn keep_seat(settings: &Settings, identity: &Identity, seat: &Seat) -> Result<(), Error> {
-    if identity.is_formed && identity.seat.as_ref() == Some(seat) {
+async fn save_member_identity(
+    settings: &Settings,
+    identity: &DiskIdentity,
+    member_identity: &MemberIdentity,
+) -> Result<(), Error> {
+    if identity.is_formed && identity.member_identity.as_ref() == Some(member_identity) {
         return Ok(());
     }
-    let formed = Identity { is_formed: true, seat: Some(seat.clone()), ..identity.clone() };
+    let formed =
+        DiskIdentity { is_formed: true, member_identity: Some(member_identity.clone()), ..identity.clone() };
     let dir = settings.dir.clone();
     blocking(move || formed.save(&dir)).await.map_err(Error::Storage)
 }

@@ -27,10 +27,10 @@ use crate::{
     engine::{
         convert,
         layout::{Entry, LogId},
+        leader_contact::LeaderContact,
         outgoing,
         snapshot::SnapshotFile,
         types::{Member, Snapshot, Types, Vote},
-        word::Word,
     },
     net::{
         CallError, Lane, Net, Target,
@@ -48,9 +48,9 @@ const PIECE: usize = 512 << 10;
 #[derive(Clone, Debug)]
 pub(crate) struct Routes {
     pub(crate) net: Net,
-    pub(crate) word: Arc<Word>,
+    pub(crate) leader_contact: Arc<LeaderContact>,
     pub(crate) timing: Timing,
-    pub(crate) kept: Arc<Kept>,
+    pub(crate) kept: Arc<AckedIndexes>,
 }
 
 /// The last index that each peer acknowledged as on disk, with the term.
@@ -59,9 +59,9 @@ pub(crate) struct Routes {
 /// rolled back and wrong for reordered requests, and in neither case may one peer take the leader down. Such a
 /// rejection is therefore treated as a lost response and raises an alarm.
 #[derive(Debug, Default)]
-pub(crate) struct Kept(Mutex<BTreeMap<u64, (u64, u64)>>);
+pub(crate) struct AckedIndexes(Mutex<BTreeMap<u64, (u64, u64)>>);
 
-impl Kept {
+impl AckedIndexes {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, (u64, u64)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -114,10 +114,10 @@ impl Route {
         rpc: &AppendEntriesRequest<Types>,
     ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, RPCError<Types>>> + Send + 'static + use<>
     {
-        let (word, kept) = (Arc::clone(&self.routes.word), Arc::clone(&self.routes.kept));
+        let (leader_contact, kept) = (Arc::clone(&self.routes.leader_contact), Arc::clone(&self.routes.kept));
         let (id, term) = (self.id, rpc.vote.leader_id.term);
-        let sent_at = word.now();
-        let pieces = convert::append(rpc, word.for_peer(term, id)).map(pieces);
+        let sent_at = leader_contact.now();
+        let pieces = convert::append(rpc, leader_contact.for_peer(term, id)).map(pieces);
         let calls = pieces.map(|pieces| {
             let call = |piece: Append| {
                 let previous = piece.previous;
@@ -135,7 +135,7 @@ impl Route {
                     Ok(Response::Append(appended)) => {
                         let result = appended.result;
                         if !matches!(result, AppendResult::HigherVote(_)) {
-                            word.answered(term, id, sent_at, appended.boot_us);
+                            leader_contact.record_ack(term, id, sent_at, appended.boot_us);
                         }
                         match result {
                             AppendResult::Success => {
@@ -146,7 +146,10 @@ impl Route {
                             AppendResult::Partial(upto) => kept.note(id, term, upto),
                             AppendResult::Conflict if kept.is_denied(id, term, previous) => {
                                 metrics::counter!("keyraft_cluster_denied_entries_total").increment(1);
-                                tracing::warn!(peer = id, "a peer rejected an entry that it had acknowledged");
+                                tracing::warn!(
+                                    peer = id,
+                                    "a peer rejected an entry that it had acknowledged"
+                                );
                                 return Err(rpc_error(CallError::Lost));
                             }
                             AppendResult::Conflict | AppendResult::HigherVote(_) => {}
@@ -322,13 +325,13 @@ fn rpc_error(error: CallError) -> RPCError<Types> {
 
 /// The network of a standalone node, which has no peers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Nobody;
+pub(crate) struct NoNetwork;
 
 fn unreachable() -> Unreachable<Types> {
     Unreachable::new(&io::Error::new(io::ErrorKind::NotConnected, "this group has one member"))
 }
 
-impl RaftNetworkFactory<Types> for Nobody {
+impl RaftNetworkFactory<Types> for NoNetwork {
     type Network = Self;
 
     async fn new_client(&mut self, _: u64, _: &Member) -> Self {
@@ -336,7 +339,7 @@ impl RaftNetworkFactory<Types> for Nobody {
     }
 }
 
-impl RaftNetworkV2<Types> for Nobody {
+impl RaftNetworkV2<Types> for NoNetwork {
     type SnapshotData = SnapshotFile;
 
     async fn append_entries(

@@ -12,8 +12,8 @@ use crate::{
     Error, Member,
     engine::{
         applier::blocking,
-        files::{self, Opened},
-        identity::{Identity, Seat},
+        files::{self, DataFolder},
+        identity::{DiskIdentity, MemberIdentity},
         log_store::LogStore,
         types::{LeaderId, LogEntry, LogId, Membership, Payload, Vote},
         wal::Lock,
@@ -21,9 +21,9 @@ use crate::{
 };
 
 /// A locked data folder.
-pub(crate) struct Held {
+pub(crate) struct LockedFolder {
     dir: PathBuf,
-    opened: Opened,
+    opened: DataFolder,
 }
 
 /// A summary of the rewritten log.
@@ -38,20 +38,20 @@ pub(crate) fn lock(dir: &Path) -> io::Result<Lock> {
 }
 
 /// Opens the folder of a stopped node to rewrite its log.
-pub(crate) async fn rewrite(dir: PathBuf) -> Result<Held, Error> {
+pub(crate) async fn rewrite(dir: PathBuf) -> Result<LockedFolder, Error> {
     let opened = files::open(dir.clone()).await?;
-    Ok(Held { dir, opened })
+    Ok(LockedFolder { dir, opened })
 }
 
-impl Held {
+impl LockedFolder {
     /// Returns the folder's identity.
-    pub(crate) fn identity(&self) -> &Identity {
+    pub(crate) fn identity(&self) -> &DiskIdentity {
         &self.opened.identity
     }
 
     /// Makes this member the only one by appending a membership entry in a term above all others. All earlier entries
     /// are committed with it once the node has elected itself.
-    pub(crate) async fn sole(
+    pub(crate) async fn make_sole_member(
         self,
         cluster: &str,
         epoch: u64,
@@ -75,8 +75,8 @@ impl Held {
             payload: Payload::Membership(members),
         };
         log.write_last(Vote { leader_id: leader, committed: true }, entry).await.map_err(failed)?;
-        let seat = Seat { cluster: cluster.to_owned(), epoch, id, founders: [].into() };
-        let identity = Identity { seat: Some(seat), ..opened.identity };
+        let member_identity = MemberIdentity { cluster: cluster.to_owned(), epoch, id, founders: [].into() };
+        let identity = DiskIdentity { member_identity: Some(member_identity), ..opened.identity };
         blocking(move || {
             log.close()?;
             identity.save(&dir)

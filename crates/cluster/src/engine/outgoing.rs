@@ -18,7 +18,7 @@ use crate::net::{
 };
 
 /// The chunk size in bytes.
-const PIECE: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 /// The factor by which the last chunk's timeout is longer, because the peer verifies and installs the whole snapshot.
 const INSTALL: u32 = 30;
 
@@ -28,7 +28,7 @@ pub(crate) async fn send(
     to: Target,
     vote: Vote,
     snapshot: SnapshotFile,
-    patience: Duration,
+    deadline: Duration,
 ) -> Result<types::Vote, CallError> {
     // An open file keeps its contents even if the next snapshot replaces its name.
     let opened = blocking(move || {
@@ -41,23 +41,23 @@ pub(crate) async fn send(
     let mut offset = 0;
     loop {
         let reading = Arc::clone(&file);
-        let bytes = blocking(move || read_piece(&reading)).await.map_err(|error| unreadable(&error))?;
+        let bytes = blocking(move || read_chunk(&reading)).await.map_err(|error| unreadable(&error))?;
         let next = offset + bytes.len() as u64;
         let checksum = crc32fast::hash(&bytes);
         let chunk = Chunk { vote: (&vote).into(), transfer, offset, total, checksum, bytes };
-        let patience = if next == total { patience * INSTALL } else { patience };
-        match net.call(&to, Lane::Bulk, &Request::Snapshot(chunk), patience).await? {
+        let deadline = if next == total { deadline * INSTALL } else { deadline };
+        match net.call(&to, Lane::Bulk, &Request::Snapshot(chunk), deadline).await? {
             Response::Snapshot(Received::Next(at)) if at == next && next < total => offset = next,
-            Response::Snapshot(Received::Whole(vote)) => return Ok(vote.into()),
+            Response::Snapshot(Received::Complete(vote)) => return Ok(vote.into()),
             Response::Snapshot(_) => return Err(CallError::Lost),
             _ => return Err(CallError::Garbled),
         }
     }
 }
 
-fn read_piece(mut file: &File) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(PIECE);
-    Read::by_ref(&mut file).take(PIECE as u64).read_to_end(&mut bytes)?;
+fn read_chunk(mut file: &File) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(CHUNK_BYTES);
+    Read::by_ref(&mut file).take(CHUNK_BYTES as u64).read_to_end(&mut bytes)?;
     if bytes.is_empty() { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(bytes) }
 }
 

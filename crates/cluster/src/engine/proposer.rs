@@ -21,41 +21,40 @@ use crate::{
         forward::Forwarder,
         frame,
         inflight::Inflight,
-        reads::Rounds,
+        leader_contact::LeaderContact,
+        reads::ReadRounds,
         types::{Proposal, Raft},
-        word::Word,
     },
-    lab,
     machine::{Body, Entry},
     net::{Net, Target, wire::Proposed},
     shared::Shared,
-    versions,
+    test_hooks, versions,
 };
 
 /// The time after which a write is abandoned with an unknown outcome.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The default delay before a command is retried.
-const AGAIN: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// The current leader, as seen by the rest of the engine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Lead {
+pub(crate) struct LeaderInfo {
     /// The term.
     pub(crate) term: u64,
     /// Its leader.
-    pub(crate) who: Who,
+    pub(crate) location: LeaderLocation,
 }
 
 /// The location of the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Who {
+pub(crate) enum LeaderLocation {
     /// No leader is known.
     #[default]
-    Nobody,
+    Unknown,
     /// This node is the leader, and has started the leader's clock.
-    Here,
+    Local,
     /// A peer is the leader.
-    At(Target),
+    Remote(Target),
     /// The engine has stopped.
     Stopped,
 }
@@ -65,7 +64,7 @@ pub(crate) enum Who {
 pub(crate) struct Peers {
     pub(crate) net: Net,
     pub(crate) forwarder: Forwarder,
-    pub(crate) rounds: Rounds,
+    pub(crate) rounds: ReadRounds,
 }
 
 /// Proposes commands. Holds everything that writing needs, and is shared with the housekeeping tasks.
@@ -78,9 +77,9 @@ pub(crate) struct Proposer {
     pub(crate) boot: u64,
     /// The epoch of this node's member identity.
     pub(crate) epoch: u64,
-    pub(crate) word: Arc<Word>,
+    pub(crate) leader_contact: Arc<LeaderContact>,
     /// The current leader.
-    pub(crate) lead: watch::Receiver<Lead>,
+    pub(crate) lead: watch::Receiver<LeaderInfo>,
     /// Entries applied to the state.
     pub(crate) applied: watch::Receiver<u64>,
     /// `None` on a standalone node.
@@ -90,7 +89,7 @@ pub(crate) struct Proposer {
 /// The result of one attempt.
 enum Attempt {
     Answered(Outcome),
-    Again,
+    Retry,
     Failed(Error),
 }
 
@@ -121,10 +120,10 @@ impl Proposer {
                 self.epoch_begun().await?;
             }
             match &self.peers {
-                Some(peers) => self.ask_until_known(peers, entry).await,
+                Some(peers) => self.propose_with_retries(peers, entry).await,
                 None => match self.write_here(&mut entry).await {
                     Attempt::Answered(outcome) => Ok(outcome),
-                    Attempt::Again => Err(Error::NoQuorum),
+                    Attempt::Retry => Err(Error::NoQuorum),
                     Attempt::Failed(error) => Err(error),
                 },
             }
@@ -132,16 +131,16 @@ impl Proposer {
         timeout(WRITE_TIMEOUT, answered).await.unwrap_or(Err(Error::Timeout))
     }
 
-    async fn ask_until_known(&self, peers: &Peers, mut entry: Entry) -> Result<Outcome, Error> {
+    async fn propose_with_retries(&self, peers: &Peers, mut entry: Entry) -> Result<Outcome, Error> {
         let mut lead = self.lead.clone();
         loop {
             let now = lead.borrow_and_update().clone();
             let attempt = async {
-                match now.who {
-                    Who::Here => self.write_here(&mut entry).await,
-                    Who::At(_) => forward(peers, &entry).await,
-                    Who::Unknown => std::future::pending().await,
-                    Who::Stopped => Attempt::Failed(Error::Stopped),
+                match now.location {
+                    LeaderLocation::Local => self.write_here(&mut entry).await,
+                    LeaderLocation::Remote(_) => forward(peers, &entry).await,
+                    LeaderLocation::Unknown => std::future::pending().await,
+                    LeaderLocation::Stopped => Attempt::Failed(Error::Stopped),
                 }
             };
             tokio::select! {
@@ -149,8 +148,8 @@ impl Proposer {
                 attempt = attempt => match attempt {
                     Attempt::Answered(outcome) => return Ok(outcome),
                     Attempt::Failed(error) => return Err(error),
-                    Attempt::Again => {
-                        if self.word.silence() >= super::word::SILENCE {
+                    Attempt::Retry => {
+                        if self.leader_contact.silence() >= super::leader_contact::CONTACT_TIMEOUT {
                             return Err(Error::NoQuorum);
                         }
                         // Retry immediately if the leader changes.
@@ -158,7 +157,7 @@ impl Proposer {
                     }
                 },
                 changed = lead.changed() => changed.map_err(|_| Error::Stopped)?,
-                () = self.word.lost() => return Err(Error::NoQuorum),
+                () = self.leader_contact.lost() => return Err(Error::NoQuorum),
             }
         }
     }
@@ -172,16 +171,16 @@ impl Proposer {
         match self.raft.client_write(proposal).await {
             Ok(response) => Attempt::Answered(Arc::unwrap_or_clone(response.data.0)),
             Err(RaftError::Fatal(_)) => Attempt::Failed(Error::Stopped),
-            Err(RaftError::APIError(_)) => Attempt::Again,
+            Err(RaftError::APIError(_)) => Attempt::Retry,
         }
     }
 
     /// Proposes a batch of entries forwarded by another node, and returns the encoded results in order.
     pub(crate) async fn propose_for(&self, origin: u64, entries: Vec<Vec<u8>>) -> Vec<Proposed> {
         let count = entries.len();
-        let mut answers = vec![Proposed::Again; count];
-        let (mut places, mut proposals) = (Vec::with_capacity(count), Vec::with_capacity(count));
-        for (place, bytes) in entries.iter().enumerate() {
+        let mut answers = vec![Proposed::Retry; count];
+        let (mut positions, mut proposals) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        for (position, bytes) in entries.iter().enumerate() {
             match frame::decode::<Entry>(bytes) {
                 // A node may not propose under another node's ID, which would use up that node's sequence numbers.
                 // Entries that this node cannot decode are rejected too: they would stop every node that cannot decode
@@ -189,22 +188,22 @@ impl Proposer {
                 Ok(mut entry) if entry.origin == origin && is_known(&entry.body) => {
                     entry.time = self.shared.time.now();
                     if let Ok(proposal) = Proposal::new(&entry) {
-                        places.push(place);
+                        positions.push(position);
                         proposals.push(proposal);
                     }
                 }
-                _ => answers[place] = Proposed::Unreadable,
+                _ => answers[position] = Proposed::Unreadable,
             }
         }
-        if self.lead.borrow().who != Who::Here {
+        if self.lead.borrow().location != LeaderLocation::Local {
             return answers;
         }
         let Ok(mut results) = self.raft.client_write_many(proposals).await else { return answers };
-        for place in places {
+        for position in positions {
             match results.try_next().await {
                 Ok(Some(Ok(written))) => {
-                    answers[place] =
-                        frame::encode(&*written.response.0).map_or(Proposed::Again, Proposed::Applied);
+                    answers[position] =
+                        frame::encode(&*written.response.0).map_or(Proposed::Retry, Proposed::Applied);
                 }
                 Ok(Some(Err(_))) => {}
                 Ok(None) | Err(_) => break,
@@ -215,25 +214,25 @@ impl Proposer {
 
     /// Whether the state has reached this node's epoch. After a recovery it has not until the log starts the new epoch;
     /// before that, a code redeemed in the old epoch would be accepted again.
-    fn is_of_epoch(&self) -> bool {
+    fn is_state_in_epoch(&self) -> bool {
         self.shared.epoch() >= self.epoch
     }
 
     /// Waits until the state has reached this node's epoch.
     async fn epoch_begun(&self) -> Result<(), Error> {
-        if self.is_of_epoch() {
+        if self.is_state_in_epoch() {
             return Ok(());
         }
         let mut applied = self.applied.clone();
         tokio::select! {
-            begun = applied.wait_for(|_| self.is_of_epoch()) => begun.map(drop).map_err(|_| Error::Stopped),
-            () = self.word.lost() => Err(Error::NoQuorum),
+            begun = applied.wait_for(|_| self.is_state_in_epoch()) => begun.map(drop).map_err(|_| Error::Stopped),
+            () = self.leader_contact.lost() => Err(Error::NoQuorum),
         }
     }
 
     /// Waits until the state reflects every write acknowledged before this call.
     pub(crate) async fn read(&self) -> Result<(), Error> {
-        if self.is_sole_leader()? && self.knows_all() {
+        if self.is_sole_leader()? && self.is_caught_up_as_leader() {
             return Ok(());
         }
         let Some(peers) = &self.peers else { return Err(Error::NoQuorum) };
@@ -246,7 +245,7 @@ impl Proposer {
             let current = async {
                 self.epoch_begun().await?;
                 loop {
-                    if lead.borrow_and_update().who == Who::Stopped {
+                    if lead.borrow_and_update().location == LeaderLocation::Stopped {
                         return Err(Error::Stopped);
                     }
                     if let Some(index) = peers.rounds.join().await {
@@ -259,7 +258,7 @@ impl Proposer {
             };
             tokio::select! {
                 current = current => current,
-                () = self.word.lost() => Err(Error::NoQuorum),
+                () = self.leader_contact.lost() => Err(Error::NoQuorum),
             }
         })
     }
@@ -279,63 +278,63 @@ impl Proposer {
 
     /// Whether this node is the leader and has caught up enough to propose commands of its own.
     pub(crate) fn leads(&self) -> bool {
-        self.is_leader() && self.knows_all()
+        self.is_leader() && self.is_caught_up_as_leader()
     }
 
     fn is_leader(&self) -> bool {
         match self.peers {
-            Some(_) => self.lead.borrow().who == Who::Here,
+            Some(_) => self.lead.borrow().location == LeaderLocation::Local,
             None => self.is_sole_leader().unwrap_or(false),
         }
     }
 
     /// Whether the local state is current: the last leader contact is at most 1.5 s of boot time old, and everything
     /// committed by then is applied.
-    pub(crate) fn is_informed(&self) -> bool {
+    pub(crate) fn has_recent_leader_contact(&self) -> bool {
         if self.is_sole_leader().unwrap_or(false) {
-            return self.knows_all();
+            return self.is_caught_up_as_leader();
         }
         // Read the contact only once. The commit index seen as a follower does not suffice for a node that is the
         // leader, or was until its engine stopped.
-        let Some((age, committed)) = self.word.newest() else { return false };
+        let Some((age, committed)) = self.leader_contact.newest() else { return false };
         let needed = committed.filter(|_| !self.is_leader()).or_else(|| self.first_of_term());
-        age < super::word::SILENCE
-            && self.is_of_epoch()
+        age < super::leader_contact::CONTACT_TIMEOUT
+            && self.is_state_in_epoch()
             && needed.is_some_and(|needed| *self.applied.borrow() >= needed)
     }
 
     /// Whether this leader has applied everything acknowledged before its term. openraft reports it as leader while the
     /// log of its previous run is still being applied.
-    fn knows_all(&self) -> bool {
-        self.is_of_epoch() && self.first_of_term().is_some()
+    fn is_caught_up_as_leader(&self) -> bool {
+        self.is_state_in_epoch() && self.first_of_term().is_some()
     }
 
     /// Like [`Self::has_recent_leader_contact`], but waits until the entries committed at the last contact are applied,
     /// since the contact precedes them.
     ///
     /// Returns `false` as soon as there is no recent contact, or if that contact expires first.
-    pub(crate) async fn informed(&self) -> bool {
+    pub(crate) async fn wait_until_current(&self) -> bool {
         let (mut applied, mut lead) = (self.applied.clone(), self.lead.clone());
         let caught_up = async {
             loop {
                 applied.mark_unchanged();
                 lead.mark_unchanged();
-                if self.is_informed() {
+                if self.has_recent_leader_contact() {
                     return true;
                 }
                 let is_open = tokio::select! {
                     changed = applied.changed() => changed.is_ok(),
                     changed = lead.changed() => changed.is_ok(),
                     // openraft's metrics lag behind its actions.
-                    () = sleep(AGAIN) => true,
+                    () = sleep(RETRY_DELAY) => true,
                 };
                 if !is_open {
                     return false;
                 }
             }
         };
-        let patience = super::word::SILENCE.saturating_sub(self.word.silence());
-        timeout(patience, caught_up).await.unwrap_or(false)
+        let remaining = super::leader_contact::CONTACT_TIMEOUT.saturating_sub(self.leader_contact.silence());
+        timeout(remaining, caught_up).await.unwrap_or(false)
     }
 
     /// Waits until this node has applied the log that it held when it became leader. Returns `false` if it loses
@@ -345,7 +344,7 @@ impl Proposer {
             if self.first_of_term().is_some() {
                 return true;
             }
-            sleep(AGAIN).await;
+            sleep(RETRY_DELAY).await;
         }
         false
     }
@@ -362,12 +361,12 @@ impl Proposer {
 }
 
 fn is_known(body: &Body) -> bool {
-    !matches!(body, Body::Unknown(bytes) if !lab::is_of_next(bytes))
+    !matches!(body, Body::Unknown(bytes) if !test_hooks::is_next_release_command(bytes))
 }
 
 /// Waits briefly, or until the leader changes.
-async fn pause(lead: &mut watch::Receiver<Lead>) -> Result<(), Error> {
-    match timeout(AGAIN, lead.changed()).await {
+async fn pause(lead: &mut watch::Receiver<LeaderInfo>) -> Result<(), Error> {
+    match timeout(RETRY_DELAY, lead.changed()).await {
         // The sender is gone, so the engine has stopped.
         Ok(Err(_)) => Err(Error::Stopped),
         Ok(Ok(())) | Err(_) => Ok(()),
@@ -375,19 +374,19 @@ async fn pause(lead: &mut watch::Receiver<Lead>) -> Result<(), Error> {
 }
 
 async fn forward(peers: &Peers, entry: &Entry) -> Attempt {
-    let Ok(bytes) = frame::encode(entry) else { return Attempt::Again };
+    let Ok(bytes) = frame::encode(entry) else { return Attempt::Retry };
     match peers.forwarder.ask(bytes).await {
         Some(Proposed::Applied(bytes)) => match frame::decode(&bytes) {
             Ok(outcome) => Attempt::Answered(outcome),
             Err(error) => {
                 tracing::error!(%error, "this version cannot decode the leader's response");
-                Attempt::Again
+                Attempt::Retry
             }
         },
         Some(Proposed::Unreadable) => {
             tracing::error!("the leader's version cannot decode a command of this version");
-            Attempt::Again
+            Attempt::Retry
         }
-        Some(Proposed::Again) | None => Attempt::Again,
+        Some(Proposed::Retry) | None => Attempt::Retry,
     }
 }

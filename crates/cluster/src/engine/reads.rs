@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use crate::{
-    engine::proposer::{Proposer, Who},
+    engine::proposer::{LeaderLocation, Proposer},
     net::{
         Lane,
         wire::{Request, Response},
@@ -24,35 +24,35 @@ use crate::{
 };
 
 /// The timeout of a round.
-const ROUND: Duration = Duration::from_secs(1);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The queue of reads that wait for a round.
 #[derive(Debug)]
-pub(crate) struct Rounds {
+pub(crate) struct ReadRounds {
     waiting: mpsc::UnboundedSender<oneshot::Sender<Option<u64>>>,
-    asks: Arc<OnceLock<Weak<Proposer>>>,
+    owner: Arc<OnceLock<Weak<Proposer>>>,
     task: AbortHandle,
 }
 
-impl Drop for Rounds {
+impl Drop for ReadRounds {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Rounds {
+impl ReadRounds {
     /// Starts the task; [`ReadRounds::serve`] connects it to a proposer.
     pub(crate) fn start() -> Self {
         let (waiting, queue) = mpsc::unbounded_channel();
-        let asks = Arc::<OnceLock<_>>::default();
-        let task = tokio::spawn(run(queue, Arc::clone(&asks))).abort_handle();
-        Self { waiting, asks, task }
+        let owner = Arc::<OnceLock<_>>::default();
+        let task = tokio::spawn(run(queue, Arc::clone(&owner))).abort_handle();
+        Self { waiting, owner, task }
     }
 
     /// Sets the proposer for which rounds are run.
     pub(crate) fn serve(&self, proposer: &Arc<Proposer>) {
         // Set once, during assembly.
-        drop(self.asks.set(Arc::downgrade(proposer)));
+        drop(self.owner.set(Arc::downgrade(proposer)));
     }
 
     /// Waits for the next round and returns the number of entries that must be applied; `None` if the round failed.
@@ -65,15 +65,15 @@ impl Rounds {
 
 async fn run(
     mut queue: mpsc::UnboundedReceiver<oneshot::Sender<Option<u64>>>,
-    asks: Arc<OnceLock<Weak<Proposer>>>,
+    owner: Arc<OnceLock<Weak<Proposer>>>,
 ) {
     while let Some(first) = queue.recv().await {
         let mut readers = vec![first];
         while let Ok(reader) = queue.try_recv() {
             readers.push(reader);
         }
-        let index = match asks.get().and_then(Weak::upgrade) {
-            Some(proposer) => timeout(ROUND, ask(&proposer)).await.ok().flatten(),
+        let index = match owner.get().and_then(Weak::upgrade) {
+            Some(proposer) => timeout(ROUND_TIMEOUT, ask(&proposer)).await.ok().flatten(),
             None => None,
         };
         for reader in readers {
@@ -84,19 +84,19 @@ async fn run(
 }
 
 async fn ask(proposer: &Proposer) -> Option<u64> {
-    let who = proposer.lead.borrow().who.clone();
-    match who {
-        Who::Here => {
+    let location = proposer.lead.borrow().location.clone();
+    match location {
+        LeaderLocation::Local => {
             let linearizer = proposer.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
             Some(linearizer.read_log_id().log_id().index + 1)
         }
-        Who::At(leader) => {
+        LeaderLocation::Remote(leader) => {
             let net = &proposer.peers.as_ref()?.net;
-            match net.call(&leader, Lane::Raft, &Request::ReadIndex, ROUND).await {
+            match net.call(&leader, Lane::Raft, &Request::ReadIndex, ROUND_TIMEOUT).await {
                 Ok(Response::ReadIndex(index)) => Some(index),
                 _ => None,
             }
         }
-        Who::Unknown | Who::Stopped => None,
+        LeaderLocation::Unknown | LeaderLocation::Stopped => None,
     }
 }

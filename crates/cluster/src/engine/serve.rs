@@ -13,17 +13,20 @@ use crate::{
     engine::{
         convert,
         incoming::{Incoming, Step},
-        proposer::{Proposer, Who},
+        proposer::{LeaderLocation, Proposer},
         types::{LogId, Snapshot},
     },
     net::{
         Serve,
-        wire::{AppendResult, Appended, Ballot, Chunk, Hello, Received, Refusal, Request, Response, Word},
+        wire::{
+            AppendResult, Appended, Ballot, Chunk, ContactStamp, Hello, Received, Rejection, Request,
+            Response,
+        },
     },
 };
 
 /// Identifies this node to peers and decides which peers are admitted.
-pub(crate) trait Gate: fmt::Debug + Send + Sync + 'static {
+pub(crate) trait Admission: fmt::Debug + Send + Sync + 'static {
     /// Returns this node's handshake message.
     fn hello(&self) -> Hello;
 
@@ -31,35 +34,35 @@ pub(crate) trait Gate: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// The reason for the rejection.
-    fn admit(&self, peer: &Hello) -> Result<(), Refusal>;
+    fn admit(&self, peer: &Hello) -> Result<(), Rejection>;
 
     /// Returns the address at which discovery found a member that is unreachable at its recorded address.
-    fn place(&self, id: u64) -> Option<String>;
+    fn discovered_address(&self, id: u64) -> Option<String>;
 
     /// Handles a membership request.
-    fn members(&self, from: Hello, question: Vec<u8>) -> BoxFuture<'static, Vec<u8>>;
+    fn members(&self, from: Hello, payload: Vec<u8>) -> BoxFuture<'static, Vec<u8>>;
 }
 
 /// Handles peer queries, such as those for cached documents.
-pub(crate) trait Copies: fmt::Debug + Send + Sync + 'static {
+pub(crate) trait PeerQueryHandler: fmt::Debug + Send + Sync + 'static {
     /// Handles one encoded query.
-    fn answer(&self, question: Vec<u8>) -> BoxFuture<'static, Vec<u8>>;
+    fn answer(&self, payload: Vec<u8>) -> BoxFuture<'static, Vec<u8>>;
 }
 
 /// The server side of a node. It listens before Raft is running and rejects requests until then.
 #[derive(Debug)]
 pub(crate) struct Server {
-    gate: Arc<dyn Gate>,
+    admission: Arc<dyn Admission>,
     node: OnceLock<Weak<Proposer>>,
     incoming: Arc<Mutex<Incoming>>,
-    copies: OnceLock<Arc<dyn Copies>>,
+    query_handler: OnceLock<Arc<dyn PeerQueryHandler>>,
 }
 
 impl Server {
     /// Creates a server that has no node to serve yet.
-    pub(crate) fn new(gate: Arc<dyn Gate>, incoming: Incoming) -> Self {
+    pub(crate) fn new(admission: Arc<dyn Admission>, incoming: Incoming) -> Self {
         let incoming = Arc::new(Mutex::new(incoming));
-        Self { gate, node: OnceLock::new(), incoming, copies: OnceLock::new() }
+        Self { admission, node: OnceLock::new(), incoming, query_handler: OnceLock::new() }
     }
 
     /// Starts serving requests for this node.
@@ -69,17 +72,17 @@ impl Server {
     }
 
     /// Sets the handler for peer queries.
-    pub(crate) fn set_copies(&self, copies: Arc<dyn Copies>) {
-        drop(self.copies.set(copies));
+    pub(crate) fn set_query_handler(&self, query_handler: Arc<dyn PeerQueryHandler>) {
+        drop(self.query_handler.set(query_handler));
     }
 
     fn answer(&self, node: Arc<Proposer>, from: &Hello, request: Request) -> BoxFuture<'static, Response> {
         match request {
             Request::Append(request) => match convert::append_request(&request) {
-                Ok(rpc) => append(node, rpc, request.word).boxed(),
+                Ok(rpc) => append(node, rpc, request.leader_contact).boxed(),
                 Err(error) => {
                     tracing::error!(%error, "this version cannot decode the leader's entries");
-                    refuse(Refusal::Unknown)
+                    refuse(Rejection::Unknown)
                 }
             },
             Request::Vote(ballot) => vote(node, ballot).boxed(),
@@ -87,95 +90,97 @@ impl Server {
             Request::Transfer(transfer) => async move {
                 match node.raft.handle_transfer_leader(transfer.into()).await {
                     Ok(result) => Response::Transfer(result.into()),
-                    Err(_) => Response::Refused(Refusal::Stopped),
+                    Err(_) => Response::Refused(Rejection::Stopped),
                 }
             }
             .boxed(),
             Request::Snapshot(chunk) => snapshot(node, Arc::clone(&self.incoming), chunk).boxed(),
             Request::Propose(entries) => match from.id {
                 Some(id) => async move { Response::Proposed(node.propose_for(id, entries).await) }.boxed(),
-                None => refuse(Refusal::Stranger("a node without an id proposes nothing".to_owned())),
+                None => refuse(Rejection::NotAdmitted("a node without an id proposes nothing".to_owned())),
             },
             Request::ReadIndex => async move {
                 let index = match &node.peers {
-                    Some(peers) if node.lead.borrow().who == Who::Here => peers.rounds.join().await,
+                    Some(peers) if node.lead.borrow().location == LeaderLocation::Local => {
+                        peers.rounds.join().await
+                    }
                     _ => None,
                 };
-                index.map_or(Response::Refused(Refusal::NotLeader), Response::ReadIndex)
+                index.map_or(Response::Refused(Rejection::NotLeader), Response::ReadIndex)
             }
             .boxed(),
-            Request::Members(_) | Request::Entities(_) => refuse(Refusal::Unknown),
+            Request::Members(_) | Request::PeerQuery(_) => refuse(Rejection::Unknown),
         }
     }
 }
 
 impl Serve for Server {
     fn hello(&self) -> Hello {
-        self.gate.hello()
+        self.admission.hello()
     }
 
-    fn admit(&self, peer: &Hello) -> Result<(), Refusal> {
-        self.gate.admit(peer)
+    fn admit(&self, peer: &Hello) -> Result<(), Rejection> {
+        self.admission.admit(peer)
     }
 
-    fn place(&self, id: u64) -> Option<String> {
-        self.gate.place(id)
+    fn discovered_address(&self, id: u64) -> Option<String> {
+        self.admission.discovered_address(id)
     }
 
     fn serve(&self, from: &Hello, request: Request) -> BoxFuture<'static, Response> {
         match request {
-            Request::Members(question) => {
-                self.gate.members(from.clone(), question).map(Response::Members).boxed()
+            Request::Members(payload) => {
+                self.admission.members(from.clone(), payload).map(Response::Members).boxed()
             }
-            Request::Entities(question) => match self.copies.get() {
-                Some(copies) => copies.answer(question).map(Response::Entities).boxed(),
-                None => refuse(Refusal::Unknown),
+            Request::PeerQuery(payload) => match self.query_handler.get() {
+                Some(query_handler) => query_handler.answer(payload).map(Response::PeerQuery).boxed(),
+                None => refuse(Rejection::Unknown),
             },
             request => match self.node.get().and_then(Weak::upgrade) {
                 Some(node) => self.answer(node, from, request),
-                None => refuse(Refusal::Stopped),
+                None => refuse(Rejection::Stopped),
             },
         }
     }
 }
 
-fn refuse(refusal: Refusal) -> BoxFuture<'static, Response> {
+fn refuse(refusal: Rejection) -> BoxFuture<'static, Response> {
     future::ready(Response::Refused(refusal)).boxed()
 }
 
 async fn append(
     node: Arc<Proposer>,
     rpc: openraft::raft::AppendEntriesRequest<super::types::Types>,
-    word: Option<Word>,
+    leader_contact: Option<ContactStamp>,
 ) -> Response {
     let committed = entries(rpc.leader_commit.as_ref());
     // Until it has committed an entry of its own, a leader does not know what its predecessors committed. Counting this
     // as leader contact would mark a node as current that lacks acknowledged writes.
     let knows = rpc.leader_commit.as_ref().is_some_and(|last| last.leader_id == rpc.vote.leader_id);
     let Ok(response) = node.raft.append_entries(rpc).await else {
-        return Response::Refused(Refusal::Stopped);
+        return Response::Refused(Rejection::Stopped);
     };
     let result = convert::append_result(&response);
-    if let Some(word) = word.filter(|_| knows)
+    if let Some(leader_contact) = leader_contact.filter(|_| knows)
         && !matches!(result, AppendResult::HigherVote(_))
     {
-        node.word.heard(word, committed);
+        node.leader_contact.record_contact(leader_contact, committed);
     }
-    let boot_us = u64::try_from(node.word.now()).unwrap_or(0);
+    let boot_us = u64::try_from(node.leader_contact.now()).unwrap_or(0);
     Response::Append(Appended { result, boot_us })
 }
 
 async fn vote(node: Arc<Proposer>, ballot: Ballot) -> Response {
     match node.raft.vote(ballot.into()).await {
         Ok(response) => Response::Vote((&response).into()),
-        Err(_) => Response::Refused(Refusal::Stopped),
+        Err(_) => Response::Refused(Rejection::Stopped),
     }
 }
 
 async fn pre_vote(node: Arc<Proposer>, ballot: Ballot) -> Response {
     match node.raft.pre_vote(ballot.into()).await {
         Ok(response) => Response::Vote((&response).into()),
-        Err(_) => Response::Refused(Refusal::Stopped),
+        Err(_) => Response::Refused(Rejection::Stopped),
     }
 }
 
@@ -185,7 +190,7 @@ async fn snapshot(node: Arc<Proposer>, incoming: Arc<Mutex<Incoming>>, chunk: Ch
     let vote = chunk.vote;
     let file = match incoming.take(chunk).await {
         Ok(Step::Answer(received)) => return Response::Snapshot(received),
-        Ok(Step::Whole(file)) => file,
+        Ok(Step::Complete(file)) => file,
         Err(error) => {
             tracing::error!(%error, "failed to store a snapshot chunk");
             return Response::Snapshot(Received::Restart);
@@ -199,8 +204,8 @@ async fn snapshot(node: Arc<Proposer>, incoming: Arc<Mutex<Incoming>>, chunk: Ch
         }
     };
     match node.raft.install_full_snapshot(vote.into(), meta).await {
-        Ok(response) => Response::Snapshot(Received::Whole((&response.vote).into())),
-        Err(_) => Response::Refused(Refusal::Stopped),
+        Ok(response) => Response::Snapshot(Received::Complete((&response.vote).into())),
+        Err(_) => Response::Refused(Rejection::Stopped),
     }
 }
 

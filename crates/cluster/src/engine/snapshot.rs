@@ -29,7 +29,7 @@ const NAME: &str = "state.snapshot";
 
 /// The metadata of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Head {
+pub(crate) struct Header {
     pub(crate) last: Option<LogId>,
     pub(crate) members_at: Option<LogId>,
     pub(crate) members: Membership,
@@ -37,7 +37,7 @@ pub(crate) struct Head {
 
 /// The end of a snapshot. A file without it is truncated.
 #[derive(Debug, Serialize, Deserialize)]
-struct Foot {
+struct Footer {
     slots: u32,
 }
 
@@ -64,7 +64,7 @@ impl Snapshots {
     }
 
     /// Writes a snapshot and puts it in place of the current one. Blocking.
-    pub(crate) fn save(&self, head: &Head, image: Image) -> io::Result<SnapshotFile> {
+    pub(crate) fn save(&self, head: &Header, image: Image) -> io::Result<SnapshotFile> {
         self.replace(|file| write(file, head, image))
     }
 
@@ -101,12 +101,12 @@ impl Snapshots {
 
 impl SnapshotFile {
     /// Reads the snapshot's header. Blocking.
-    pub(crate) fn head(&self) -> io::Result<Head> {
+    pub(crate) fn head(&self) -> io::Result<Header> {
         read_head(&mut self.open()?)
     }
 
     /// Reads the whole snapshot. Blocking.
-    pub(crate) fn load(&self) -> io::Result<(Head, State)> {
+    pub(crate) fn load(&self) -> io::Result<(Header, State)> {
         let mut from = self.open()?;
         let head = read_head(&mut from)?;
         let image = frame::decode(&whole(frame::read(&mut from))?)?;
@@ -115,8 +115,8 @@ impl SnapshotFile {
         loop {
             match frame::decode(&whole(frame::read(&mut from))?)? {
                 Part::Slot(slot) => state.put_slot(slot).map_err(damaged)?,
-                Part::Foot(foot) if foot.slots == slots => break,
-                Part::Foot(_) => return Err(damaged("slots are missing")),
+                Part::Footer(foot) if foot.slots == slots => break,
+                Part::Footer(_) => return Err(damaged("slots are missing")),
             }
             slots += 1;
         }
@@ -124,7 +124,7 @@ impl SnapshotFile {
     }
 
     /// Checks every checksum and that nothing is missing, without building the state. Blocking.
-    pub(crate) fn check(&self) -> io::Result<Head> {
+    pub(crate) fn check(&self) -> io::Result<Header> {
         let mut from = self.open()?;
         let head = read_head(&mut from)?;
         whole(frame::read(&mut from))?;
@@ -132,8 +132,8 @@ impl SnapshotFile {
         loop {
             match frame::decode(&whole(frame::read(&mut from))?)? {
                 Part::Slot(_) => slots += 1,
-                Part::Foot(foot) if foot.slots == slots => return Ok(head),
-                Part::Foot(_) => return Err(damaged("slots are missing")),
+                Part::Footer(foot) if foot.slots == slots => return Ok(head),
+                Part::Footer(_) => return Err(damaged("slots are missing")),
             }
         }
     }
@@ -153,10 +153,10 @@ impl SnapshotFile {
 #[derive(Serialize, Deserialize)]
 enum Part {
     Slot(SlotImage),
-    Foot(Foot),
+    Footer(Footer),
 }
 
-fn write(file: &mut BufWriter<File>, head: &Head, image: Image) -> io::Result<()> {
+fn write(file: &mut BufWriter<File>, head: &Header, image: Image) -> io::Result<()> {
     file.write_all(MAGIC)?;
     frame::write(&mut *file, &frame::encode(head)?)?;
     frame::write(&mut *file, &frame::encode(&image.globals)?)?;
@@ -165,11 +165,11 @@ fn write(file: &mut BufWriter<File>, head: &Head, image: Image) -> io::Result<()
         frame::write(&mut *file, &frame::encode(&Part::Slot(slot))?)?;
         slots += 1;
     }
-    frame::write(&mut *file, &frame::encode(&Part::Foot(Foot { slots }))?)?;
+    frame::write(&mut *file, &frame::encode(&Part::Footer(Footer { slots }))?)?;
     Ok(())
 }
 
-fn read_head(from: &mut BufReader<File>) -> io::Result<Head> {
+fn read_head(from: &mut BufReader<File>) -> io::Result<Header> {
     let mut magic = [0; MAGIC.len()];
     from.read_exact(&mut magic)?;
     if magic != *MAGIC {
@@ -186,7 +186,7 @@ fn whole(read: io::Result<Vec<u8>>) -> io::Result<Vec<u8>> {
     })
 }
 
-impl Head {
+impl Header {
     /// Converts the header to openraft's metadata.
     pub(crate) fn meta(self) -> io::Result<SnapshotMeta> {
         let at = self.members_at.map(Into::into);

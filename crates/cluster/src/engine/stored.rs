@@ -8,12 +8,12 @@ use std::{collections::VecDeque, io};
 use crate::engine::{
     frame::damaged,
     layout::{Entry, LogId, Record},
-    wal::{Files, Written},
+    wal::{Files, WalRecord},
 };
 
 /// The location of a record. Offsets are relative to the whole log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct RecordLocation {
     /// The offset at which its file starts.
     pub(crate) file: u64,
     /// The offset at which it starts.
@@ -22,7 +22,7 @@ pub(crate) struct Place {
     pub(crate) size: u32,
 }
 
-impl Place {
+impl RecordLocation {
     /// Returns the offset at which it ends.
     pub(crate) fn end(&self) -> u64 {
         self.start + u64::from(self.size)
@@ -31,7 +31,7 @@ impl Place {
     /// Reads the entry with that index. Blocking.
     pub(crate) fn read(&self, index: u64, files: &Files) -> io::Result<Entry> {
         match files.read(*self)? {
-            Written::Change(Record::Append(entry)) if entry.id.index == index => Ok(entry),
+            WalRecord::Change(Record::Append(entry)) if entry.id.index == index => Ok(entry),
             _ => Err(damaged(format!("entry {index} is not where it was written"))),
         }
     }
@@ -39,80 +39,80 @@ impl Place {
 
 /// The locations of a contiguous range of entries.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stored {
+pub(crate) struct DiskEntries {
     /// The index of the first entry.
     first: u64,
     /// The start and size of each entry.
-    places: VecDeque<(u64, u32)>,
+    locations: VecDeque<(u64, u32)>,
     /// The start offsets of the files that hold them.
     files: VecDeque<u64>,
     /// The first index, term and leader of each run of entries. These change only with elections.
     leaders: VecDeque<(u64, u64, u64)>,
 }
 
-impl Stored {
+impl DiskEntries {
     /// Appends the next entry.
-    pub(crate) fn push(&mut self, id: LogId, place: Place) {
-        if self.places.is_empty() {
+    pub(crate) fn push(&mut self, id: LogId, location: RecordLocation) {
+        if self.locations.is_empty() {
             *self = Self { first: id.index, ..Self::default() };
         }
-        if self.files.back() != Some(&place.file) {
-            self.files.push_back(place.file);
+        if self.files.back() != Some(&location.file) {
+            self.files.push_back(location.file);
         }
         if self.leaders.back().is_none_or(|(_, term, leader)| (*term, *leader) != (id.term, id.leader)) {
             self.leaders.push_back((id.index, id.term, id.leader));
         }
-        self.places.push_back((place.start, place.size));
+        self.locations.push_back((location.start, location.size));
     }
 
     /// Returns the index of the first entry.
     pub(crate) fn first(&self) -> Option<u64> {
-        (!self.places.is_empty()).then_some(self.first)
+        (!self.locations.is_empty()).then_some(self.first)
     }
 
     /// Returns the ID of the last entry.
     pub(crate) fn last(&self) -> Option<LogId> {
-        let index = self.first + self.places.len().checked_sub(1)? as u64;
+        let index = self.first + self.locations.len().checked_sub(1)? as u64;
         let (_, term, leader) = *self.leaders.iter().rfind(|(from, ..)| *from <= index)?;
         Some(LogId { term, leader, index })
     }
 
     /// Returns the indexes and locations of the entries in `from..to`.
-    pub(crate) fn between(&self, from: u64, to: u64) -> Vec<(u64, Place)> {
+    pub(crate) fn between(&self, from: u64, to: u64) -> Vec<(u64, RecordLocation)> {
         let at = |index: u64| {
-            usize::try_from(index.saturating_sub(self.first)).unwrap_or(usize::MAX).min(self.places.len())
+            usize::try_from(index.saturating_sub(self.first)).unwrap_or(usize::MAX).min(self.locations.len())
         };
         let (from, to) = (at(from).min(at(to)), at(to));
         (self.first + from as u64..)
-            .zip(self.places.range(from..to))
-            .map(|(i, p)| (i, self.place(*p)))
+            .zip(self.locations.range(from..to))
+            .map(|(i, p)| (i, self.location(*p)))
             .collect()
     }
 
-    fn place(&self, (start, size): (u64, u32)) -> Place {
+    fn location(&self, (start, size): (u64, u32)) -> RecordLocation {
         let file = self.files.iter().rfind(|file| **file <= start).copied().unwrap_or_default();
-        Place { file, start, size }
+        RecordLocation { file, start, size }
     }
 
     /// Drops the entries from index `from` on.
     pub(crate) fn truncate(&mut self, from: u64) {
         let kept = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        self.places.truncate(kept);
+        self.locations.truncate(kept);
         self.leaders.retain(|(since, ..)| *since < from);
-        let last = self.places.back().map(|(start, _)| *start);
+        let last = self.locations.back().map(|(start, _)| *start);
         self.files.retain(|file| last.is_some_and(|last| *file <= last));
     }
 
     /// Drops the entries up to and including index `upto`.
     pub(crate) fn purge(&mut self, upto: u64) {
         let gone = usize::try_from((upto + 1).saturating_sub(self.first)).unwrap_or(usize::MAX);
-        self.places.drain(..gone.min(self.places.len()));
-        self.places.shrink_to(2 * self.places.len());
+        self.locations.drain(..gone.min(self.locations.len()));
+        self.locations.shrink_to(2 * self.locations.len());
         self.first = self.first.max(upto + 1);
         while self.leaders.get(1).is_some_and(|(from, ..)| *from <= self.first) {
             self.leaders.pop_front();
         }
-        let first = self.places.front().map_or(u64::MAX, |(start, _)| *start);
+        let first = self.locations.front().map_or(u64::MAX, |(start, _)| *start);
         while self.files.get(1).is_some_and(|file| *file <= first) {
             self.files.pop_front();
         }
@@ -128,18 +128,22 @@ mod tests {
     }
 
     /// Entries 5 to 9: three of term 1 in the file at 0, two of term 2 in the one at 100.
-    fn five() -> Stored {
-        let mut stored = Stored::default();
+    fn five() -> DiskEntries {
+        let mut stored = DiskEntries::default();
         for (index, term, file, start) in
             [(5, 1, 0, 40), (6, 1, 0, 60), (7, 1, 0, 80), (8, 2, 100, 120), (9, 2, 100, 140)]
         {
-            stored.push(id(term, index), Place { file, start, size: 20 });
+            stored.push(id(term, index), RecordLocation { file, start, size: 20 });
         }
         stored
     }
 
-    fn seen(stored: &Stored, from: u64, to: u64) -> Vec<(u64, u64, u64)> {
-        stored.between(from, to).iter().map(|(index, place)| (*index, place.file, place.start)).collect()
+    fn seen(stored: &DiskEntries, from: u64, to: u64) -> Vec<(u64, u64, u64)> {
+        stored
+            .between(from, to)
+            .iter()
+            .map(|(index, location)| (*index, location.file, location.start))
+            .collect()
     }
 
     #[test]
@@ -154,20 +158,20 @@ mod tests {
     }
 
     #[test]
-    fn what_was_cut_off_behind_is_forgotten_with_its_term() {
+    fn truncate_drops_entries_and_their_terms() {
         let mut stored = five();
 
         stored.truncate(8);
 
         assert_eq!(stored.last(), Some(id(1, 7)));
-        stored.push(id(3, 8), Place { file: 200, start: 210, size: 5 });
+        stored.push(id(3, 8), RecordLocation { file: 200, start: 210, size: 5 });
         assert_eq!((stored.last(), seen(&stored, 8, 9)), (Some(id(3, 8)), vec![(8, 200, 210)]));
         stored.truncate(5);
         assert_eq!((stored.first(), stored.last()), (None, None));
     }
 
     #[test]
-    fn what_was_purged_in_front_is_forgotten_with_its_file() {
+    fn purge_drops_entries_and_their_files() {
         let mut stored = five();
 
         stored.purge(7);
@@ -176,7 +180,7 @@ mod tests {
         assert_eq!((stored.files.len(), stored.leaders.len()), (1, 1));
         stored.purge(20);
         assert_eq!((stored.first(), stored.last()), (None, None));
-        stored.push(id(4, 30), Place { file: 300, start: 300, size: 5 });
+        stored.push(id(4, 30), RecordLocation { file: 300, start: 300, size: 5 });
         assert_eq!((stored.first(), stored.last()), (Some(30), Some(id(4, 30))));
     }
 }

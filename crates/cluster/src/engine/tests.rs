@@ -14,7 +14,7 @@ use super::{
     layout::{Checkpoint, Entry, EntryBody, LogId, Membership, Record, Vote},
     log_store::LogStore,
     types::{LogEntry, Payload, Proposal, Types},
-    wal::Written,
+    wal::WalRecord,
 };
 use crate::{
     command::Command,
@@ -45,7 +45,7 @@ impl StoreBuilder<Types, LogStore, Applier, Folder> for Builder {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn log_and_snapshots_keep_what_openraft_asks_of_them() {
+async fn log_and_snapshots_pass_the_openraft_storage_suite() {
     Suite::<Types, LogStore, Applier, Builder, Folder>::test_all(Builder).await.unwrap();
 }
 
@@ -69,7 +69,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn records_lie_on_disk_as_they_always_did() {
+fn log_records_match_golden_bytes() {
     let id = LogId { term: 3, leader: 1, index: 200 };
     let entry =
         LogEntry { log_id: id.into(), payload: Payload::Normal(Proposal::new(&end_of_alice()).unwrap()) };
@@ -88,22 +88,22 @@ fn records_lie_on_disk_as_they_always_did() {
         "020103010100010301c801"
     );
     assert_eq!(bytes(&Record::Synced(200)), "0204c801");
-    let written = |written: Written| {
+    let written = |written: WalRecord| {
         let mut bytes = Vec::new();
         written.write(&mut bytes).unwrap();
-        assert_eq!(Written::read(&mut bytes.as_slice()).unwrap(), written);
+        assert_eq!(WalRecord::read(&mut bytes.as_slice()).unwrap(), written);
         hex(&bytes)
     };
     let vote = Record::Vote(Vote { term: 1, node: 1, committed: true });
-    assert_eq!(written(Written::Change(vote)), "0000000200000005512e2b9302010101016b80a8f8");
+    assert_eq!(written(WalRecord::Change(vote)), "0000000200000005512e2b9302010101016b80a8f8");
     assert_eq!(
-        written(Written::Checkpoint(Checkpoint::default())),
+        written(WalRecord::Checkpoint(Checkpoint::default())),
         "000000050000000426291b05020000008b4d179700000000cf114728"
     );
 }
 
 #[test]
-fn an_entry_comes_back_as_it_went() {
+fn log_entry_encoding_round_trips() {
     let id = LogId { term: 3, leader: 1, index: 200 };
     let entry =
         LogEntry { log_id: id.into(), payload: Payload::Normal(Proposal::new(&end_of_alice()).unwrap()) };

@@ -17,10 +17,10 @@ use std::{
 };
 
 use crate::engine::{
-    flushed::Flushed,
+    flushed::FlushCallback,
     frame::damaged,
     layout::{Checkpoint, LogId, Record},
-    stored::Place,
+    stored::RecordLocation,
 };
 
 mod file;
@@ -32,7 +32,7 @@ use self::{
     file::LogFile,
     writer::{Job, Write, Writer},
 };
-pub(crate) use self::{lock::Lock, record::Written};
+pub(crate) use self::{lock::Lock, record::WalRecord};
 
 /// The log's files and its end offset. Offsets continue from one file to the next.
 #[derive(Debug)]
@@ -60,10 +60,10 @@ pub(crate) struct Files(Vec<Arc<LogFile>>);
 
 impl Files {
     /// Reads a record. Blocking.
-    pub(crate) fn read(&self, place: Place) -> io::Result<Written> {
-        let found = self.0.binary_search_by_key(&place.file, |file| file.start);
+    pub(crate) fn read(&self, location: RecordLocation) -> io::Result<WalRecord> {
+        let found = self.0.binary_search_by_key(&location.file, |file| file.start);
         let file = found.ok().and_then(|at| self.0.get(at));
-        file.ok_or_else(|| damaged("a log file is missing"))?.read_one(place)
+        file.ok_or_else(|| damaged("a log file is missing"))?.read_one(location)
     }
 }
 
@@ -72,7 +72,7 @@ impl Wal {
     pub(crate) fn open(
         dir: &Path,
         lock: Lock,
-        mut replay: impl FnMut(Written, Place) -> io::Result<()>,
+        mut replay: impl FnMut(WalRecord, RecordLocation) -> io::Result<()>,
     ) -> io::Result<Self> {
         let mut closed = VecDeque::new();
         let (mut open, mut end) = (None::<Arc<LogFile>>, None);
@@ -82,16 +82,16 @@ impl Wal {
                 return Err(damaged(format!("{} does not start where the previous file ends", file.name())));
             }
             let records = file.read(files.is_empty())?;
-            let Some((_, Written::Checkpoint(checkpoint))) = records.first() else {
+            let Some((_, WalRecord::Checkpoint(checkpoint))) = records.first() else {
                 // Power failed while this file was being started, so nothing in it was acknowledged.
                 file::remove(dir, [&file])?;
                 break;
             };
             let before = open.replace(Arc::new(file));
             closed.extend(before.map(|before| (before, checkpoint.last)));
-            for (place, written) in records {
-                end = Some(place.end());
-                replay(written, place)?;
+            for (location, written) in records {
+                end = Some(location.end());
+                replay(written, location)?;
             }
         }
         let is_new = open.is_none();
@@ -120,25 +120,25 @@ impl Wal {
             _lock: lock,
         };
         if is_new {
-            wal.append(&Written::Checkpoint(Checkpoint::default()))?;
+            wal.append(&WalRecord::Checkpoint(Checkpoint::default()))?;
         }
         Ok(wal)
     }
 
     /// Adds a record; it is written with the next [`Self::flush`].
-    pub(crate) fn append(&mut self, written: &Written) -> io::Result<Place> {
+    pub(crate) fn append(&mut self, written: &WalRecord) -> io::Result<RecordLocation> {
         let size = written.write(&mut self.pending)?;
-        let place = Place { file: self.open.start, start: self.end, size };
-        self.end = place.end();
-        Ok(place)
+        let location = RecordLocation { file: self.open.start, start: self.end, size };
+        self.end = location.end();
+        Ok(location)
     }
 
     /// Submits the added records to be written and synced.
-    pub(crate) fn flush(&mut self, flushed: Flushed) -> io::Result<()> {
+    pub(crate) fn flush(&mut self, flushed: FlushCallback) -> io::Result<()> {
         let synced = self.synced();
         if synced > self.noted {
             self.noted = synced;
-            self.append(&Written::Change(Record::Synced(synced)))?;
+            self.append(&WalRecord::Change(Record::Synced(synced)))?;
         }
         let bytes = std::mem::take(&mut self.pending);
         self.send(Job::Write(Write { bytes, end: self.end, flushed }))
@@ -154,7 +154,7 @@ impl Wal {
         let file = Arc::new(LogFile::new(&self.dir, self.end));
         self.send(Job::Begin(Arc::clone(&file)))?;
         self.closed.push_back((std::mem::replace(&mut self.open, file), checkpoint.last));
-        self.append(&Written::Checkpoint(checkpoint))?;
+        self.append(&WalRecord::Checkpoint(checkpoint))?;
         Ok(())
     }
 

@@ -58,7 +58,7 @@ impl State {
             Change::Absent { sid, kind } => self.note_absence((sid, kind)),
             Change::Restored(position) => {
                 self.persisted = position;
-                self.begin_redo();
+                self.begin_resync();
             }
             Change::Epoch { number, over_rows } => self.begin_epoch(number, over_rows),
             Change::Pending { slot, key, pending } => {
@@ -83,7 +83,7 @@ impl State {
                 let old = self.in_slot(slot, |slot| slot.put_pushed(key, pushed));
                 self.forget_pushed(old);
             }
-            Change::Notice { id, entry } => self.put_notice(id, entry),
+            Change::LogoutNotification { id, entry } => self.put_notification(id, entry),
             Change::Lease { job, lease } => {
                 self.usage.add(Map::Leases, usage::of_lease(&job, &lease.holder));
                 if let Some(old) = self.leases.insert(job.clone(), lease) {
@@ -123,7 +123,7 @@ impl State {
         let key = (sid, session.kind);
         // A session ID never changes its user, and hashing the user is a tenth of the work.
         let known = self.slot(sid.slot()).sessions.get(&key).map(|old| old.user_tag);
-        let user_tag = known.unwrap_or_else(|| handle::place_of_user(&session.realm, &session.user).1);
+        let user_tag = known.unwrap_or_else(|| handle::slot_and_tag_of_user(&session.realm, &session.user).1);
         let packed = Packed::of(session, user_tag, row, &mut self.names);
         let bytes = usage::of_session(&packed);
         self.counters.add(&packed, key.1, bytes);
@@ -131,7 +131,7 @@ impl State {
         let old = self.in_slot(sid.slot(), |slot| slot.put_session(key, packed));
         self.discount(key, old);
         if row.is_dirty {
-            self.dirty.add(Rank::Rest, row.version, DirtyKey::Session(key.0, key.1));
+            self.dirty.add(Rank::Other, row.version, DirtyKey::Session(key.0, key.1));
         }
     }
 
@@ -148,7 +148,7 @@ impl State {
         self.counters.remove(&old, key.1, bytes);
         self.usage.remove(Map::Sessions, bytes);
         if old.row.is_dirty {
-            self.dirty.remove(Rank::Rest, old.row.version, DirtyKey::Session(key.0, key.1));
+            self.dirty.remove(Rank::Other, old.row.version, DirtyKey::Session(key.0, key.1));
         }
         old.release(&mut self.names);
     }
@@ -270,24 +270,24 @@ impl State {
         self.dirty.remove(Rank::End, version, DirtyKey::Fence(Box::new(key.clone())));
     }
 
-    fn put_notice(&mut self, id: u64, entry: Option<Arc<OutboxEntry>>) {
+    fn put_notification(&mut self, id: u64, entry: Option<Arc<OutboxEntry>>) {
         let rank = |entry: &OutboxEntry| {
-            if entry.is_settled { Rank::End } else { Rank::Rest }
+            if entry.is_settled { Rank::End } else { Rank::Other }
         };
         let new = entry.clone();
-        self.charge(new.as_ref().map(|new| (&new.notice.realm, usage::of_notice(new))));
+        self.charge(new.as_ref().map(|new| (&new.notification.realm, usage::of_notification(new))));
         let old = self.in_slot(0, |slot| match entry {
-            Some(entry) => slot.put_notice(id, entry),
-            None => slot.remove_notice(id),
+            Some(entry) => slot.put_notification(id, entry),
+            None => slot.remove_notification(id),
         });
-        let size = |entry: &Arc<_>| usage::of_notice(entry);
+        let size = |entry: &Arc<_>| usage::of_notification(entry);
         self.account(Map::Outbox, new.as_ref().map(size), old.as_ref().map(size));
-        self.discharge(old.as_ref().map(|old| (&old.notice.realm, usage::of_notice(old))));
+        self.discharge(old.as_ref().map(|old| (&old.notification.realm, usage::of_notification(old))));
         if let Some(old) = old.filter(|old| old.is_dirty) {
-            self.dirty.remove(rank(&old), old.version, DirtyKey::Notice(id));
+            self.dirty.remove(rank(&old), old.version, DirtyKey::LogoutNotification(id));
         }
         if let Some(new) = new.filter(|new| new.is_dirty) {
-            self.dirty.add(rank(&new), new.version, DirtyKey::Notice(id));
+            self.dirty.add(rank(&new), new.version, DirtyKey::LogoutNotification(id));
         }
     }
 

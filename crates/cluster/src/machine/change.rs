@@ -64,7 +64,7 @@ pub(crate) enum Change {
     /// Stores a pushed request.
     Pushed { slot: u16, key: Hash, pushed: Arc<Pushed> },
     /// Stores or removes a logout notification.
-    Notice { id: u64, entry: Option<Arc<OutboxEntry>> },
+    LogoutNotification { id: u64, entry: Option<Arc<OutboxEntry>> },
     /// Sets the lease on a job.
     Lease { job: String, lease: Lease },
     /// Records which entities changed.

@@ -12,7 +12,7 @@ use crate::{command::FenceScope, handle::Sid, row::Version, session::Kind};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DirtyKey {
     Session(Sid, Kind),
-    Notice(u64),
+    LogoutNotification(u64),
     /// Boxed, because fences are rare and would enlarge the keys of sessions.
     Fence(Box<(FenceScope, Kind)>),
 }
@@ -21,15 +21,15 @@ pub(crate) enum DirtyKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rank {
     End,
-    Rest,
+    Other,
 }
 
 /// One change that is to be written.
-pub(crate) type Waiting = (Rank, Version, DirtyKey);
+pub(crate) type DirtyChange = (Rank, Version, DirtyKey);
 
 /// The set of dirty changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Dirty(BTreeSet<Waiting>);
+pub(crate) struct Dirty(BTreeSet<DirtyChange>);
 
 impl Dirty {
     /// Adds a change and returns whether it is new.
@@ -48,7 +48,7 @@ impl Dirty {
     }
 
     /// Whether this change is still dirty.
-    pub(crate) fn contains(&self, change: &Waiting) -> bool {
+    pub(crate) fn contains(&self, change: &DirtyChange) -> bool {
         self.0.contains(change)
     }
 

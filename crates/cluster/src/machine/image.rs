@@ -21,7 +21,7 @@ use crate::{
         origins::Origins,
         packed::{Compact, RowMark},
         record::{Code, Device, Failures, Lease, OutboxEntry, Pending, Pushed, TakenKey, Tombstone},
-        rows::Redo,
+        rows::Resync,
         slot::{SessionKey, Slot},
         state::Epoch,
         usage::{self, Map},
@@ -48,7 +48,7 @@ pub(crate) struct Globals {
     bound: u64,
     durable: Durability,
     persisted: Version,
-    redo: Option<Redo>,
+    resync: Option<Resync>,
     stored_realms: BTreeMap<RealmId, UnixMs>,
     leases: BTreeMap<String, Lease>,
     changes: Changes,
@@ -117,7 +117,7 @@ impl SlotImage {
             taken: slot
                 .taken
                 .iter()
-                .map(|(key, taken)| (whole(*key), names.text(taken.realm()).into(), taken.expires()))
+                .map(|(key, taken)| (pad_hash(*key), names.text(taken.realm()).into(), taken.expires()))
                 .collect(),
             failures: slot
                 .failures
@@ -139,7 +139,7 @@ impl SlotImage {
 }
 
 /// Pads the stored half of a hash to the full size that snapshots use.
-fn whole(key: TakenKey) -> Hash {
+fn pad_hash(key: TakenKey) -> Hash {
     let mut hash = Hash::default();
     hash[..key.len()].copy_from_slice(&key);
     hash
@@ -162,7 +162,7 @@ impl State {
             bound: self.bound,
             durable: self.durable,
             persisted: self.persisted,
-            redo: self.redo.clone(),
+            resync: self.resync.clone(),
             stored_realms: self.stored_realms.clone(),
             leases: self.leases.clone(),
             changes: self.changes.shared(),
@@ -182,7 +182,7 @@ impl State {
             bound,
             durable,
             persisted,
-            redo,
+            resync,
             stored_realms,
             leases,
             changes,
@@ -198,7 +198,7 @@ impl State {
             bound,
             durable,
             persisted,
-            redo,
+            resync,
             stored_realms,
             leases,
             changes,
@@ -260,7 +260,7 @@ impl State {
             self.change(Change::Pushed { slot: index, key, pushed });
         }
         for entry in slot.outbox {
-            self.change(Change::Notice { id: entry.notice.id, entry: Some(entry) });
+            self.change(Change::LogoutNotification { id: entry.notification.id, entry: Some(entry) });
         }
         self.in_slot(index, |of| (of.mark, of.stored_until) = (slot.mark, slot.stored_until));
         Ok(())

@@ -5,7 +5,7 @@ use keyraft_model::{RealmId, UserId};
 use crate::command::ChangedEntity;
 
 /// The number of events after which an unread journal is dropped.
-const MOST: usize = 4_096;
+const MAX_EVENTS: usize = 4_096;
 
 /// An applied event that concerns cached entities.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ impl Journal {
     /// Appends an event.
     pub(crate) fn record(&mut self, event: impl FnOnce() -> Applied) {
         match &mut self.0 {
-            Some(events) if events.len() < MOST => events.push(event()),
+            Some(events) if events.len() < MAX_EVENTS => events.push(event()),
             _ => self.0 = None,
         }
     }
@@ -49,7 +49,7 @@ mod tests {
         journal.record(event);
         assert_eq!(journal.take(), Some(vec![event()]));
 
-        (0..MOST + 2).for_each(|_| journal.record(event));
+        (0..MAX_EVENTS + 2).for_each(|_| journal.record(event));
         assert_eq!(journal.take(), None);
         assert_eq!(journal.take(), Some(Vec::new()));
     }

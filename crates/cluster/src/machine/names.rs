@@ -20,12 +20,12 @@ pub(crate) struct Names {
 #[derive(Clone, Debug, Default)]
 struct Part {
     by_text: BTreeMap<Arc<str>, u32>,
-    held: Vec<Option<Held>>,
+    held: Vec<Option<Interned>>,
     free: Vec<u32>,
 }
 
 #[derive(Clone, Debug)]
-struct Held {
+struct Interned {
     text: Arc<str>,
     times: u32,
 }
@@ -50,30 +50,30 @@ impl Names {
         self.count += 1;
         self.bytes += text.len() as u64;
         let text: Arc<str> = text.into();
-        let held = Some(Held { text: Arc::clone(&text), times: 1 });
-        let place = if let Some(place) = part.free.pop() {
-            part.held[place as usize] = held;
-            place
+        let held = Some(Interned { text: Arc::clone(&text), times: 1 });
+        let position = if let Some(position) = part.free.pop() {
+            part.held[position as usize] = held;
+            position
         } else {
             part.held.push(held);
             u32::try_from(part.held.len() - 1).expect("there are fewer strings than bytes of memory")
         };
-        let number = place * PARTS + index;
+        let number = position * PARTS + index;
         part.by_text.insert(text, number);
         number
     }
 
     /// Releases a reference to a string.
     pub(crate) fn release(&mut self, number: u32) {
-        let (index, place) = ((number % PARTS) as usize, number / PARTS);
+        let (index, position) = ((number % PARTS) as usize, number / PARTS);
         let part = Arc::make_mut(&mut self.parts[index]);
-        let Some(slot) = part.held.get_mut(place as usize) else { return };
+        let Some(slot) = part.held.get_mut(position as usize) else { return };
         let Some(held) = slot else { return };
         held.times -= 1;
         if held.times == 0 {
             let text = Arc::clone(&held.text);
             *slot = None;
-            part.free.push(place);
+            part.free.push(position);
             part.by_text.remove(&text);
             self.count -= 1;
             self.bytes -= text.len() as u64;
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_held_once_and_goes_with_its_last_holder() {
+    fn string_is_interned_once_and_dropped_with_its_last_reference() {
         let mut names = Names::default();
 
         let (first, again, other) = (names.hold("shop"), names.hold("shop"), names.hold("blog"));
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_does_not_see_what_comes_after() {
+    fn clone_is_unaffected_by_later_changes() {
         let mut names = Names::default();
         let number = names.hold("shop");
 

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     command::Outcome,
-    lab::{self, Plant},
     machine::Entry,
+    test_hooks::{self, InjectedBug},
 };
 
 /// Responses by originating node.
@@ -27,7 +27,7 @@ impl Origins {
     /// which comes from an earlier boot, fails and changes nothing.
     pub(crate) fn answered(&self, entry: &Entry) -> Option<Arc<Outcome>> {
         let origin = self.0.get(&entry.origin)?;
-        if entry.boot > origin.boot || lab::is_planted(Plant::NoWindow) {
+        if entry.boot > origin.boot || test_hooks::is_injected(InjectedBug::NoWindow) {
             return None;
         }
         if entry.boot < origin.boot || entry.sequence < origin.oldest {
@@ -49,7 +49,7 @@ impl Origins {
             }
         }
         origin.answers.insert(entry.sequence, outcome);
-        while lab::is_planted(Plant::WindowByCount) && origin.answers.len() > 8 {
+        while test_hooks::is_injected(InjectedBug::WindowByCount) && origin.answers.len() > 8 {
             origin.answers.pop_first();
         }
     }
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_kept_until_it_has_arrived_however_many_come_meanwhile() {
+    fn response_is_retained_until_acknowledged_regardless_of_later_commands() {
         let mut origins = Origins::default();
         for sequence in 0..1_000 {
             origins.keep(&entry(sequence, 0), number(sequence));

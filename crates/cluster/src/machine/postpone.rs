@@ -19,7 +19,7 @@ use crate::{
 impl State {
     /// Gives the current version to a row that the resync is waiting for.
     pub(super) fn postpone(&mut self, key: RowKey) {
-        let Some(up_to) = self.redo.as_ref().map(|redo| redo.up_to) else { return };
+        let Some(up_to) = self.resync.as_ref().map(|resync| resync.up_to) else { return };
         let version = self.version();
         match key {
             RowKey::Session { sid, kind } => {
@@ -32,7 +32,7 @@ impl State {
                     self.slot(0).outbox.get(&id).filter(|old| old.is_dirty && old.version <= up_to)
                 {
                     let entry = Some(Arc::new(OutboxEntry { version, ..OutboxEntry::clone(old) }));
-                    self.change(Change::Notice { id, entry });
+                    self.change(Change::LogoutNotification { id, entry });
                 }
             }
             RowKey::Fence { scope, kind } => {

@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{AttemptPolicy, Challenge, DeviceDecision, Hash, LoginFailures, NewCode, Notice},
+    command::{AttemptPolicy, Challenge, DeviceDecision, Hash, LoginFailures, LogoutNotification, NewCode},
     handle::Sid,
     machine::packed::Compact,
     row::Version,
@@ -100,7 +100,7 @@ pub(crate) struct Tombstone {
 
 impl Tombstone {
     /// Whether it only records, temporarily, that the database has no live row for the session.
-    pub(crate) fn is_note(&self) -> bool {
+    pub(crate) fn is_absence_marker(&self) -> bool {
         self.version == Version::default()
     }
 }
@@ -186,7 +186,7 @@ pub(crate) struct Pushed {
 /// A logout notification and the status of its row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OutboxEntry {
-    pub(crate) notice: Notice,
+    pub(crate) notification: LogoutNotification,
     /// Whether it is settled. It stays until its row is updated too.
     pub(crate) is_settled: bool,
     pub(crate) version: Version,

@@ -20,26 +20,26 @@ use crate::{
         slot::SessionKey,
         state::Epoch,
     },
-    maps::room,
+    maps::capacity,
     row::{Row, RowKey, Version, capped},
     session::{Kind, UserSession},
 };
 
 /// A resync in progress, which marks everything dirty again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Redo {
+pub(crate) struct Resync {
     /// Objects changed after this version are dirty anyway.
     pub(crate) up_to: Version,
     /// Whether the ends are written and the rest is in progress.
     pub(crate) ends_done: bool,
     /// The current position; `None` if this phase is fully marked and waits to be written.
-    pub(crate) place: Option<(u16, Option<SessionKey>)>,
+    pub(crate) cursor: Option<(u16, Option<SessionKey>)>,
 }
 
 /// The number of objects that one entry visits.
-const LOOKS: usize = 256;
+const VISITS_PER_ENTRY: usize = 256;
 /// The number of dirty objects at which a resync pauses.
-const ENOUGH: usize = 10_000;
+const MAX_DIRTY: usize = 10_000;
 /// The time for which the absence of a session's row is cached.
 const ABSENCE: DurationMs = DurationMs(60_000);
 
@@ -58,13 +58,13 @@ impl State {
         let adds = durable.adds_to(self.durable);
         self.durable = durable;
         if adds {
-            self.begin_redo();
+            self.begin_resync();
         }
     }
 
     /// Starts a resync.
-    pub(crate) fn begin_redo(&mut self) {
-        self.redo = Some(Redo { up_to: self.version(), ends_done: false, place: Some((0, None)) });
+    pub(crate) fn begin_resync(&mut self) {
+        self.resync = Some(Resync { up_to: self.version(), ends_done: false, cursor: Some((0, None)) });
     }
 
     /// Begins an epoch.
@@ -78,7 +78,7 @@ impl State {
     pub(crate) fn note_persisted(&mut self, rows: &[(RowKey, Version)], position: Version) {
         self.persisted = self.persisted.max(position);
         // Written before the database was restored, so possibly lost.
-        if self.redo.as_ref().is_some_and(|redo| position < redo.up_to) {
+        if self.resync.as_ref().is_some_and(|resync| position < resync.up_to) {
             return;
         }
         for (key, version) in rows {
@@ -88,7 +88,7 @@ impl State {
                         self.session_persisted((sid, *kind), *version);
                     }
                 }
-                RowKey::Outbox { id } => self.notice_persisted(*id, *version),
+                RowKey::Outbox { id } => self.notification_persisted(*id, *version),
                 RowKey::Fence { scope, kind } => {
                     let key = (scope.clone(), *kind);
                     let known = self
@@ -112,7 +112,7 @@ impl State {
         let session = slot.sessions.get(&key).map(|session| session.row);
         let tombstone = slot.tombstones.get(&key).map(|tombstone| (tombstone.version, tombstone.is_dirty));
         if let Some(row) = session.filter(|row| row.is_dirty && row.version <= version) {
-            self.dirty.remove(Rank::Rest, row.version, DirtyKey::Session(key.0, key.1));
+            self.dirty.remove(Rank::Other, row.version, DirtyKey::Session(key.0, key.1));
             self.in_slot(key.0.slot(), |slot| {
                 if let Some(session) = slot.sessions.get_mut(&key) {
                     session.row = RowMark { is_dirty: false, most: session.expires, ..row };
@@ -129,7 +129,7 @@ impl State {
         }
     }
 
-    fn notice_persisted(&mut self, id: u64, version: Version) {
+    fn notification_persisted(&mut self, id: u64, version: Version) {
         let standing = self.slot(0).outbox.get(&id).cloned();
         let Some(entry) = standing.filter(|entry| entry.is_dirty && entry.version <= version) else { return };
         let entry = (!entry.is_settled)
@@ -138,7 +138,7 @@ impl State {
             // A load of its row may have been read earlier and still be in flight.
             self.mark_slot(0);
         }
-        self.change(crate::machine::change::Change::Notice { id, entry });
+        self.change(crate::machine::change::Change::LogoutNotification { id, entry });
     }
 
     /// Evicts a session, or marks it dirty first if its row does not reflect the last use.
@@ -186,7 +186,7 @@ impl State {
     pub(super) fn make_dirty(&mut self, key: SessionKey, version: Version) {
         let Some(row) = self.slot(key.0.slot()).sessions.get(&key).map(|session| session.row) else { return };
         if row.is_dirty {
-            self.dirty.remove(Rank::Rest, row.version, DirtyKey::Session(key.0, key.1));
+            self.dirty.remove(Rank::Other, row.version, DirtyKey::Session(key.0, key.1));
         }
         self.in_slot(key.0.slot(), |slot| {
             if let Some(session) = slot.sessions.get_mut(&key) {
@@ -194,70 +194,70 @@ impl State {
                 session.row = RowMark { version, is_dirty: true, is_behind: false, least, most };
             }
         });
-        self.dirty.add(Rank::Rest, version, DirtyKey::Session(key.0, key.1));
+        self.dirty.add(Rank::Other, version, DirtyKey::Session(key.0, key.1));
     }
 
     /// Whether loads are suspended because the database may be stale.
     pub(crate) fn are_loads_held(&self) -> bool {
-        self.redo.is_some()
+        self.resync.is_some()
     }
 
     /// Whether the next entry has resync work to do.
-    pub(crate) fn is_redo_due(&self) -> bool {
-        self.redo.as_ref().is_some_and(|redo| {
-            if redo.place.is_some() { self.dirty.len() < ENOUGH } else { !self.waits(redo) }
+    pub(crate) fn is_resync_due(&self) -> bool {
+        self.resync.as_ref().is_some_and(|resync| {
+            if resync.cursor.is_some() { self.dirty.len() < MAX_DIRTY } else { !self.waits(resync) }
         })
     }
 
-    fn waits(&self, redo: &Redo) -> bool {
-        self.dirty.waits(Rank::End, redo.up_to)
-            || (redo.ends_done && self.dirty.waits(Rank::Rest, redo.up_to))
+    fn waits(&self, resync: &Resync) -> bool {
+        self.dirty.waits(Rank::End, resync.up_to)
+            || (resync.ends_done && self.dirty.waits(Rank::Other, resync.up_to))
     }
 
     /// Continues the resync.
-    pub(crate) fn run_redo(&mut self) {
-        if !self.is_redo_due() {
+    pub(crate) fn run_resync(&mut self) {
+        if !self.is_resync_due() {
             return;
         }
-        let Some(mut redo) = self.redo.take() else { return };
-        match redo.place {
-            Some(place) => {
-                redo.place = self.redo_from(place, redo.ends_done);
-                self.redo = Some(redo);
+        let Some(mut resync) = self.resync.take() else { return };
+        match resync.cursor {
+            Some(cursor) => {
+                resync.cursor = self.resync_from(cursor, resync.ends_done);
+                self.resync = Some(resync);
             }
-            None if redo.ends_done => {}
-            None => self.redo = Some(Redo { ends_done: true, place: Some((0, None)), ..redo }),
+            None if resync.ends_done => {}
+            None => self.resync = Some(Resync { ends_done: true, cursor: Some((0, None)), ..resync }),
         }
     }
 
     /// Marks a batch of sessions or tombstones dirty, and returns the next position.
-    fn redo_from(
+    fn resync_from(
         &mut self,
-        mut place: (u16, Option<SessionKey>),
+        mut cursor: (u16, Option<SessionKey>),
         ends_done: bool,
     ) -> Option<(u16, Option<SessionKey>)> {
-        if place == (0, None) {
-            self.redo_few(ends_done);
+        if cursor == (0, None) {
+            self.resync_fences_and_notifications(ends_done);
         }
-        let mut left = LOOKS;
+        let mut left = VISITS_PER_ENTRY;
         loop {
-            let keys = self.redo_keys(place, ends_done, left);
+            let keys = self.resync_keys(cursor, ends_done, left);
             for key in &keys {
-                self.redo_one(*key, ends_done);
+                self.resync_one(*key, ends_done);
             }
             left -= keys.len();
             if left == 0 {
-                return Some((place.0, keys.last().copied()));
+                return Some((cursor.0, keys.last().copied()));
             }
-            if place.0 + 1 >= SLOTS {
+            if cursor.0 + 1 >= SLOTS {
                 return None;
             }
-            place = (place.0 + 1, None);
+            cursor = (cursor.0 + 1, None);
         }
     }
 
     /// Returns at most `max` of the next sessions or tombstones of a slot.
-    fn redo_keys(
+    fn resync_keys(
         &self,
         (slot, after): (u16, Option<SessionKey>),
         ends_done: bool,
@@ -272,7 +272,7 @@ impl State {
         }
     }
 
-    fn redo_one(&mut self, key: SessionKey, ends_done: bool) {
+    fn resync_one(&mut self, key: SessionKey, ends_done: bool) {
         if !self.durable.of(key.1) {
             return;
         }
@@ -300,15 +300,18 @@ impl State {
     }
 
     /// Marks fences and notifications dirty all at once, since there are few.
-    fn redo_few(&mut self, ends_done: bool) {
+    fn resync_fences_and_notifications(&mut self, ends_done: bool) {
         if ends_done {
             if self.durable.outbox {
                 let clean = self.slot(0).outbox.values().filter(|entry| !entry.is_dirty);
                 let clean: Vec<_> =
                     clean.map(|entry| OutboxEntry { is_dirty: true, ..OutboxEntry::clone(entry) }).collect();
                 for entry in clean {
-                    let id = entry.notice.id;
-                    self.change(crate::machine::change::Change::Notice { id, entry: Some(Arc::new(entry)) });
+                    let id = entry.notification.id;
+                    self.change(crate::machine::change::Change::LogoutNotification {
+                        id,
+                        entry: Some(Arc::new(entry)),
+                    });
                 }
             }
             return;
@@ -354,9 +357,9 @@ impl State {
                 let packed = self.slot(sid.slot()).sessions.get(&(*sid, *kind))?;
                 Some(Row::of_session(&packed.session(*sid, *kind, &self.names), version, now))
             }
-            DirtyKey::Notice(id) => {
+            DirtyKey::LogoutNotification(id) => {
                 let entry = self.slot(0).outbox.get(id)?;
-                let row = Row::of_notice(&entry.notice, version, now);
+                let row = Row::of_notification(&entry.notification, version, now);
                 Some(if entry.is_settled {
                     Row { ended: true, payload: Vec::new(), clients: Vec::new(), ..row }
                 } else {
@@ -392,7 +395,7 @@ impl State {
     /// Returns at most `max` least recently used evictable sessions from some slots, and the slot to continue with. If
     /// only some realms are over their share, returns only theirs.
     pub(crate) fn evictable(&self, from_slot: u16, max: usize) -> (Vec<SessionKey>, u16) {
-        let crowded = room::crowded(self);
+        let crowded = capacity::crowded(self);
         let gives_way = |realm: u32| crowded.is_empty() || crowded.contains(&realm);
         let (mut found, mut slot) = (Vec::new(), from_slot % SLOTS);
         for _ in 0..SLOTS {

@@ -72,7 +72,7 @@ pub(crate) enum Due {
     Pending(Hash, PendingKind),
     Device(Hash),
     Pushed(Hash),
-    Notice(u64),
+    LogoutNotification(u64),
 }
 
 /// The objects and indexes of one slot.
@@ -130,18 +130,18 @@ impl Slot {
     }
 
     /// Returns the sessions under a key of the index by user, in order.
-    pub(crate) fn sessions_at(&self, place: ByUser) -> impl Iterator<Item = SessionKey> {
+    pub(crate) fn sessions_at(&self, index_key: ByUser) -> impl Iterator<Item = SessionKey> {
         let is_there =
-            move |one: &Packed| one.realm.to_be_bytes() == place.realm && one.user_tag == place.user;
-        self.sessions_like(place.sid).filter(move |(_, one)| is_there(one)).map(|(key, _)| *key)
+            move |one: &Packed| one.realm.to_be_bytes() == index_key.realm && one.user_tag == index_key.user;
+        self.sessions_like(index_key.sid).filter(move |(_, one)| is_there(one)).map(|(key, _)| *key)
     }
 
-    fn sessions_with(&self, place: ByClient) -> impl Iterator<Item = SessionKey> {
-        let client = u32::from_be_bytes(place.client);
+    fn sessions_with(&self, index_key: ByClient) -> impl Iterator<Item = SessionKey> {
+        let client = u32::from_be_bytes(index_key.client);
         let is_there = move |one: &Packed| {
-            one.realm.to_be_bytes() == place.realm && one.clients().any(|of| of == client)
+            one.realm.to_be_bytes() == index_key.realm && one.clients().any(|of| of == client)
         };
-        self.sessions_like(place.sid).filter(move |(_, one)| is_there(one)).map(|(key, _)| *key)
+        self.sessions_like(index_key.sid).filter(move |(_, one)| is_there(one)).map(|(key, _)| *key)
     }
 
     /// Returns the sessions of the realm with this interned number.
@@ -149,19 +149,23 @@ impl Slot {
         let realm = realm.to_be_bytes();
         let from = ByUser { realm, user: [0; 4], sid: [0; 8] };
         let to = ByUser { realm, user: [0xff; 4], sid: [0xff; 8] };
-        self.by_user.range(from..=to).flat_map(|(place, ())| self.sessions_at(*place))
+        self.by_user.range(from..=to).flat_map(|(index_key, ())| self.sessions_at(*index_key))
     }
 
     /// Returns the sessions with a user's tag, which may include those of other users.
     pub(crate) fn sessions_of_user(&self, realm: u32, user: [u8; 4]) -> impl Iterator<Item = SessionKey> {
         let at = move |sid| ByUser { realm: realm.to_be_bytes(), user, sid };
-        self.by_user.range(at([0; 8])..=at([0xff; 8])).flat_map(|(place, ())| self.sessions_at(*place))
+        self.by_user
+            .range(at([0; 8])..=at([0xff; 8]))
+            .flat_map(|(index_key, ())| self.sessions_at(*index_key))
     }
 
     /// Returns the sessions that contain a client session of this client.
     pub(crate) fn sessions_of_client(&self, realm: u32, client: u32) -> impl Iterator<Item = SessionKey> {
         let at = move |sid| ByClient { realm: realm.to_be_bytes(), client: client.to_be_bytes(), sid };
-        self.by_client.range(at([0; 8])..=at([0xff; 8])).flat_map(|(place, ())| self.sessions_with(*place))
+        self.by_client
+            .range(at([0; 8])..=at([0xff; 8]))
+            .flat_map(|(index_key, ())| self.sessions_with(*index_key))
     }
 
     fn taken_like(&self, prefix: [u8; 8]) -> impl Iterator<Item = (&TakenKey, &Taken)> {
@@ -175,7 +179,7 @@ impl Slot {
     pub(crate) fn put_session(&mut self, key: SessionKey, session: Packed) -> Option<Packed> {
         // Most writes update an existing session and change only its expiry.
         if let Some(there) = self.sessions.get_mut(&key)
-            && there.is_found_like(&session)
+            && there.has_same_index_keys(&session)
         {
             let due = session.due;
             let old = std::mem::replace(there, session);
@@ -198,14 +202,14 @@ impl Slot {
     /// Removes a session and returns it.
     pub(crate) fn remove_session(&mut self, key: SessionKey) -> Option<Packed> {
         let old = self.sessions.remove(&key)?;
-        let place = by_user(key, &old);
-        if self.sessions_at(place).next().is_none() {
-            self.by_user.remove(&place);
+        let index_key = by_user(key, &old);
+        if self.sessions_at(index_key).next().is_none() {
+            self.by_user.remove(&index_key);
         }
         for client in old.clients() {
-            let place = by_client(key, &old, client);
-            if self.sessions_with(place).next().is_none() {
-                self.by_client.remove(&place);
+            let index_key = by_client(key, &old, client);
+            if self.sessions_with(index_key).next().is_none() {
+                self.by_client.remove(&index_key);
             }
         }
         self.forget_due_session(key, old.due);
@@ -353,17 +357,17 @@ impl Slot {
     }
 
     /// Stores a logout notification and returns the one it replaces.
-    pub(crate) fn put_notice(&mut self, id: u64, entry: Arc<OutboxEntry>) -> Option<Arc<OutboxEntry>> {
-        let old = self.remove_notice(id);
-        self.due.insert((entry.notice.expires, Due::Notice(id)), ());
+    pub(crate) fn put_notification(&mut self, id: u64, entry: Arc<OutboxEntry>) -> Option<Arc<OutboxEntry>> {
+        let old = self.remove_notification(id);
+        self.due.insert((entry.notification.expires, Due::LogoutNotification(id)), ());
         self.outbox.insert(id, entry);
         old
     }
 
     /// Removes a logout notification.
-    pub(crate) fn remove_notice(&mut self, id: u64) -> Option<Arc<OutboxEntry>> {
+    pub(crate) fn remove_notification(&mut self, id: u64) -> Option<Arc<OutboxEntry>> {
         let old = self.outbox.remove(&id)?;
-        self.due.remove(&(old.notice.expires, Due::Notice(id)));
+        self.due.remove(&(old.notification.expires, Due::LogoutNotification(id)));
         Some(old)
     }
 

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use crate::{
     command::{Command, Durability, Outcome},
     handle::SLOTS,
-    lab,
     machine::{
         Body, Entry,
         change::Decision,
@@ -24,14 +23,14 @@ use crate::{
         names::Names,
         origins::Origins,
         record::Lease,
-        rows::Redo,
+        rows::Resync,
         slot::Slot,
         sweep,
         usage::{self, Map, Tally, Usage},
     },
     maps,
     row::Version,
-    versions,
+    test_hooks, versions,
 };
 
 /// The state that results from the log. Equal logs produce equal states.
@@ -51,7 +50,7 @@ pub(crate) struct State {
     /// The database's position at the last `MarkPersisted`.
     pub(crate) persisted: Version,
     /// The resync in progress, if any.
-    pub(crate) redo: Option<Redo>,
+    pub(crate) resync: Option<Resync>,
     /// Realms of which sessions were evicted, with the latest expiry of their rows.
     pub(crate) stored_realms: BTreeMap<RealmId, UnixMs>,
     pub(crate) leases: BTreeMap<String, Lease>,
@@ -100,7 +99,7 @@ impl Default for State {
             bound: 0,
             durable: Durability::default(),
             persisted: Version::default(),
-            redo: None,
+            resync: None,
             stored_realms: BTreeMap::new(),
             leases: BTreeMap::new(),
             changes: Changes::default(),
@@ -125,7 +124,7 @@ impl State {
     /// would make its state diverge from that of nodes that can decode it.
     pub(crate) fn apply(&mut self, index: u64, entry: &Entry) -> Result<Arc<Outcome>, UnknownCommand> {
         if let Body::Unknown(bytes) = &entry.body
-            && !lab::is_of_next(bytes)
+            && !test_hooks::is_next_release_command(bytes)
         {
             return Err(UnknownCommand::new(index, bytes));
         }
@@ -231,7 +230,7 @@ impl State {
         self.fences.next_sweep().is_some()
             || self.due.first().is_some_and(|(at, _)| *at <= now)
             || self.fences.is_due(now)
-            || self.is_redo_due()
+            || self.is_resync_due()
     }
 }
 

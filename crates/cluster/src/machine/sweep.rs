@@ -22,9 +22,9 @@ use crate::{
 /// Expired objects that one entry drops: 64, and four for the command in it.
 const DROPS: usize = 64 + 4;
 /// The number of sessions that a fence's sweep visits per entry.
-const LOOKS: usize = 256;
+const VISITS_PER_ENTRY: usize = 256;
 /// The delay before an old tombstone with an unwritten row is checked again.
-const LOOK_AGAIN: DurationMs = DurationMs(10 * 60_000);
+const RECHECK_DELAY: DurationMs = DurationMs(10 * 60_000);
 
 /// Drops due objects and continues the first sweep.
 pub(crate) fn run(state: &mut State) {
@@ -38,7 +38,7 @@ pub(crate) fn run(state: &mut State) {
     if state.fences.is_due(state.clock) && Arc::make_mut(&mut state.fences).forget_one(state.clock) {
         state.usage.remove(Map::Fences, usage::of_fence());
     }
-    state.run_redo();
+    state.run_resync();
 }
 
 fn drop_one(state: &mut State) -> bool {
@@ -79,7 +79,7 @@ fn drop_one(state: &mut State) -> bool {
             state.forget_pushed(old);
         }
         // Its row, if it has one, has expired with it.
-        Due::Notice(id) => state.change(Change::Notice { id, entry: None }),
+        Due::LogoutNotification(id) => state.change(Change::LogoutNotification { id, entry: None }),
     }
     true
 }
@@ -101,7 +101,7 @@ fn drop_tombstone(state: &mut State, key: SessionKey) {
     let Some(tombstone) = state.slot(key.0.slot()).tombstones.get(&key).cloned() else { return };
     if tombstone.until > state.clock && tombstone.is_dirty {
         // Not written yet; the database may be unavailable for a long time.
-        let (realm, due) = (tombstone.realm, state.clock.plus(LOOK_AGAIN).min(tombstone.until));
+        let (realm, due) = (tombstone.realm, state.clock.plus(RECHECK_DELAY).min(tombstone.until));
         let name = state.names.text(realm).to_owned();
         state.names.hold(&name);
         state.put_tombstone(key, crate::machine::record::Tombstone { due, ..tombstone });
@@ -116,10 +116,10 @@ fn drop_tombstone(state: &mut State, key: SessionKey) {
 /// Continues one sweep until it has dropped `left` sessions or used up its visits.
 fn sweep(state: &mut State, mut left: usize) {
     let Some((key, mut cursor)) = state.fences.next_sweep() else { return };
-    let mut looks = LOOKS;
+    let mut looks = VISITS_PER_ENTRY;
     while looks > 0 && left > 0 {
         looks -= 1;
-        match next_place(state, &key.0, &cursor) {
+        match next_session(state, &key.0, &cursor) {
             Some((user, (sid, kind))) => {
                 if kind == key.1 && clear(state, (sid, kind)) {
                     left -= 1;
@@ -137,23 +137,23 @@ fn sweep(state: &mut State, mut left: usize) {
 }
 
 /// Returns the scope's next session in the cursor's slot, with its user's tag.
-fn next_place(state: &State, scope: &FenceScope, cursor: &Cursor) -> Option<([u8; 4], SessionKey)> {
+fn next_session(state: &State, scope: &FenceScope, cursor: &Cursor) -> Option<([u8; 4], SessionKey)> {
     let realm = state.names.find(scope.realm().as_str())?.to_be_bytes();
-    let wanted = scope.user().map(|user: &UserId| handle::place_of_user(scope.realm(), user).1);
+    let wanted = scope.user().map(|user: &UserId| handle::slot_and_tag_of_user(scope.realm(), user).1);
     let slot = state.slot(cursor.slot);
     let from = match cursor.after {
         Some((user, kind, sid)) => {
-            let place = ByUser { realm, user, sid: sid.prefix() };
-            if let Some(next) = slot.sessions_at(place).find(|key| *key > (sid, kind)) {
+            let position = ByUser { realm, user, sid: sid.prefix() };
+            if let Some(next) = slot.sessions_at(position).find(|key| *key > (sid, kind)) {
                 return Some((user, next));
             }
-            Bound::Excluded(place)
+            Bound::Excluded(position)
         }
         None => Bound::Included(ByUser { realm, user: wanted.unwrap_or_default(), sid: [0; 8] }),
     };
-    let place = *slot.by_user.range((from, Bound::Unbounded)).next()?.0;
-    let is_in_scope = place.realm == realm && wanted.is_none_or(|user| user == place.user);
-    is_in_scope.then(|| slot.sessions_at(place).next().map(|key| (place.user, key)))?
+    let position = *slot.by_user.range((from, Bound::Unbounded)).next()?.0;
+    let is_in_scope = position.realm == realm && wanted.is_none_or(|user| user == position.user);
+    is_in_scope.then(|| slot.sessions_at(position).next().map(|key| (position.user, key)))?
 }
 
 /// Removes the fenced parts of one session and returns whether there were any.

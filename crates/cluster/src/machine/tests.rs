@@ -2,12 +2,12 @@
 //! objects are dropped, and fences take effect immediately.
 
 mod brute_force;
+mod capacity;
 mod commands;
 mod golden;
 mod kit;
-mod laws;
 mod memory;
-mod room;
+mod properties;
 mod rows;
 mod time;
 mod unknown;

@@ -10,7 +10,7 @@ use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{Hash, LoginFailures, Notice},
+    command::{Hash, LoginFailures, LogoutNotification},
     machine::{
         packed::Packed,
         record::{
@@ -103,7 +103,7 @@ impl Usage {
 /// The cost of a tree entry as a percentage of its size. Nodes are not full, and have headers and edges.
 const IN_TREE: u64 = 155;
 /// The cost of an entry of a [`Sorted`](super::sorted::Sorted) as a percentage of its size.
-const IN_PIECES: u64 = 124;
+const IN_CHUNKS: u64 = 124;
 /// The size of an `Arc`'s reference counts.
 const COUNTS: u64 = 16;
 
@@ -113,8 +113,8 @@ const fn in_tree(size: usize) -> u64 {
 }
 
 /// Returns the cost of a sorted map's entry.
-const fn in_pieces<K, V>() -> u64 {
-    size_of::<(K, V)>() as u64 * IN_PIECES / 100
+const fn in_chunks<K, V>() -> u64 {
+    size_of::<(K, V)>() as u64 * IN_CHUNKS / 100
 }
 
 /// Returns the cost of an allocation.
@@ -123,20 +123,20 @@ const fn allocated(bytes: u64) -> u64 {
 }
 
 /// The cost of a key in the expiry order.
-const DUE: u64 = in_pieces::<UnixMs, Due>();
+const DUE: u64 = in_chunks::<UnixMs, Due>();
 const HASH: usize = 32;
 
 /// Estimates the bytes of a user session with its client sessions and index entries.
 pub(crate) fn of_session(session: &Packed) -> u64 {
     let (length, clients) = session.size();
-    let own = in_pieces::<SessionKey, Packed>() + allocated(COUNTS + length as u64);
-    let places = in_pieces::<ByUser, ()>() + clients as u64 * in_pieces::<ByClient, ()>();
-    own + places + in_pieces::<ShortDue, ()>()
+    let own = in_chunks::<SessionKey, Packed>() + allocated(COUNTS + length as u64);
+    let places = in_chunks::<ByUser, ()>() + clients as u64 * in_chunks::<ByClient, ()>();
+    own + places + in_chunks::<ShortDue, ()>()
 }
 
 /// Estimates the bytes of a tombstone.
 pub(crate) fn of_tombstone(tombstone: &Tombstone) -> u64 {
-    in_pieces::<SessionKey, Tombstone>() + allocated(tombstone.user.heap()) + DUE
+    in_chunks::<SessionKey, Tombstone>() + allocated(tombstone.user.heap()) + DUE
 }
 
 /// Estimates the bytes of a code or its marker.
@@ -147,7 +147,7 @@ pub(crate) fn of_code(code: &Code) -> u64 {
         }
         CodeState::Redeemed { .. } | CodeState::Burnt => 0,
     };
-    let own = in_pieces::<Hash, Arc<Code>>() + allocated(COUNTS + size_of::<Code>() as u64) + DUE;
+    let own = in_chunks::<Hash, Arc<Code>>() + allocated(COUNTS + size_of::<Code>() as u64) + DUE;
     own + id(code.client.as_str()) + held
 }
 
@@ -163,7 +163,7 @@ pub(crate) fn of_failures(realm: &str, user: &str, failures: &Failures) -> u64 {
 
 /// Estimates the bytes of a single-use marker.
 pub(crate) const fn of_taken() -> u64 {
-    in_pieces::<TakenKey, Taken>() + in_pieces::<ShortDue, ()>()
+    in_chunks::<TakenKey, Taken>() + in_chunks::<ShortDue, ()>()
 }
 
 /// Estimates the bytes of a revocation.
@@ -207,15 +207,15 @@ pub(crate) fn of_pushed(pushed: &Pushed) -> u64 {
 }
 
 /// Estimates the bytes of a logout notification.
-pub(crate) fn of_notice(entry: &OutboxEntry) -> u64 {
-    let Notice { issuer, realm, user, sid, clients, .. } = &entry.notice;
-    let told: u64 = clients.iter().map(|client| 16 + id(client.as_str())).sum();
+pub(crate) fn of_notification(entry: &OutboxEntry) -> u64 {
+    let LogoutNotification { issuer, realm, user, sid, clients, .. } = &entry.notification;
+    let recipients: u64 = clients.iter().map(|client| 16 + id(client.as_str())).sum();
     boxed(8, size_of::<OutboxEntry>())
         + text(issuer)
         + id(realm.as_str())
         + id(user.as_str())
         + text(sid)
-        + told
+        + recipients
 }
 
 /// Estimates the bytes of a job's lease.

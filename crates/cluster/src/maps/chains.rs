@@ -42,7 +42,7 @@ pub(crate) fn rotate(state: &State, rotate: &RotateRefresh) -> Decision {
     }
     held.last_use = now;
     session.last_use = now;
-    user_sessions::set_ends(&mut session, now);
+    user_sessions::update_expiry(&mut session, now);
     let change = Change::session(sid, session.clone());
     Decision::with(Outcome::Rotated(Rotation::Rotated { session, reuse_id, now }), change)
 }

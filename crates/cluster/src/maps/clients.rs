@@ -11,7 +11,7 @@ use crate::{
         change::{Change, Decision},
     },
     maps::{
-        codes, room,
+        capacity, codes,
         user_sessions::{self, AlreadyTaken, Missing},
     },
     session::{ClientSession, Kind, UserSession},
@@ -40,7 +40,7 @@ pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: Unix
 }
 
 /// Decides `AttachClient`, or `AttachExchangeClient` if there is a `subject_client`.
-pub(crate) fn attach(state: &State, attach: &AttachClient, giver: Option<&ClientUuid>) -> Decision {
+pub(crate) fn attach(state: &State, attach: &AttachClient, subject_client: Option<&ClientUuid>) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match user_sessions::to_change(state, &attach.sid, Kind::Online) {
         Ok(found) => found,
@@ -57,11 +57,12 @@ pub(crate) fn attach(state: &State, attach: &AttachClient, giver: Option<&Client
         Err(AlreadyTaken) => return Decision::only(Outcome::LoginTaken),
     };
     grant(&mut session, &attach.client, now);
-    let tie = giver.and_then(|giver| session.heir_note(giver, &attach.client.client));
+    let tie = subject_client
+        .and_then(|subject_client| session.exchange_note(subject_client, &attach.client.client));
     session.notes.extend(tie);
     user_sessions::add_notes(&mut session, &attach.notes);
     session.last_use = now;
-    user_sessions::set_ends(&mut session, now);
+    user_sessions::update_expiry(&mut session, now);
     let mut changes = login;
     changes.extend(attach.code.as_ref().and_then(|code| codes::issue(state, sid, code)));
     changes.push(Change::session(sid, session.clone()));
@@ -104,7 +105,7 @@ pub(crate) fn start_offline(state: &State, sid: &str, client: &ClientUuid, part:
     let Some(held) = online.clients.remove(client) else { return Decision::only(Outcome::NoSession) };
     let mut offline = match user_sessions::find(state, sid, Kind::Offline, now) {
         Ok(standing) => standing,
-        Err(Missing::Gone) if room::for_session(state, &online.realm) => copy_of(online, now),
+        Err(Missing::Gone) if capacity::for_session(state, &online.realm) => copy_of(online, now),
         Err(Missing::Gone) => return Decision::only(Outcome::Full),
         Err(Missing::NotLoaded(key)) => return Decision::only(Outcome::NotLoaded { key }),
     };
@@ -112,7 +113,7 @@ pub(crate) fn start_offline(state: &State, sid: &str, client: &ClientUuid, part:
     offline.last_use = now;
     let before = offline.clients.remove(client);
     offline.clients.insert(client.clone(), copy_of_client(held, before, part, now));
-    user_sessions::set_ends(&mut offline, now);
+    user_sessions::update_expiry(&mut offline, now);
     let change = Change::session(sid, offline.clone());
     Decision::with(Outcome::Started { session: offline, now }, change)
 }

@@ -44,10 +44,12 @@ pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
         CodeState::Burnt => answer(Redemption::Unknown),
         CodeState::Redeemed { at } => reused(state, code, *at),
         CodeState::Fresh { redirect_uri, challenge, notes } => {
-            let asked = Asked { redirect_uri, challenge, notes };
-            match refusal(code, &asked, redeem) {
-                Some(refusal) => Decision::with(redeemed(refusal), mark(code, redeem.hash, CodeState::Burnt)),
-                None => first(state, code, &asked, redeem.hash),
+            let request = AuthorizationRequest { redirect_uri, challenge, notes };
+            match rejection(code, &request, redeem) {
+                Some(rejection) => {
+                    Decision::with(redeemed(rejection), mark(code, redeem.hash, CodeState::Burnt))
+                }
+                None => first(state, code, &request, redeem.hash),
             }
         }
     }
@@ -73,22 +75,22 @@ pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGr
 }
 
 /// The parameters of the authorization request.
-struct Asked<'a> {
+struct AuthorizationRequest<'a> {
     redirect_uri: &'a Option<String>,
     challenge: &'a Option<Challenge>,
     notes: &'a Notes,
 }
 
 /// Returns the reason to reject a redemption, if any.
-fn refusal(code: &Code, asked: &Asked<'_>, redeem: &RedeemCode) -> Option<Redemption> {
+fn rejection(code: &Code, request: &AuthorizationRequest<'_>, redeem: &RedeemCode) -> Option<Redemption> {
     if code.client != redeem.client {
         return Some(Redemption::OtherClient);
     }
     // RFC 6749 section 4.1.3: identical if the authorization request had one.
-    if asked.redirect_uri.is_some() && *asked.redirect_uri != redeem.redirect_uri {
+    if request.redirect_uri.is_some() && *request.redirect_uri != redeem.redirect_uri {
         return Some(Redemption::RedirectMismatch);
     }
-    match (asked.challenge, redeem.verifier) {
+    match (request.challenge, redeem.verifier) {
         (None, None) => None,
         (Some(_), None) => Some(Redemption::VerifierMissing),
         // Accepting it would let an attacker strip the challenge from the request (RFC 9700 section 2.1.1).
@@ -99,7 +101,7 @@ fn refusal(code: &Code, asked: &Asked<'_>, redeem: &RedeemCode) -> Option<Redemp
     }
 }
 
-fn first(state: &State, code: &Code, asked: &Asked<'_>, hash: Hash) -> Decision {
+fn first(state: &State, code: &Code, request: &AuthorizationRequest<'_>, hash: Hash) -> Decision {
     let now = state.clock;
     let session = match user_sessions::find(state, code.sid, Kind::Online, now) {
         Ok(session) => session,
@@ -113,8 +115,8 @@ fn first(state: &State, code: &Code, asked: &Asked<'_>, hash: Hash) -> Decision 
     }
     let redemption = Redemption::Redeemed {
         session,
-        notes: asked.notes.clone(),
-        redirect_uri: asked.redirect_uri.clone(),
+        notes: request.notes.clone(),
+        redirect_uri: request.redirect_uri.clone(),
         now,
     };
     Decision::with(redeemed(redemption), mark(code, hash, CodeState::Redeemed { at: now }))

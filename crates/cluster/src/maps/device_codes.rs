@@ -15,17 +15,17 @@ use crate::{
         change::{Change, Decision},
         record::{Device, DeviceState},
     },
-    maps::{clients, room, user_sessions},
+    maps::{capacity, clients, user_sessions},
     session::Notes,
 };
 
 /// Decides `StartDevice`. A user code that is already in use is rejected, and the caller generates another.
 pub(crate) fn start(state: &State, start: &StartDevice) -> Decision {
     let now = state.clock;
-    let (slot, key) = place(&start.realm, &start.user_code);
+    let (slot, key) = slot_and_key(&start.realm, &start.user_code);
     let of = state.slot(slot);
     let is_used = of.devices.contains_key(&key) || of.by_device_code.contains_key(&start.device_code);
-    if is_used || !room::for_request(state, &start.realm) {
+    if is_used || !capacity::for_request(state, &start.realm) {
         return Decision::only(if is_used { Outcome::Taken(false) } else { Outcome::Full });
     }
     let device = Device {
@@ -50,7 +50,7 @@ pub(crate) fn decide(
     user_code: &Hash,
     decision: &DeviceDecision,
 ) -> Decision {
-    let (slot, key) = place(realm, user_code);
+    let (slot, key) = slot_and_key(realm, user_code);
     let Some(device) = waiting(state, slot, &key, state.clock) else {
         return Decision::only(Outcome::Decided(false));
     };
@@ -62,8 +62,9 @@ pub(crate) fn decide(
 pub(crate) fn approve(state: &State, sign_in: &SignIn, user_code: &Hash) -> Decision {
     let mut decision = user_sessions::sign_in(state, sign_in);
     let Outcome::Started { session, .. } = &decision.outcome else { return decision };
-    let asked = request(state, &session.realm, user_code, state.clock);
-    let Some(held) = asked.and_then(|asked| session.clients.get(&asked.client)) else {
+    let device_request = request(state, &session.realm, user_code, state.clock);
+    let Some(held) = device_request.and_then(|device_request| session.clients.get(&device_request.client))
+    else {
         return Decision::only(Outcome::Decided(false));
     };
     let (sid, user, scope) = (session.sid.clone(), session.user.clone(), held.scope.clone());
@@ -128,7 +129,7 @@ pub(crate) fn request(
     user_code: &Hash,
     now: UnixMs,
 ) -> Option<DeviceRequest> {
-    let (slot, key) = place(realm, user_code);
+    let (slot, key) = slot_and_key(realm, user_code);
     let Device { client, scope, notes, expires, .. } = waiting(state, slot, &key, now)?.clone();
     Some(DeviceRequest { client, scope, notes, expires })
 }
@@ -149,7 +150,7 @@ fn waiting<'a>(state: &'a State, slot: u16, key: &Hash, now: UnixMs) -> Option<&
     good(state, slot, key, now).filter(|device| device.state == DeviceState::Waiting)
 }
 
-fn place(realm: &RealmId, user_code: &Hash) -> (u16, Hash) {
+fn slot_and_key(realm: &RealmId, user_code: &Hash) -> (u16, Hash) {
     (slot_of_user_code(realm, user_code), digest([realm.as_str().as_bytes(), user_code]))
 }
 

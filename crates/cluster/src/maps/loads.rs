@@ -13,7 +13,7 @@ use crate::{
         State,
         change::{Change, Decision},
     },
-    maps::{outbox, room, user_sessions},
+    maps::{capacity, outbox, user_sessions},
     row::{LoadRow, RowKey, Version},
     session::{Kind, UserSession},
 };
@@ -60,7 +60,7 @@ fn load(state: &State, load: &Load) -> Decision {
     let mut rows = Vec::with_capacity(load.rows.len());
     for row in &load.rows {
         let loaded = if seen.contains(&&row.row.key) {
-            Err(Loading::Stands)
+            Err(Loading::AlreadyLoaded)
         } else {
             seen.push(&row.row.key);
             load_one(state, row, load)
@@ -70,11 +70,11 @@ fn load(state: &State, load: &Load) -> Decision {
                 changes.push(change);
                 Loading::Loaded
             }
-            Err(why) => {
-                if matches!(why, Loading::Ended | Loading::Over) {
+            Err(reason) => {
+                if matches!(reason, Loading::Ended | Loading::Expired) {
                     changes.extend(note_gone(state, &row.row.key));
                 }
-                why
+                reason
             }
         });
     }
@@ -83,7 +83,7 @@ fn load(state: &State, load: &Load) -> Decision {
             changes.push(change);
             Loading::Loaded
         }
-        Err(why) => why,
+        Err(reason) => reason,
     });
     let absent = absent.collect();
     Decision { outcome: Outcome::Loaded { rows, absent }, changes }
@@ -100,12 +100,17 @@ fn note_gone(state: &State, key: &RowKey) -> Option<Change> {
 
 /// Checks whether a session with this key may be loaded at all. An absence marker does not block a load with a proven
 /// later use.
-fn may_come(state: &State, sid: Sid, kind: Kind, (read_at, is_proven): (u64, bool)) -> Result<(), Loading> {
+fn check_loadable(
+    state: &State,
+    sid: Sid,
+    kind: Kind,
+    (read_at, is_proven): (u64, bool),
+) -> Result<(), Loading> {
     let (key, slot) = ((sid, kind), state.slot(sid.slot()));
     if slot.sessions.contains_key(&key) {
-        return Err(Loading::Stands);
+        return Err(Loading::AlreadyLoaded);
     }
-    if slot.tombstones.get(&key).is_some_and(|tombstone| !(is_proven && tombstone.is_note())) {
+    if slot.tombstones.get(&key).is_some_and(|tombstone| !(is_proven && tombstone.is_absence_marker())) {
         return Err(Loading::Ended);
     }
     if state.are_loads_held() || slot.mark > read_at || !state.durable.of(kind) {
@@ -123,23 +128,23 @@ fn load_one(state: &State, load: &LoadRow, of: &Load) -> Result<Change, Loading>
         RowKey::Fence { .. } => return Err(Loading::Invalid),
     };
     let sid = Sid::parse(sid).ok_or(Loading::Invalid)?;
-    may_come(state, sid, *kind, (of.read_at, of.used.is_some()))?;
+    check_loadable(state, sid, *kind, (of.read_at, of.used.is_some()))?;
     if row.ended {
         return Err(Loading::Ended);
     }
-    let mut session = readable(state, load).map_err(|why| {
-        metrics::counter!("keyraft_cluster_rows_refused_total", "why" => why).increment(1);
+    let mut session = readable(state, load).map_err(|reason| {
+        metrics::counter!("keyraft_cluster_rows_refused_total", "why" => reason).increment(1);
         Loading::Invalid
     })?;
     // A row's expiry may be earlier than the session's limits imply if it was capped, but never later.
     session.expires = session.expires.min(session.limits.end(session.started, session.last_use));
     let is_moved = of.used.as_ref().is_some_and(|used| note_use(&mut session, used, now));
     let whole = session.clients.len();
-    if session.expires <= now || !stand(&mut session, state, fences) {
-        return Err(Loading::Over);
+    if session.expires <= now || !apply_fences(&mut session, state, fences) {
+        return Err(Loading::Expired);
     }
     session.clients.retain(|_, held| held.expires > now);
-    if !room::for_load(state) {
+    if !capacity::for_load(state) {
         return Err(Loading::Full);
     }
     let is_same = !is_moved && session.clients.len() == whole;
@@ -162,7 +167,7 @@ fn readable(state: &State, load: &LoadRow) -> Result<UserSession, &'static str> 
 
 /// Removes the parts of a session that a fence in the state or the database ends, and returns whether the session
 /// survives.
-fn stand(session: &mut UserSession, state: &State, fences: &[(FenceScope, UnixMs)]) -> bool {
+fn apply_fences(session: &mut UserSession, state: &State, fences: &[(FenceScope, UnixMs)]) -> bool {
     let ends = |session: &UserSession, scope: &FenceScope| {
         scope.realm() == &session.realm && scope.user().is_none_or(|user| *user == session.user)
     };
@@ -204,7 +209,7 @@ fn note_use(session: &mut UserSession, used: &Used, now: UnixMs) -> bool {
 
 fn absence(state: &State, sid: &str, kind: Kind, read_at: u64) -> Result<Change, Loading> {
     let sid = Sid::parse(sid).ok_or(Loading::Invalid)?;
-    may_come(state, sid, kind, (read_at, false))?;
+    check_loadable(state, sid, kind, (read_at, false))?;
     Ok(Change::Absent { sid, kind })
 }
 

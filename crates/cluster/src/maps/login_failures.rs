@@ -16,7 +16,7 @@ use crate::{
         change::{Change, Decision},
         record::Failures,
     },
-    maps::room,
+    maps::capacity,
 };
 
 /// The maximum number of attempts in flight per user, however many failures are left.
@@ -46,7 +46,7 @@ pub(crate) fn reserve(
     if value.reserved.len() >= attempts_left(value, policy) {
         return answer(Attempt::Wait);
     }
-    if !room::for_attempt(state, realm) {
+    if !capacity::for_attempt(state, realm) {
         return Decision::only(Outcome::Full);
     }
     value.reserved.push((attempt, now));
@@ -76,10 +76,10 @@ pub(crate) fn settle(state: &State, realm: &RealmId, user: &UserId, settle: &Set
     let now = state.clock;
     let mut failures = current(state, realm, user, now).unwrap_or_default();
     let value = &mut failures.value;
-    let Some(place) = value.reserved.iter().position(|(known, _)| *known == settle.attempt) else {
+    let Some(position) = value.reserved.iter().position(|(known, _)| *known == settle.attempt) else {
         return Decision::only(Outcome::Settled(Lockout::Unknown));
     };
-    value.reserved.remove(place);
+    value.reserved.remove(position);
     failures.policy = *settle.policy;
     let lockout = match settle.outcome {
         AttemptOutcome::Success { clears: true } => {

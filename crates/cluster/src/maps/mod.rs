@@ -3,11 +3,11 @@
 //! Every function here is pure: it reads the state, decides, and returns the outcome with its changes. Time is the
 //! state's clock. A new map needs its file, its commands below, its records in the snapshot and its size accounting.
 
+pub(crate) mod capacity;
 pub(crate) mod chains;
 pub(crate) mod clients;
 pub(crate) mod codes;
 pub(crate) mod device_codes;
-pub(crate) mod heirs;
 pub(crate) mod leases;
 pub(crate) mod loads;
 pub(crate) mod login_failures;
@@ -15,25 +15,25 @@ pub(crate) mod outbox;
 pub(crate) mod pending;
 pub(crate) mod pushed_requests;
 pub(crate) mod revocations;
-pub(crate) mod room;
 pub(crate) mod single_use;
+pub(crate) mod token_exchange;
 pub(crate) mod user_sessions;
 
 use crate::{
     command::{Command, OfflineGrant, Outcome},
-    lab::{self, Plant},
     machine::{
         State,
         change::{Change, Decision},
     },
     session::Kind,
+    test_hooks::{self, InjectedBug},
 };
 
 /// Decides a command.
 pub(crate) fn decide(state: &State, command: &Command) -> Decision {
-    let is_planted =
-        lab::is_planted(Plant::PanickingCommand) && matches!(command, Command::EndSession { .. });
-    assert!(!is_planted, "put in on purpose");
+    let is_injected = test_hooks::is_injected(InjectedBug::PanickingCommand)
+        && matches!(command, Command::EndSession { .. });
+    assert!(!is_injected, "put in on purpose");
     match command {
         Command::StartSession(start) => user_sessions::start(state, start, Kind::Online),
         Command::SignIn(sign_in) => user_sessions::sign_in(state, sign_in),
@@ -80,11 +80,11 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         }
         Command::PushRequest(push) => pushed_requests::push(state, push),
         Command::TakePushed { realm, handle, client } => pushed_requests::take(state, realm, handle, client),
-        Command::EndWithNotice(end) => outbox::end(state, end),
+        Command::EndAndNotify(end) => outbox::end(state, end),
         Command::EndUser(end) => outbox::end_user(state, end),
-        Command::Notify { notices } => outbox::notify(state, notices),
-        Command::TakeNotices { max, lifespan } => outbox::take(state, *max, *lifespan),
-        Command::SettleNotices { settled } => outbox::settle(state, settled),
+        Command::Notify { notifications } => outbox::notify(state, notifications),
+        Command::TakeNotifications { max, lifespan } => outbox::take(state, *max, *lifespan),
+        Command::SettleNotifications { settled } => outbox::settle(state, settled),
         Command::TakeLease { job, holder, lifespan } => leases::take(state, job, holder, *lifespan),
         Command::ReleaseLease { job, holder } => leases::release(state, job, holder),
         Command::Postpone { keys } => {
@@ -94,8 +94,10 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::PollOffline { slot, device_code, client, grant } => {
             device_codes::poll_offline(state, *slot, device_code, client, grant)
         }
-        Command::AttachHeir(attach, giver) => clients::attach(state, attach, Some(giver)),
-        Command::RevokeGrant(revoke) => heirs::revoke(state, revoke),
+        Command::AttachExchangeClient(attach, subject_client) => {
+            clients::attach(state, attach, Some(subject_client))
+        }
+        Command::RevokeGrant(revoke) => token_exchange::revoke(state, revoke),
         Command::EndSessions { sessions, notify } => outbox::end_several(state, sessions, notify),
         Command::ApproveDevice(sign_in, user_code) => device_codes::approve(state, sign_in, user_code),
         Command::Changed { entries } => {

@@ -6,13 +6,16 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, DurationMs, UnixMs};
 
 use crate::{
-    command::{EndUser, EndWithNotice, FenceScope, Loading, NewNotice, Notice, NoticeTo, Outcome, Settled},
+    command::{
+        EndAndNotify, EndUser, FenceScope, Loading, LogoutNotification, NewNotification, NotificationTargets,
+        Outcome, Settled,
+    },
     machine::{
         State,
         change::{Change, Decision},
         record::OutboxEntry,
     },
-    maps::{clients, room, user_sessions},
+    maps::{capacity, clients, user_sessions},
     row::Row,
     session::{Kind, UserSession},
 };
@@ -20,22 +23,22 @@ use crate::{
 /// The time for which delivery is retried.
 const GIVE_UP: DurationMs = DurationMs(24 * 3_600_000);
 /// The maximum number of notifications that one command queues or leases.
-const AT_ONCE: u32 = 256;
+const MAX_PER_COMMAND: u32 = 256;
 
-/// Decides `EndWithNotice`.
-pub(crate) fn end(state: &State, end: &EndWithNotice) -> Decision {
+/// Decides `EndAndNotify`.
+pub(crate) fn end(state: &State, end: &EndAndNotify) -> Decision {
     let mut decision = match &end.client {
         Some(client) => clients::end(state, &end.sid, end.kind, client, end.or_session),
         None => user_sessions::end(state, &end.sid, end.kind),
     };
     let Outcome::Ended { sessions, .. } = &decision.outcome else { return decision };
-    let notices = of(sessions.iter(), end.client.as_ref(), &end.notify);
-    decision.changes.extend(entries(state, &notices));
+    let notifications = of(sessions.iter(), end.client.as_ref(), &end.notify);
+    decision.changes.extend(entries(state, &notifications));
     decision
 }
 
 /// Decides `EndSessions`.
-pub(crate) fn end_several(state: &State, which: &[(String, Kind)], notify: &NoticeTo) -> Decision {
+pub(crate) fn end_several(state: &State, which: &[(String, Kind)], notify: &NotificationTargets) -> Decision {
     let (mut stood, mut changes) = (Vec::new(), Vec::new());
     for (sid, kind) in which {
         let one = user_sessions::end(state, sid, *kind);
@@ -52,8 +55,8 @@ pub(crate) fn end_user(state: &State, end: &EndUser) -> Decision {
     let EndUser { realm, user, notify } = end;
     let now = state.clock;
     let stood: Vec<_> = user_sessions::of_user(state, realm, user, Kind::Online, now).collect();
-    let notices = of(stood.iter(), None, notify);
-    let mut changes: Vec<_> = entries(state, &notices).collect();
+    let notifications = of(stood.iter(), None, notify);
+    let mut changes: Vec<_> = entries(state, &notifications).collect();
     changes.push(Change::Fence(FenceScope::User(realm.clone(), user.clone()), Kind::Online));
     Decision { outcome: Outcome::Done { now }, changes }
 }
@@ -62,15 +65,15 @@ pub(crate) fn end_user(state: &State, end: &EndUser) -> Decision {
 fn of<'a>(
     sessions: impl Iterator<Item = &'a UserSession>,
     only: Option<&ClientUuid>,
-    notify: &NoticeTo,
-) -> Vec<NewNotice> {
+    notify: &NotificationTargets,
+) -> Vec<NewNotification> {
     let loses = |client: &ClientUuid| only.is_none_or(|only| only == client);
     let wants = |client: &ClientUuid| notify.clients.as_ref().is_none_or(|who| who.contains(client));
     sessions
         .filter_map(|session| {
             let clients = session.clients.keys().filter(|client| loses(client) && wants(client));
             let clients: Vec<_> = clients.cloned().collect();
-            (!clients.is_empty()).then(|| NewNotice {
+            (!clients.is_empty()).then(|| NewNotification {
                 issuer: notify.issuer.clone(),
                 realm: session.realm.clone(),
                 user: session.user.clone(),
@@ -83,20 +86,20 @@ fn of<'a>(
 }
 
 /// Decides `Notify`.
-pub(crate) fn notify(state: &State, notices: &[NewNotice]) -> Decision {
-    let changes = entries(state, notices).collect();
+pub(crate) fn notify(state: &State, notifications: &[NewNotification]) -> Decision {
+    let changes = entries(state, notifications).collect();
     Decision { outcome: Outcome::Done { now: state.clock }, changes }
 }
 
 /// Returns the changes that queue notifications. IDs are derived from the entry's index, so they are unique within an
 /// epoch.
-fn entries(state: &State, notices: &[NewNotice]) -> impl Iterator<Item = Change> {
+fn entries(state: &State, notifications: &[NewNotification]) -> impl Iterator<Item = Change> {
     let (now, version, is_dirty) = (state.clock, state.version(), state.durable.outbox);
     let first = (version.epoch << 52) | (version.index << 8);
-    (first..).zip(notices.iter().take(AT_ONCE as usize)).map(move |(id, new)| {
-        let NewNotice { issuer, realm, user, sid, kind, clients } = new.clone();
+    (first..).zip(notifications.iter().take(MAX_PER_COMMAND as usize)).map(move |(id, new)| {
+        let NewNotification { issuer, realm, user, sid, kind, clients } = new.clone();
         let expires = now.plus(GIVE_UP);
-        let notice = Notice {
+        let notification = LogoutNotification {
             id,
             issuer,
             realm,
@@ -109,7 +112,7 @@ fn entries(state: &State, notices: &[NewNotice]) -> impl Iterator<Item = Change>
             next_at: now,
             expires,
         };
-        put(OutboxEntry { notice, is_settled: false, version, is_dirty })
+        put(OutboxEntry { notification, is_settled: false, version, is_dirty })
     })
 }
 
@@ -117,19 +120,22 @@ fn entries(state: &State, notices: &[NewNotice]) -> impl Iterator<Item = Change>
 pub(crate) fn take(state: &State, max: u32, lifespan: DurationMs) -> Decision {
     let until = state.clock.plus(lifespan);
     let taken: Vec<_> = due(state, state.clock)
-        .take(max.min(AT_ONCE) as usize)
+        .take(max.min(MAX_PER_COMMAND) as usize)
         .map(|entry| {
             // Not persisted: after all nodes restart, the attempt is repeated.
-            let notice =
-                Notice { next_at: until, attempts: entry.notice.attempts + 1, ..entry.notice.clone() };
-            OutboxEntry { notice, ..entry.clone() }
+            let notification = LogoutNotification {
+                next_at: until,
+                attempts: entry.notification.attempts + 1,
+                ..entry.notification.clone()
+            };
+            OutboxEntry { notification, ..entry.clone() }
         })
         .collect();
-    let notices = taken.iter().map(|entry| entry.notice.clone()).collect();
-    Decision { outcome: Outcome::Notices(notices), changes: taken.into_iter().map(put).collect() }
+    let notifications = taken.iter().map(|entry| entry.notification.clone()).collect();
+    Decision { outcome: Outcome::Notifications(notifications), changes: taken.into_iter().map(put).collect() }
 }
 
-/// Decides `SettleNotices`.
+/// Decides `SettleNotifications`.
 pub(crate) fn settle(state: &State, settled: &[(u64, Settled)]) -> Decision {
     let changes = settled.iter().filter_map(|(id, how)| settle_one(state, *id, how)).collect();
     Decision { outcome: Outcome::Done { now: state.clock }, changes }
@@ -141,15 +147,16 @@ fn settle_one(state: &State, id: u64, how: &Settled) -> Option<Change> {
     match how {
         Settled::Retry { clients, after } => {
             let next_at = state.clock.plus(*after);
-            let notice = Notice { clients: clients.clone(), next_at, ..entry.notice.clone() };
-            Some(put(OutboxEntry { notice, is_settled: false, version, is_dirty }))
+            let notification =
+                LogoutNotification { clients: clients.clone(), next_at, ..entry.notification.clone() };
+            Some(put(OutboxEntry { notification, is_settled: false, version, is_dirty }))
         }
         // If it has a row, that must be updated first, or it would be delivered again from the database.
         Settled::Delivered | Settled::GivenUp if is_dirty => {
-            let notice = Notice { clients: Vec::new(), ..entry.notice.clone() };
-            Some(put(OutboxEntry { notice, is_settled: true, version, is_dirty }))
+            let notification = LogoutNotification { clients: Vec::new(), ..entry.notification.clone() };
+            Some(put(OutboxEntry { notification, is_settled: true, version, is_dirty }))
         }
-        Settled::Delivered | Settled::GivenUp => Some(Change::Notice { id, entry: None }),
+        Settled::Delivered | Settled::GivenUp => Some(Change::LogoutNotification { id, entry: None }),
     }
 }
 
@@ -159,12 +166,12 @@ pub(crate) fn load(state: &State, row: &Row, read_at: u64) -> Result<Change, Loa
     if row.ended {
         return Err(Loading::Ended);
     }
-    let notice = row.notice().map_err(|_| Loading::Invalid)?;
-    if state.slot(0).outbox.contains_key(&notice.id) {
-        return Err(Loading::Stands);
+    let notification = row.notification().map_err(|_| Loading::Invalid)?;
+    if state.slot(0).outbox.contains_key(&notification.id) {
+        return Err(Loading::AlreadyLoaded);
     }
-    if notice.expires <= state.clock {
-        return Err(Loading::Over);
+    if notification.expires <= state.clock {
+        return Err(Loading::Expired);
     }
     if row.version > state.version() {
         return Err(Loading::Invalid);
@@ -172,19 +179,20 @@ pub(crate) fn load(state: &State, row: &Row, read_at: u64) -> Result<Change, Loa
     if state.are_loads_held() || state.slot(0).mark > read_at {
         return Err(Loading::Refused);
     }
-    if !room::for_load(state) {
+    if !capacity::for_load(state) {
         return Err(Loading::Full);
     }
-    Ok(put(OutboxEntry { notice, is_settled: false, version: row.version, is_dirty: false }))
+    Ok(put(OutboxEntry { notification, is_settled: false, version: row.version, is_dirty: false }))
 }
 
 /// Returns the notifications that are due, oldest first.
 pub(crate) fn due(state: &State, now: UnixMs) -> impl Iterator<Item = &OutboxEntry> {
     let entries = state.slot(0).outbox.values().map(|entry| &**entry);
-    entries
-        .filter(move |entry| !entry.is_settled && entry.notice.next_at <= now && entry.notice.expires > now)
+    entries.filter(move |entry| {
+        !entry.is_settled && entry.notification.next_at <= now && entry.notification.expires > now
+    })
 }
 
 fn put(entry: OutboxEntry) -> Change {
-    Change::Notice { id: entry.notice.id, entry: Some(Arc::new(entry)) }
+    Change::LogoutNotification { id: entry.notification.id, entry: Some(Arc::new(entry)) }
 }

@@ -13,7 +13,7 @@ use crate::{
         change::{Change, Decision},
         record::Pending,
     },
-    maps::room,
+    maps::capacity,
 };
 
 /// The maximum size of a value. Endpoints reject larger ones.
@@ -23,7 +23,7 @@ const KINDS: [PendingKind; 3] = [PendingKind::Brokered, PendingKind::Passkey, Pe
 
 /// Decides `PutPending`, which replaces any value of the same kind.
 pub(crate) fn put(state: &State, put: &PutPending) -> Decision {
-    if put.value.len() > VALUE_MAX || !room::for_request(state, &put.realm) {
+    if put.value.len() > VALUE_MAX || !capacity::for_request(state, &put.realm) {
         return Decision::only(Outcome::Full);
     }
     let now = state.clock;
@@ -33,14 +33,14 @@ pub(crate) fn put(state: &State, put: &PutPending) -> Decision {
         expires: now.plus(put.lifespan),
         value: put.value.clone(),
     };
-    let (slot, id) = place(&put.realm, &put.id);
+    let (slot, id) = slot_and_key(&put.realm, &put.id);
     let change = Change::Pending { slot, key: (id, put.kind), pending: Some(Arc::new(pending)) };
     Decision::with(Outcome::Done { now }, change)
 }
 
 /// Decides `TakePending`.
 pub(crate) fn take(state: &State, realm: &RealmId, id: &str, kind: PendingKind) -> Decision {
-    let (slot, id) = place(realm, id);
+    let (slot, id) = slot_and_key(realm, id);
     let Some(pending) = state.slot(slot).pending.get(&(id, kind)) else {
         return Decision::only(Outcome::Kept(None));
     };
@@ -57,7 +57,7 @@ pub(crate) fn peek<'a>(
     kind: PendingKind,
     now: keyraft_model::UnixMs,
 ) -> Option<&'a [u8]> {
-    let (slot, id) = place(realm, id);
+    let (slot, id) = slot_and_key(realm, id);
     let pending = state.slot(slot).pending.get(&(id, kind))?;
     (pending.expires > now && !state.epoch.refuses(pending.issued)).then_some(&pending.value)
 }
@@ -68,12 +68,12 @@ pub(crate) fn forget<'a>(
     realm: &RealmId,
     id: &str,
 ) -> impl Iterator<Item = Change> + use<'a> {
-    let (slot, id) = place(realm, id);
+    let (slot, id) = slot_and_key(realm, id);
     let stands = move |kind: &PendingKind| state.slot(slot).pending.contains_key(&(id, *kind));
     KINDS.into_iter().filter(stands).map(move |kind| Change::Pending { slot, key: (id, kind), pending: None })
 }
 
-fn place(realm: &RealmId, id: &str) -> (u16, Hash) {
+fn slot_and_key(realm: &RealmId, id: &str) -> (u16, Hash) {
     let hash = digest([realm.as_str().as_bytes(), id.as_bytes()]);
     (first_ten_bits(&hash), hash)
 }

@@ -13,7 +13,7 @@ use crate::{
         change::{Change, Decision},
         record::Pushed,
     },
-    maps::room,
+    maps::capacity,
 };
 
 /// The maximum size of a request. The endpoint rejects larger ones.
@@ -22,13 +22,13 @@ pub(crate) const VALUE_MAX: usize = 32 << 10;
 /// Decides `PushRequest`.
 pub(crate) fn push(state: &State, push: &PushRequest) -> Decision {
     let now = state.clock;
-    let Some((slot, key)) = place(&push.realm, &push.handle) else {
+    let Some((slot, key)) = slot_and_key(&push.realm, &push.handle) else {
         return Decision::only(Outcome::Taken(false));
     };
     if state.slot(slot).pushed.contains_key(&key) {
         return Decision::only(Outcome::Taken(false));
     }
-    if push.value.len() > VALUE_MAX || !room::for_request(state, &push.realm) {
+    if push.value.len() > VALUE_MAX || !capacity::for_request(state, &push.realm) {
         return Decision::only(Outcome::Full);
     }
     let pushed = Pushed {
@@ -43,7 +43,7 @@ pub(crate) fn push(state: &State, push: &PushRequest) -> Decision {
 
 /// Decides `TakePushed`. An attempt by another client does not consume the request.
 pub(crate) fn take(state: &State, realm: &RealmId, handle: &str, client: &ClientUuid) -> Decision {
-    let found = place(realm, handle).and_then(|(slot, key)| {
+    let found = slot_and_key(realm, handle).and_then(|(slot, key)| {
         let pushed = state.slot(slot).pushed.get(&key)?;
         let is_good = pushed.expires > state.clock && !state.epoch.refuses(pushed.issued);
         (is_good && pushed.client == *client && !pushed.value.is_empty()).then_some((slot, key, pushed))
@@ -54,7 +54,7 @@ pub(crate) fn take(state: &State, realm: &RealmId, handle: &str, client: &Client
     Decision::with(Outcome::Kept(Some(pushed.value.clone())), change)
 }
 
-fn place(realm: &RealmId, handle: &str) -> Option<(u16, Hash)> {
+fn slot_and_key(realm: &RealmId, handle: &str) -> Option<(u16, Hash)> {
     let slot = slot_of_sid(handle)?;
     Some((slot, digest([realm.as_str().as_bytes(), handle.as_bytes()])))
 }

@@ -10,7 +10,7 @@ use crate::{
         change::{Change, Decision},
         record::TakenKey,
     },
-    maps::{login_failures, room, user_sessions},
+    maps::{capacity, login_failures, user_sessions},
 };
 
 /// Decides `TakeOnce`.
@@ -21,7 +21,7 @@ pub(crate) fn take(state: &State, key: &OnceKey, lifespan: DurationMs) -> Decisi
     if is_taken(state, slot, hash) {
         return Decision::only(Outcome::Taken(false));
     }
-    if !room::for_jti(state, &key.realm) {
+    if !capacity::for_jti(state, &key.realm) {
         return Decision::only(Outcome::Full);
     }
     match take_in(state, slot, hash, &key.realm, lifespan) {

@@ -8,12 +8,12 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use crate::{
     SmallMap,
     command::{LoginTaken, Outcome, SessionStep, SignIn, StartSession, Touch},
-    handle::{self, Sid, place_of_user},
+    handle::{self, Sid, slot_and_tag_of_user},
     machine::{
         State,
         change::{Change, Decision, RowFollows},
     },
-    maps::{clients, codes, login_failures, pending, room, single_use},
+    maps::{capacity, clients, codes, login_failures, pending, single_use},
     row::RowKey,
     session::{ClientSession, Kind, Limits, Notes, UserSession},
 };
@@ -81,7 +81,7 @@ pub(crate) fn to_change(state: &State, sid: &str, kind: Kind) -> Result<(Sid, Us
 
 /// Recomputes all expiry times in a session after a use. They follow its limits, are never before now, and a client
 /// session never outlives the user session.
-pub(crate) fn set_ends(session: &mut UserSession, now: UnixMs) {
+pub(crate) fn update_expiry(session: &mut UserSession, now: UnixMs) {
     session.expires = session.limits.end(session.started, session.last_use).max(now);
     for client in session.clients.values_mut() {
         client.expires = client.limits.end(client.started, client.last_use).max(now).min(session.expires);
@@ -94,7 +94,7 @@ pub(crate) struct AlreadyTaken;
 
 /// Whether a user's authentication at this time is void: they were signed out since, or that can no longer be
 /// determined.
-pub(crate) fn is_proof_void(state: &State, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
+pub(crate) fn is_authentication_void(state: &State, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
     let is_forgotten = proven.plus(crate::machine::fences::Fences::MEMORY) <= state.clock;
     is_forgotten || state.fences.ends_user(realm, user, Kind::Online, proven) || state.epoch.refuses(proven)
 }
@@ -108,7 +108,7 @@ pub(crate) fn take_login(
 ) -> Result<Vec<Change>, AlreadyTaken> {
     let Some(login) = login else { return Ok(Vec::new()) };
     let (realm, user) = (&session.realm, &session.user);
-    if is_proof_void(state, realm, user, login.proven) {
+    if is_authentication_void(state, realm, user, login.proven) {
         return Err(AlreadyTaken);
     }
     let key = single_use::login_key(realm, &login.id);
@@ -146,7 +146,7 @@ pub(crate) fn start(state: &State, start: &StartSession, kind: Kind) -> Decision
     if slot.sessions.contains_key(&key) || slot.tombstones.contains_key(&key) {
         return Decision::only(Outcome::NoSession);
     }
-    if !room::for_session(state, &start.realm) {
+    if !capacity::for_session(state, &start.realm) {
         return Decision::only(Outcome::Full);
     }
     let mut session = begin(start, kind, now);
@@ -157,7 +157,7 @@ pub(crate) fn start(state: &State, start: &StartSession, kind: Kind) -> Decision
     if let Some(new) = &start.client {
         clients::grant(&mut session, new, now);
     }
-    set_ends(&mut session, now);
+    update_expiry(&mut session, now);
     let mut changes = login;
     changes.extend(start.code.as_ref().and_then(|code| codes::issue(state, sid, code)));
     changes.push(Change::session(sid, session.clone()));
@@ -203,7 +203,7 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
     if let Some(held) = touch.client.as_ref().and_then(|client| session.clients.get_mut(client)) {
         note_use(held, touch.client_limits, now);
     }
-    set_ends(&mut session, now);
+    update_expiry(&mut session, now);
     let change = Change::Session { sid, session: Box::new(session), row };
     Decision::with(Outcome::Done { now }, change)
 }
@@ -246,7 +246,7 @@ pub(crate) fn of_user<'a>(
     kind: Kind,
     now: UnixMs,
 ) -> impl Iterator<Item = UserSession> + use<'a> {
-    let (slot, tag) = place_of_user(realm, user);
+    let (slot, tag) = slot_and_tag_of_user(realm, user);
     let number = state.names.find(realm.as_str());
     let keys = number.into_iter().flat_map(move |number| state.slot(slot).sessions_of_user(number, tag));
     keys.filter(move |key| key.1 == kind)

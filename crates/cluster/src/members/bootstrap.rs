@@ -8,7 +8,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::registry::{ClusterRow, Founder, founder_id, hex};
-use crate::lab::{self, Plant};
+use crate::test_hooks::{self, InjectedBug};
 
 /// The time for which exactly the named nodes, all with empty disks, must see each other before they form the cluster
 /// again. A member that is only slow to return must not be cut off.
@@ -16,7 +16,7 @@ pub(crate) const REFORM_AFTER: Duration = Duration::from_mins(1);
 
 /// A node found by discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Met {
+pub(crate) struct DiscoveredNode {
     pub(crate) name: String,
     /// Its advertised address.
     pub(crate) addr: String,
@@ -31,11 +31,11 @@ pub(crate) struct Met {
 
 /// The information available to a node without a member identity.
 #[derive(Debug)]
-pub(crate) struct Scene<'a> {
+pub(crate) struct BootstrapInput<'a> {
     pub(crate) cluster: &'a str,
-    pub(crate) me: &'a Met,
+    pub(crate) me: &'a DiscoveredNode,
     /// The other nodes that respond.
-    pub(crate) others: &'a [Met],
+    pub(crate) others: &'a [DiscoveredNode],
     pub(crate) row: Option<&'a ClusterRow>,
     /// The number of nodes that form a group.
     pub(crate) expect: usize,
@@ -61,65 +61,66 @@ pub(crate) enum Step {
 }
 
 /// Decides the next step.
-pub(crate) fn next(scene: &Scene<'_>) -> Step {
-    if let Some(row) = scene.row {
-        if row.cluster != scene.cluster {
-            let (theirs, ours) = (&row.cluster, scene.cluster);
+pub(crate) fn next(input: &BootstrapInput<'_>) -> Step {
+    if let Some(row) = input.row {
+        if row.cluster != input.cluster {
+            let (theirs, ours) = (&row.cluster, input.cluster);
             return Step::Refuse(format!(
                 "this database is of the cluster {theirs:?}, and this node of {ours:?}"
             ));
         }
-        let mine = hex(&scene.me.incarnation);
+        let mine = hex(&input.me.incarnation);
         let is_me = |founder: &&Founder| {
-            founder.incarnation == mine || (lab::is_planted(Plant::ReusedId) && founder.name == scene.me.name)
+            founder.incarnation == mine
+                || (test_hooks::is_injected(InjectedBug::ReusedId) && founder.name == input.me.name)
         };
         if let Some(founder) = row.founders.iter().find(is_me) {
             return Step::Found(founder.id);
         }
     }
-    let newest = scene.row.map_or(0, |row| row.epoch);
-    let member = scene.others.iter().filter(|met| met.epoch >= Some(newest.max(1)));
+    let newest = input.row.map_or(0, |row| row.epoch);
+    let member = input.others.iter().filter(|met| met.epoch >= Some(newest.max(1)));
     if let Some(member) = member.max_by_key(|met| met.epoch) {
         return Step::Join(member.at.clone());
     }
-    match scene.row {
-        None => first(scene),
-        Some(row) => anew(scene, row),
+    match input.row {
+        None => first(input),
+        Some(row) => after_total_loss(input, row),
     }
 }
 
 /// Decides the next step if no group was ever formed on this database.
-fn first(scene: &Scene<'_>) -> Step {
-    let fresh = fresh(scene);
-    if fresh.len() < scene.expect {
-        return Step::Wait(format!("{} of {} nodes are here", fresh.len(), scene.expect));
+fn first(input: &BootstrapInput<'_>) -> Step {
+    let fresh = fresh(input);
+    if fresh.len() < input.expect {
+        return Step::Wait(format!("{} of {} nodes are here", fresh.len(), input.expect));
     }
-    let chosen = &fresh[..scene.expect];
+    let chosen = &fresh[..input.expect];
     if !see_each_other(chosen) {
         return Step::Wait("not all nodes see each other yet".to_owned());
     }
     if !has_each_name_once(chosen) {
         return Step::Wait("two nodes have the same name".to_owned());
     }
-    Step::Form(row(scene.cluster, 1, chosen))
+    Step::Form(row(input.cluster, 1, chosen))
 }
 
 /// Decides the next step if a group was formed and none of its members responds.
-fn anew(scene: &Scene<'_>, row: &ClusterRow) -> Step {
-    let fresh = fresh(scene);
+fn after_total_loss(input: &BootstrapInput<'_>, row: &ClusterRow) -> Step {
+    let fresh = fresh(input);
     let here: BTreeSet<&str> = fresh.iter().map(|met| met.name.as_str()).collect();
     let named: BTreeSet<&str> = row.members.iter().map(String::as_str).collect();
     let are_whole = see_each_other(&fresh) && has_each_name_once(&fresh);
     let epoch = row.epoch + 1;
-    if scene.reform && are_whole && matches!(fresh.len(), 1 | 3 | 5) {
-        return Step::Form(self::row(scene.cluster, epoch, &fresh));
+    if input.reform && are_whole && matches!(fresh.len(), 1 | 3 | 5) {
+        return Step::Form(self::row(input.cluster, epoch, &fresh));
     }
     let names = row.members.join(", ");
     if here == named && are_whole && matches!(fresh.len(), 1 | 3 | 5) {
-        if scene.unchanged >= REFORM_AFTER {
-            return Step::Form(self::row(scene.cluster, epoch, &fresh));
+        if input.unchanged >= REFORM_AFTER {
+            return Step::Form(self::row(input.cluster, epoch, &fresh));
         }
-        let left = REFORM_AFTER.saturating_sub(scene.unchanged).as_secs();
+        let left = REFORM_AFTER.saturating_sub(input.unchanged).as_secs();
         return Step::Wait(format!(
             "the members {names} are all here with empty disks; they form anew in {left} s"
         ));
@@ -131,25 +132,25 @@ fn anew(scene: &Scene<'_>, row: &ClusterRow) -> Step {
 }
 
 /// Returns the fresh nodes, including this one, in an order that is the same on every node.
-fn fresh<'a>(scene: &Scene<'a>) -> Vec<&'a Met> {
-    let others = scene.others.iter().filter(|met| met.epoch.is_none());
-    let mut fresh: Vec<&Met> = others.chain([scene.me]).collect();
+fn fresh<'a>(input: &BootstrapInput<'a>) -> Vec<&'a DiscoveredNode> {
+    let others = input.others.iter().filter(|met| met.epoch.is_none());
+    let mut fresh: Vec<&DiscoveredNode> = others.chain([input.me]).collect();
     fresh.sort_by(|a, b| (natural(&a.name), a.incarnation).cmp(&(natural(&b.name), b.incarnation)));
     fresh.dedup_by_key(|met| met.incarnation);
     fresh
 }
 
-fn see_each_other(nodes: &[&Met]) -> bool {
+fn see_each_other(nodes: &[&DiscoveredNode]) -> bool {
     nodes.iter().all(|one| nodes.iter().all(|other| one.sees.contains(&other.incarnation)))
 }
 
-fn has_each_name_once(nodes: &[&Met]) -> bool {
+fn has_each_name_once(nodes: &[&DiscoveredNode]) -> bool {
     nodes.iter().map(|met| &met.name).collect::<BTreeSet<_>>().len() == nodes.len()
 }
 
-fn row(cluster: &str, epoch: u64, nodes: &[&Met]) -> ClusterRow {
-    let founder = |(place, met): (usize, &&Met)| Founder {
-        id: founder_id(epoch, place),
+fn row(cluster: &str, epoch: u64, nodes: &[&DiscoveredNode]) -> ClusterRow {
+    let founder = |(position, met): (usize, &&DiscoveredNode)| Founder {
+        id: founder_id(epoch, position),
         name: met.name.clone(),
         addr: met.addr.clone(),
         incarnation: hex(&met.incarnation),
@@ -181,9 +182,9 @@ mod tests {
     use super::*;
 
     /// Creates a fresh node that sees all of `sees`. Names are single letters.
-    fn node(name: &str, sees: &str) -> Met {
+    fn node(name: &str, sees: &str) -> DiscoveredNode {
         let incarnation = |name: char| [name as u8; 16];
-        Met {
+        DiscoveredNode {
             name: name.to_owned(),
             addr: format!("{name}.lab:1"),
             at: format!("{name}:1"),
@@ -193,12 +194,18 @@ mod tests {
         }
     }
 
-    fn seated(name: &str, epoch: u64) -> Met {
-        Met { epoch: Some(epoch), ..node(name, "") }
+    fn member_of_epoch(name: &str, epoch: u64) -> DiscoveredNode {
+        DiscoveredNode { epoch: Some(epoch), ..node(name, "") }
     }
 
-    fn decide(me: &Met, others: &[Met], row: Option<&ClusterRow>, unchanged: Duration, reform: bool) -> Step {
-        next(&Scene { cluster: "lab", me, others, row, expect: 3, unchanged, reform })
+    fn decide(
+        me: &DiscoveredNode,
+        others: &[DiscoveredNode],
+        row: Option<&ClusterRow>,
+        unchanged: Duration,
+        reform: bool,
+    ) -> Step {
+        next(&BootstrapInput { cluster: "lab", me, others, row, expect: 3, unchanged, reform })
     }
 
     fn formed(step: &Step) -> Option<(u64, Vec<&str>)> {
@@ -207,14 +214,14 @@ mod tests {
     }
 
     fn row_of(names: &[&str]) -> ClusterRow {
-        let nodes: Vec<Met> = names.iter().map(|name| node(name, "")).collect();
+        let nodes: Vec<DiscoveredNode> = names.iter().map(|name| node(name, "")).collect();
         row("lab", 1, &nodes.iter().collect::<Vec<_>>())
     }
 
     const NOW: Duration = Duration::ZERO;
 
     #[test]
-    fn three_that_see_each_other_form_and_all_of_them_would_write_the_same_row() {
+    fn three_connected_nodes_form_a_cluster_with_identical_rows() {
         let [a, b, c] = ["a", "b", "c"].map(|name| node(name, "abc"));
 
         let rows = [
@@ -228,17 +235,17 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_missing_or_unseen_is_waited_for() {
+    fn formation_waits_for_missing_or_unseen_nodes() {
         let (a, b) = (node("a", "abc"), node("b", "abc"));
 
         assert!(matches!(decide(&a, std::slice::from_ref(&b), None, NOW, false), Step::Wait(_)));
         assert!(matches!(decide(&a, &[b.clone(), node("c", "c")], None, NOW, false), Step::Wait(_)));
-        let twin = Met { incarnation: [9; 16], sees: a.sees.clone(), ..b.clone() };
+        let twin = DiscoveredNode { incarnation: [9; 16], sees: a.sees.clone(), ..b.clone() };
         assert!(matches!(decide(&a, &[b, twin], None, NOW, false), Step::Wait(_)), "two of one name");
     }
 
     #[test]
-    fn more_than_expected_form_with_the_first_and_the_others_join() {
+    fn surplus_nodes_join_after_the_first_ones_form() {
         let [a, b, c, d] = ["a", "b", "c", "d"].map(|name| node(name, "abcd"));
 
         let form = decide(&d, &[a.clone(), b.clone(), c.clone()], None, NOW, false);
@@ -250,17 +257,20 @@ mod tests {
             matches!(step, Step::Wait(_)),
             "founders that have not initialised yet are waited for: {step:?}"
         );
-        let step = decide(&d, &[seated("a", 1)], Some(&row), NOW, false);
+        let step = decide(&d, &[member_of_epoch("a", 1)], Some(&row), NOW, false);
         assert_eq!(step, Step::Join("a:1".to_owned()));
     }
 
     #[test]
-    fn the_row_decides_who_founds_and_a_name_alone_is_not_enough() {
+    fn founders_are_matched_by_incarnation_not_only_by_name() {
         let row = row_of(&["a", "b", "c"]);
-        let wiped = Met { incarnation: [9; 16], ..node("b", "") };
+        let wiped = DiscoveredNode { incarnation: [9; 16], ..node("b", "") };
 
         assert_eq!(decide(&node("b", ""), &[], Some(&row), NOW, false), Step::Found(2));
-        assert_eq!(decide(&wiped, &[seated("a", 1)], Some(&row), NOW, false), Step::Join("a:1".to_owned()));
+        assert_eq!(
+            decide(&wiped, &[member_of_epoch("a", 1)], Some(&row), NOW, false),
+            Step::Join("a:1".to_owned())
+        );
         assert!(matches!(decide(&wiped, &[], Some(&row), NOW, false), Step::Wait(_)));
     }
 
@@ -274,17 +284,17 @@ mod tests {
     #[test]
     fn a_member_of_a_lower_epoch_is_not_joined() {
         let row = ClusterRow { epoch: 2, ..row_of(&["a", "b", "c"]) };
-        let new = Met { incarnation: [9; 16], ..node("d", "") };
+        let new = DiscoveredNode { incarnation: [9; 16], ..node("d", "") };
 
-        assert!(matches!(decide(&new, &[seated("a", 1)], Some(&row), NOW, false), Step::Wait(_)));
-        let step = decide(&new, &[seated("a", 1), seated("b", 2)], Some(&row), NOW, false);
+        assert!(matches!(decide(&new, &[member_of_epoch("a", 1)], Some(&row), NOW, false), Step::Wait(_)));
+        let step = decide(&new, &[member_of_epoch("a", 1), member_of_epoch("b", 2)], Some(&row), NOW, false);
         assert_eq!(step, Step::Join("b:1".to_owned()));
     }
 
     #[test]
-    fn all_disks_lost_means_a_new_epoch_after_a_minute_for_exactly_those_names() {
+    fn loss_of_all_disks_starts_a_new_epoch_after_a_minute_with_the_same_names() {
         let row = row_of(&["a", "b", "c"]);
-        let wiped = |name: &str, letter: u8| Met {
+        let wiped = |name: &str, letter: u8| DiscoveredNode {
             incarnation: [letter; 16],
             sees: [[1; 16], [2; 16], [3; 16]].into(),
             ..node(name, "")
@@ -294,12 +304,15 @@ mod tests {
         assert!(matches!(decide(&a, &[b.clone(), c.clone()], Some(&row), NOW, false), Step::Wait(_)));
         let step = decide(&a, &[b.clone(), c.clone()], Some(&row), REFORM_AFTER, false);
         assert_eq!(formed(&step), Some((2, vec!["a", "b", "c"])));
-        let Step::Form(anew) = step else { panic!("they form anew: {step:?}") };
-        assert!(anew.founders.iter().all(|founder| founder.id > 1 << 40), "ids are never used again");
+        let Step::Form(after_total_loss) = step else { panic!("they form anew: {step:?}") };
+        assert!(
+            after_total_loss.founders.iter().all(|founder| founder.id > 1 << 40),
+            "ids are never used again"
+        );
         let step = decide(&a, &[b.clone(), d.clone()], Some(&row), REFORM_AFTER, false);
         assert!(matches!(step, Step::Wait(_)), "another name needs an operator: {step:?}");
         assert_eq!(formed(&decide(&a, &[b, d], Some(&row), NOW, true)), Some((2, vec!["a", "b", "d"])));
-        let step = decide(&a, &[seated("b", 1), c], Some(&row), REFORM_AFTER, true);
+        let step = decide(&a, &[member_of_epoch("b", 1), c], Some(&row), REFORM_AFTER, true);
         assert_eq!(step, Step::Join("b:1".to_owned()), "a member that answers is joined");
     }
 

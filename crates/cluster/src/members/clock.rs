@@ -29,7 +29,7 @@ mod tests {
     const HOUR: i64 = 3_600_000;
 
     #[test]
-    fn the_one_that_is_off_knows_it_and_the_others_know_that_they_are_not() {
+    fn only_the_skewed_node_of_three_detects_an_offset() {
         assert_eq!(offset(&[0, HOUR]), 0);
         assert_eq!(offset(&[-HOUR, -HOUR + 5]), HOUR - 5);
         assert_eq!(offset(&[HOUR, HOUR]), -HOUR);
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn two_cannot_tell_and_one_has_nobody_to_ask() {
+    fn clock_skew_is_undetectable_with_fewer_than_three_nodes() {
         assert_eq!(offset(&[HOUR]), 0);
         assert_eq!(offset(&[]), 0);
         assert_eq!(offset(&[0, 0, 0, HOUR]), 0);

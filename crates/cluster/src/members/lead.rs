@@ -15,32 +15,31 @@ use tokio::{
 
 use super::{
     Members, lock,
-    plan::{self, Change, Outlook, Seen},
-    message::{Answer, Claim},
+    message::{Claim, MembershipResponse},
+    plan::{self, Change, MemberView, PlanInput},
 };
 use crate::{
     Member,
     command::Command,
-    engine::{proposer::Lead, types::Types},
-    lab,
+    engine::{proposer::LeaderInfo, types::Types},
     machine::Body,
-    versions,
+    test_hooks, versions,
 };
 
 /// The interval between checks of the membership.
-const LOOK: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between reads of the replicas file.
 const REPLICAS: Duration = Duration::from_secs(10);
 /// The maximum age of a heartbeat from which a member's supported version is taken.
-const PULSES: Duration = Duration::from_secs(5);
+const HEARTBEAT_MAX_AGE: Duration = Duration::from_secs(5);
 /// The timeout of a membership change, so that losing the quorum meanwhile does not block the loop.
-const CHANGE: Duration = Duration::from_secs(10);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The start of the refusal that a joining node gets while another change is in progress.
 pub(super) const CHANGING: &str = "the membership is changing";
 
 /// Maintains the membership while this node is the leader.
 pub(super) async fn lead(members: Arc<Members>) {
-    let mut every = interval(LOOK);
+    let mut every = interval(CHECK_INTERVAL);
     let mut replicas = Replicas::default();
     let mut leads_since = None;
     let mut written = 0;
@@ -51,13 +50,13 @@ pub(super) async fn lead(members: Arc<Members>) {
             // A new leader starts immediately, because nothing is served until the state reaches its epoch.
             () = changed(&mut lead) => {}
         }
-        replicas.look(members.founding.replicas_file.as_deref()).await;
+        replicas.refresh(members.founding.replicas_file.as_deref()).await;
         let Some(metrics) = members.raft_metrics() else { continue };
         if metrics.state != ServerState::Leader {
             leads_since = None;
-            let mut known = lock(&members.known);
-            known.moved.clear();
-            known.unwanted.clear();
+            let mut peer_table = lock(&members.peer_table);
+            peer_table.moved.clear();
+            peer_table.unwanted.clear();
             continue;
         }
         let since = *leads_since.get_or_insert_with(Instant::now);
@@ -71,7 +70,7 @@ pub(super) async fn lead(members: Arc<Members>) {
 }
 
 /// Waits until the leader changes.
-async fn changed(lead: &mut Option<watch::Receiver<Lead>>) {
+async fn changed(lead: &mut Option<watch::Receiver<LeaderInfo>>) {
     if let Some(watch) = lead
         && watch.changed().await.is_ok()
     {
@@ -89,7 +88,7 @@ struct Replicas {
 }
 
 impl Replicas {
-    async fn look(&mut self, file: Option<&Path>) {
+    async fn refresh(&mut self, file: Option<&Path>) {
         let Some(file) = file else { return };
         if self.looked.is_some_and(|looked| looked.elapsed() < REPLICAS) {
             return;
@@ -118,25 +117,25 @@ impl Members {
     ) -> Option<Change> {
         let seen = Self::seen(metrics, since);
         let config = metrics.membership_config.membership();
-        let known = lock(&self.known);
+        let peer_table = lock(&self.peer_table);
         let differs = |(id, member): &(&u64, &Member)| config.get_node(id).is_some_and(|now| now != *member);
         let moved: BTreeMap<u64, Member> =
-            known.moved.iter().filter(differs).map(|(id, member)| (*id, member.clone())).collect();
-        plan::next(&Outlook {
+            peer_table.moved.iter().filter(differs).map(|(id, member)| (*id, member.clone())).collect();
+        plan::next(&PlanInput {
             me: metrics.id,
             is_joint: config.get_joint_config().len() > 1,
             members: &seen,
             moved: &moved,
-            unwanted: &known.unwanted,
+            unwanted: &peer_table.unwanted,
             replicas,
-            patience: self.founding.patience,
+            timeouts: self.founding.timeouts,
             lost: self.timing.lost,
         })
     }
 
     /// Returns the members as this leader sees them. One that never responded counts as silent since this leadership
     /// began.
-    pub(super) fn seen(metrics: &RaftMetrics<Types>, since: Instant) -> Vec<Seen> {
+    pub(super) fn seen(metrics: &RaftMetrics<Types>, since: Instant) -> Vec<MemberView> {
         let config = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = config.voter_ids().collect();
         let last = metrics.last_log_index.unwrap_or(0);
@@ -148,7 +147,7 @@ impl Members {
             let matched = metrics.replication.as_ref()?.get(id)?.as_ref()?.index;
             Some(last.saturating_sub(matched))
         };
-        let seen = |(id, member): (&u64, &Member)| Seen {
+        let seen = |(id, member): (&u64, &Member)| MemberView {
             id: *id,
             name: member.name.clone(),
             is_voter: voters.contains(id),
@@ -169,27 +168,26 @@ impl Members {
             let name = |id| config.get_node(id).map_or("?", |member| member.name.as_str());
             ids.iter().map(name).collect::<Vec<_>>().join(", ")
         };
-        let (change, words) = match change {
-            Change::Finish => (
-                ChangeMembers::AddVoterIds(BTreeSet::new()),
-                "completing an interrupted change".to_owned(),
-            ),
+        let (change, description) = match change {
+            Change::Finish => {
+                (ChangeMembers::AddVoterIds(BTreeSet::new()), "completing an interrupted change".to_owned())
+            }
             Change::Move(moved) => {
-                let words = moved.values().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-                (ChangeMembers::SetNodes(moved), words)
+                let description = moved.values().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+                (ChangeMembers::SetNodes(moved), description)
             }
             Change::Voters(voters) => {
-                let words = format!("the voters are now {}", names(&voters));
-                (ChangeMembers::ReplaceAllVoters(voters), words)
+                let description = format!("the voters are now {}", names(&voters));
+                (ChangeMembers::ReplaceAllVoters(voters), description)
             }
             Change::Forget(gone) => {
-                let words = format!("removing {}", names(&gone));
-                (ChangeMembers::RemoveNodes(gone), words)
+                let description = format!("removing {}", names(&gone));
+                (ChangeMembers::RemoveNodes(gone), description)
             }
         };
-        tracing::info!("changing the membership: {words}");
+        tracing::info!("changing the membership: {description}");
         let changed = raft.change_membership_if(change, true, guard);
-        match tokio::time::timeout(CHANGE, changed).await {
+        match tokio::time::timeout(CHANGE_TIMEOUT, changed).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::warn!(%error, "membership change failed"),
             Err(_) => tracing::warn!("membership change timed out"),
@@ -197,16 +195,16 @@ impl Members {
     }
 
     /// Adds a node as a learner.
-    pub(super) async fn admit_learner(&self, claim: Claim) -> Answer {
-        if let Err(why) = self.verify(&claim).await {
-            return Answer::No(why);
+    pub(super) async fn admit_learner(&self, claim: Claim) -> MembershipResponse {
+        if let Err(reason) = self.verify(&claim).await {
+            return MembershipResponse::Rejected(reason);
         }
         let (Some(raft), Some(metrics)) = (self.raft.get(), self.raft_metrics()) else {
-            return Answer::NoLeader;
+            return MembershipResponse::NoLeader;
         };
         let config = metrics.membership_config.membership();
         match config.get_node(&claim.id) {
-            Some(member) if *member == claim.member => return Answer::Done,
+            Some(member) if *member == claim.member => return MembershipResponse::Done,
             Some(_) => return self.note_known_move(claim),
             None => {}
         }
@@ -214,7 +212,7 @@ impl Members {
         if let Some((id, member)) = twin
             && self.verify(&Claim { id: *id, member: member.clone() }).await.is_ok()
         {
-            return Answer::No(format!(
+            return MembershipResponse::Rejected(format!(
                 "a node named {} is a member, and answers at {}",
                 member.name, member.addr
             ));
@@ -225,16 +223,16 @@ impl Members {
         tracing::info!(node = %claim.member, id = claim.id, "adding a node as a learner");
         let nodes = BTreeMap::from([(claim.id, claim.member)]);
         let added = raft.change_membership_if(ChangeMembers::AddNodes(nodes), true, guard);
-        match tokio::time::timeout(CHANGE, added).await {
-            Ok(Ok(_)) => Answer::Done,
-            Ok(Err(error)) => Answer::No(format!("{CHANGING}: {error}")),
-            Err(_) => Answer::NoLeader,
+        match tokio::time::timeout(CHANGE_TIMEOUT, added).await {
+            Ok(Ok(_)) => MembershipResponse::Done,
+            Ok(Err(error)) => MembershipResponse::Rejected(format!("{CHANGING}: {error}")),
+            Err(_) => MembershipResponse::NoLeader,
         }
     }
 
-    fn note_known_move(&self, claim: Claim) -> Answer {
-        lock(&self.known).moved.insert(claim.id, claim.member);
-        Answer::Done
+    fn note_known_move(&self, claim: Claim) -> MembershipResponse {
+        lock(&self.peer_table).moved.insert(claim.id, claim.member);
+        MembershipResponse::Done
     }
 
     /// Starts the new epoch in the state. Single-use values issued earlier are rejected from then on.
@@ -259,11 +257,13 @@ impl Members {
     async fn raise_version(&self, metrics: &RaftMetrics<Types>) {
         let Some(proposer) = self.proposer.get().and_then(Weak::upgrade) else { return };
         let supports: Vec<_> = {
-            let known = lock(&self.known);
-            let heard: BTreeMap<u64, u32> =
-                known.recent(PULSES).map(|(id, heard)| (id, heard.pulse.supports)).collect();
+            let peer_table = lock(&self.peer_table);
+            let received: BTreeMap<u64, u32> = peer_table
+                .recent(HEARTBEAT_MAX_AGE)
+                .map(|(id, received)| (id, received.heartbeat.supports))
+                .collect();
             let of = |id: &u64| {
-                if *id == metrics.id { Some(versions::supported()) } else { heard.get(id).copied() }
+                if *id == metrics.id { Some(versions::supported()) } else { received.get(id).copied() }
             };
             metrics.membership_config.membership().nodes().map(|(id, _)| of(id)).collect()
         };
@@ -274,8 +274,10 @@ impl Members {
                 tracing::info!(version = next, "raised the cluster version, which every member supports");
             }
         }
-        if lab::waits_for_next(false) && proposer.propose(Body::Unknown(lab::OF_NEXT.into())).await.is_ok() {
-            lab::waits_for_next(true);
+        if test_hooks::waits_for_next(false)
+            && proposer.propose(Body::Unknown(test_hooks::NEXT_RELEASE_COMMAND.into())).await.is_ok()
+        {
+            test_hooks::waits_for_next(true);
             tracing::info!("a command of the next release was applied");
         }
     }

@@ -6,16 +6,16 @@
 //! peer: another cluster, a lower epoch or a rolled-back disk is rejected, and a higher epoch fences this node
 //! permanently. Decisions are pure; only `member_identity`, `watch` and `lead` have side effects.
 
+mod admission;
 mod bootstrap;
 mod clock;
-mod judge;
-mod known;
 mod lead;
-mod operate;
-mod plan;
+mod member_identity;
 mod message;
+mod operate;
+mod peer_table;
+mod plan;
 mod registry;
-mod seat;
 mod serve;
 mod settings;
 mod status;
@@ -35,13 +35,13 @@ use tokio::{
     task::AbortHandle,
 };
 
-use self::known::Known;
+use self::peer_table::PeerTable;
 pub(crate) use self::{
-    judge::Door,
+    admission::MemberAdmission,
     registry::{founder_id, hex},
 };
 pub use self::{
-    plan::Patience,
+    plan::MemberTimeouts,
     registry::{ClusterRow, Founder, Registry, RegistryError},
     settings::Founding,
     status::{Node, Role, Status},
@@ -50,7 +50,7 @@ use crate::{
     Error, Member, Timing,
     discovery::Finder,
     engine::{
-        identity::{Identity, Seat},
+        identity::{DiskIdentity, MemberIdentity},
         proposer::Proposer,
         types::{Raft, Types},
     },
@@ -72,11 +72,11 @@ pub(crate) struct Members {
     timing: Timing,
     /// A random value generated at this boot.
     start: u32,
-    identity: Mutex<Identity>,
+    identity: Mutex<DiskIdentity>,
     /// Held while the identity is being saved, even if the requesting task is aborted.
     saving: Arc<AsyncMutex<()>>,
     finder: Finder,
-    known: Mutex<Known>,
+    peer_table: Mutex<PeerTable>,
     /// The reason this node is fenced and serves nothing. Never reset.
     fence: channel::Sender<Option<String>>,
     /// The reason this node is not ready while it has no member identity.
@@ -107,7 +107,7 @@ impl Members {
         settings: &NetworkSettings,
         founding: Founding,
         timing: Timing,
-        identity: Identity,
+        identity: DiskIdentity,
     ) -> Arc<Self> {
         let operators = founding.operators.clone();
         let members = Arc::new(Self {
@@ -120,7 +120,7 @@ impl Members {
             start: rand::random(),
             identity: Mutex::new(identity),
             saving: Arc::default(),
-            known: Mutex::default(),
+            peer_table: Mutex::default(),
             fence: channel::Sender::new(None),
             waiting: Mutex::new(Some("starting".to_owned())),
             clock_off: Mutex::default(),
@@ -132,23 +132,23 @@ impl Members {
             raft: OnceLock::new(),
             proposer: OnceLock::new(),
         });
-        operators.lead_to(&members);
+        operators.bind_to(&members);
         members
     }
 
     /// Returns this node's handshake message.
     pub(crate) fn hello(&self) -> Hello {
         let identity = lock(&self.identity);
-        let seat = identity.seat.as_ref();
+        let member_identity = identity.member_identity.as_ref();
         Hello {
             protocol: versions::protocols(),
             cluster: self.cluster.clone(),
-            epoch: seat.map_or(0, |seat| seat.epoch),
-            id: seat.map(|seat| seat.id),
+            epoch: member_identity.map_or(0, |member_identity| member_identity.epoch),
+            id: member_identity.map(|member_identity| member_identity.id),
             incarnation: identity.incarnation,
             name: self.me.name.clone(),
             addr: self.me.addr.clone(),
-            boot: known::boot(identity.boot, self.start),
+            boot: peer_table::boot(identity.boot, self.start),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             clock: time::wall_us() / 1_000,
             cluster_version: ClusterVersion { has: self.cluster_version(), supports: versions::supported() },
@@ -168,7 +168,7 @@ impl Members {
 
     /// Returns the address at which discovery found a member that is unreachable at its recorded address.
     pub(crate) fn address(&self, id: u64) -> Option<String> {
-        lock(&self.known).places.get(&id).cloned()
+        lock(&self.peer_table).discovered_addresses.get(&id).cloned()
     }
 
     /// Starts the membership tasks on a running Raft and returns their abort handles.
@@ -178,10 +178,10 @@ impl Members {
         drop(self.proposer.set(Arc::downgrade(proposer)));
         *lock(&self.waiting) = None;
         vec![
-            tokio::spawn(watch::pulses(Arc::clone(self))).abort_handle(),
-            tokio::spawn(watch::places(Arc::clone(self))).abort_handle(),
+            tokio::spawn(watch::heartbeats(Arc::clone(self))).abort_handle(),
+            tokio::spawn(watch::locate_members(Arc::clone(self))).abort_handle(),
             tokio::spawn(watch::epoch(Arc::clone(self))).abort_handle(),
-            tokio::spawn(watch::own_place(Arc::clone(self))).abort_handle(),
+            tokio::spawn(watch::announce_self(Arc::clone(self))).abort_handle(),
             tokio::spawn(watch::formed(Arc::clone(self))).abort_handle(),
             tokio::spawn(watch::stop(Arc::clone(self))).abort_handle(),
             tokio::spawn(lead::lead(Arc::clone(self))).abort_handle(),
@@ -193,16 +193,16 @@ impl Members {
         lock(&self.identity).is_formed
     }
 
-    fn seat_now(&self) -> Option<Seat> {
-        lock(&self.identity).seat.clone()
+    fn member_identity(&self) -> Option<MemberIdentity> {
+        lock(&self.identity).member_identity.clone()
     }
 
     fn id(&self) -> Option<u64> {
-        lock(&self.identity).seat.as_ref().map(|seat| seat.id)
+        lock(&self.identity).member_identity.as_ref().map(|member_identity| member_identity.id)
     }
 
     fn epoch(&self) -> u64 {
-        lock(&self.identity).seat.as_ref().map_or(0, |seat| seat.epoch)
+        lock(&self.identity).member_identity.as_ref().map_or(0, |member_identity| member_identity.epoch)
     }
 
     fn raft_metrics(&self) -> Option<openraft::RaftMetrics<Types>> {
@@ -214,16 +214,19 @@ impl Members {
     }
 
     /// Whether this node recently heard from a leader with a quorum and has applied what was committed by then.
-    fn is_informed(&self) -> bool {
-        self.proposer.get().and_then(Weak::upgrade).is_some_and(|proposer| proposer.is_informed())
+    fn has_recent_leader_contact(&self) -> bool {
+        self.proposer
+            .get()
+            .and_then(Weak::upgrade)
+            .is_some_and(|proposer| proposer.has_recent_leader_contact())
     }
 
     /// Stops this node permanently, because its votes and responses must no longer count.
-    fn fence(&self, why: String) {
+    fn fence(&self, reason: String) {
         self.fence.send_if_modified(|fence| {
             if fence.is_none() {
-                tracing::error!("this node is fenced and serves nothing: {why}");
-                *fence = Some(why);
+                tracing::error!("this node is fenced and serves nothing: {reason}");
+                *fence = Some(reason);
                 return true;
             }
             false
@@ -241,11 +244,11 @@ impl Members {
     /// A node is ready if it has a member identity, knows a leader, has applied what was committed when it first heard
     /// from one, is not fenced, and has a trustworthy clock.
     pub(crate) fn unready(&self) -> Option<String> {
-        if let Some(why) = self.fenced() {
-            return Some(why);
+        if let Some(reason) = self.fenced() {
+            return Some(reason);
         }
-        if let Some(why) = lock(&self.waiting).clone() {
-            return Some(why);
+        if let Some(reason) = lock(&self.waiting).clone() {
+            return Some(reason);
         }
         if self.leaving.load(Ordering::Relaxed) {
             return Some("this node has left the cluster".to_owned());
@@ -254,7 +257,7 @@ impl Members {
         if metrics.running_state.is_err() {
             return Some("the session log has stopped".to_owned());
         }
-        if !self.is_informed() {
+        if !self.has_recent_leader_contact() {
             return Some("no leader is known, or it has been silent for too long".to_owned());
         }
         let committed = metrics.cluster_committed.as_ref().map(|id| id.index);
@@ -271,7 +274,7 @@ impl Members {
     /// Fails if this node is fenced.
     fn check_fence(&self) -> Result<(), Error> {
         match self.fenced() {
-            Some(why) => Err(Error::Fenced(why)),
+            Some(reason) => Err(Error::Fenced(reason)),
             None => Ok(()),
         }
     }

@@ -10,21 +10,21 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     Members, lock,
-    message::{Answer, Letter, Question},
+    message::{Envelope, MembershipRequest, MembershipResponse},
     status::{Node, Role, Status},
 };
 use crate::{Error, engine::housekeeping::make_snapshot, versions};
 
 /// The time for which an operator's command waits for a membership change.
-const PATIENCE: Duration = Duration::from_secs(20);
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time for which an operator's command waits for a snapshot.
 const SNAPSHOT: Duration = Duration::from_mins(5);
 
 impl Members {
     /// Returns the cluster's status as the leader sees it, or else as this node does.
-    pub(crate) async fn overall(self: &Arc<Self>) -> Status {
-        match self.answer(Letter { question: Question::Status, hops: 0 }).await {
-            Answer::Status(status) => *status,
+    pub(crate) async fn cluster_status(self: &Arc<Self>) -> Status {
+        match self.answer(Envelope { request: MembershipRequest::Status, hops: 0 }).await {
+            MembershipResponse::Status(status) => *status,
             _ => self.status(),
         }
     }
@@ -58,7 +58,7 @@ impl Members {
         let Some(id) = self.id() else { return Err(Error::Refused("this node is no member".to_owned())) };
         if self.is_leader() {
             self.give_up_leadership().await;
-            let until = Instant::now() + PATIENCE;
+            let until = Instant::now() + OPERATION_TIMEOUT;
             while self.is_leader() {
                 if Instant::now() > until {
                     return Err(Error::Refused("no other node takes over the leadership".to_owned()));
@@ -67,7 +67,7 @@ impl Members {
             }
         }
         self.leaving.store(true, Ordering::Relaxed);
-        let asked = self.ask_for(Question::Remove(format!("#{id}"))).await;
+        let asked = self.request_from_leader(MembershipRequest::Remove(format!("#{id}"))).await;
         if asked.is_err() {
             self.leaving.store(false, Ordering::Relaxed);
         }
@@ -91,7 +91,7 @@ impl Members {
         if name.starts_with('#') {
             return Err(Error::Refused(format!("no member is named {name}")));
         }
-        self.ask_for(Question::Remove(name)).await
+        self.request_from_leader(MembershipRequest::Remove(name)).await
     }
 
     /// Transfers leadership to this member, or to the best candidate.
@@ -99,45 +99,48 @@ impl Members {
     /// # Errors
     /// The reason the transfer failed.
     pub(crate) async fn transfer_leadership(self: &Arc<Self>, to: Option<String>) -> Result<(), Error> {
-        self.ask_for(Question::Transfer(to)).await
+        self.request_from_leader(MembershipRequest::Transfer(to)).await
     }
 
     /// Sends a request to the leader and returns its result.
     ///
     /// # Errors
     /// If the leader rejects the request, or there is no leader.
-    async fn ask_for(self: &Arc<Self>, question: Question) -> Result<(), Error> {
-        let until = Instant::now() + PATIENCE;
+    async fn request_from_leader(self: &Arc<Self>, request: MembershipRequest) -> Result<(), Error> {
+        let until = Instant::now() + OPERATION_TIMEOUT;
         loop {
-            match self.answer(Letter { question: question.clone(), hops: 0 }).await {
-                Answer::Done => return Ok(()),
-                Answer::No(why) => return Err(Error::Refused(why)),
-                Answer::NoLeader if Instant::now() < until => sleep(Duration::from_millis(200)).await,
+            match self.answer(Envelope { request: request.clone(), hops: 0 }).await {
+                MembershipResponse::Done => return Ok(()),
+                MembershipResponse::Rejected(reason) => return Err(Error::Refused(reason)),
+                MembershipResponse::NoLeader if Instant::now() < until => {
+                    sleep(Duration::from_millis(200)).await;
+                }
                 _ => return Err(Error::NoQuorum),
             }
         }
     }
 
     /// As leader, removes a member by its name, or by its ID prefixed with `#`.
-    pub(super) async fn remove(self: &Arc<Self>, name: &str) -> Answer {
-        let Some(metrics) = self.raft_metrics() else { return Answer::NoLeader };
+    pub(super) async fn remove(self: &Arc<Self>, name: &str) -> MembershipResponse {
+        let Some(metrics) = self.raft_metrics() else { return MembershipResponse::NoLeader };
         let config = metrics.membership_config.membership();
         let is_meant = |(id, member): &(&u64, &crate::Member)| {
             member.name == name || name.strip_prefix('#').is_some_and(|text| text == id.to_string())
         };
         let meant: BTreeSet<u64> = config.nodes().filter(is_meant).map(|(id, _)| *id).collect();
         if meant.is_empty() {
-            return Answer::No(format!("no member is named {name}"));
+            return MembershipResponse::Rejected(format!("no member is named {name}"));
         }
         if meant.contains(&metrics.id) {
-            return Answer::No(format!("{name} leads; run `keyraft cluster leave` there"));
+            return MembershipResponse::Rejected(format!("{name} leads; run `keyraft cluster leave` there"));
         }
         let seen = Self::seen(&metrics, Instant::now());
         let leaves = name.starts_with('#');
-        let answers =
-            |id: &u64| lock(&self.known).recent(self.timing.lost * 2).any(|(known, _)| known == *id);
+        let answers = |id: &u64| {
+            lock(&self.peer_table).recent(self.timing.lost * 2).any(|(peer_table, _)| peer_table == *id)
+        };
         if !leaves && meant.iter().any(answers) {
-            return Answer::No(format!(
+            return MembershipResponse::Rejected(format!(
                 "{name} answers; run `keyraft cluster leave` there, or stop it first"
             ));
         }
@@ -145,33 +148,35 @@ impl Members {
         let spare = seen.iter().filter(|seen| !seen.is_voter && !meant.contains(&seen.id)).count();
         let was_voter = seen.iter().any(|seen| seen.is_voter && meant.contains(&seen.id));
         if was_voter && rest + spare < 3 {
-            return Answer::No(format!(
+            return MembershipResponse::Rejected(format!(
                 "{} voters would be left, and of two none may be lost: start a node that takes the place of {name} first",
                 rest + spare
             ));
         }
-        lock(&self.known).unwanted.extend(&meant);
-        let until = Instant::now() + PATIENCE;
+        lock(&self.peer_table).unwanted.extend(&meant);
+        let until = Instant::now() + OPERATION_TIMEOUT;
         while Instant::now() < until {
             let Some(metrics) = self.raft_metrics() else { break };
             if !self.is_leader() {
-                return Answer::NoLeader;
+                return MembershipResponse::NoLeader;
             }
             let config = metrics.committed_membership_config.membership().clone();
             if meant.iter().all(|id| config.get_node(id).is_none()) {
-                lock(&self.known).unwanted.retain(|id| !meant.contains(id));
-                return Answer::Done;
+                lock(&self.peer_table).unwanted.retain(|id| !meant.contains(id));
+                return MembershipResponse::Done;
             }
             sleep(Duration::from_millis(100)).await;
         }
-        lock(&self.known).unwanted.retain(|id| !meant.contains(id));
-        Answer::No(format!("{name} could not be removed in time; is a majority of the voters there?"))
+        lock(&self.peer_table).unwanted.retain(|id| !meant.contains(id));
+        MembershipResponse::Rejected(format!(
+            "{name} could not be removed in time; is a majority of the voters there?"
+        ))
     }
 
     /// As leader, transfers leadership to a member, or to the best candidate.
-    pub(super) async fn transfer(&self, name: Option<&str>) -> Answer {
+    pub(super) async fn transfer(&self, name: Option<&str>) -> MembershipResponse {
         let (Some(raft), Some(metrics)) = (self.raft.get(), self.raft_metrics()) else {
-            return Answer::NoLeader;
+            return MembershipResponse::NoLeader;
         };
         let seen = Self::seen(&metrics, Instant::now());
         let mut voters: Vec<_> = seen
@@ -182,7 +187,7 @@ impl Members {
             .collect();
         voters.sort_by_key(|seen| (seen.lag.unwrap_or(u64::MAX), seen.silent));
         let Some(best) = voters.first() else {
-            return Answer::No(match name {
+            return MembershipResponse::Rejected(match name {
                 Some(name)
                     if metrics
                         .membership_config
@@ -190,53 +195,56 @@ impl Members {
                         .get_node(&metrics.id)
                         .is_some_and(|me| me.name == name) =>
                 {
-                    return Answer::Done;
+                    return MembershipResponse::Done;
                 }
                 Some(name) => format!("{name} is no voter that answers"),
                 None => "no other voter answers".to_owned(),
             });
         };
         match raft.trigger().transfer_leader(best.id).await {
-            Ok(()) => Answer::Done,
-            Err(_) => Answer::NoLeader,
+            Ok(()) => MembershipResponse::Done,
+            Err(_) => MembershipResponse::NoLeader,
         }
     }
 
     /// Transfers leadership to the best candidate, and only logs a failure.
     pub(super) async fn give_up_leadership(&self) {
-        if let Answer::No(why) = self.transfer(None).await {
-            tracing::warn!("this node should not be the leader, but the transfer failed: {why}");
+        if let MembershipResponse::Rejected(reason) = self.transfer(None).await {
+            tracing::warn!("this node should not be the leader, but the transfer failed: {reason}");
         }
     }
 
     /// Whether this disk initialises the group.
     pub(super) fn is_founder(&self) -> bool {
-        lock(&self.identity).seat.as_ref().is_some_and(|seat| !seat.founders.is_empty())
+        lock(&self.identity)
+            .member_identity
+            .as_ref()
+            .is_some_and(|member_identity| !member_identity.founders.is_empty())
     }
 
     /// Returns the cluster's status as this node sees it.
     pub(super) fn status(&self) -> Status {
         let Some(metrics) = self.raft_metrics() else {
             return Status { cluster: self.cluster.clone(), epoch: self.epoch(), ..Status::default() }
-                .concluded();
+                .with_summary();
         };
         let config = metrics.membership_config.membership();
         let leader =
             metrics.current_leader.and_then(|id| config.get_node(&id)).map(|member| member.name.clone());
         let now = Instant::now();
         let nodes = Self::seen(&metrics, now - self.timing.lost).into_iter().map(|seen| {
-            let known = lock(&self.known);
-            let heard = known.pulses.get(&seen.id);
-            let silence = heard.map_or(Duration::MAX, |heard| heard.at.elapsed());
+            let peer_table = lock(&self.peer_table);
+            let received = peer_table.heartbeats.get(&seen.id);
+            let silence = received.map_or(Duration::MAX, |received| received.at.elapsed());
             let is_me = seen.id == metrics.id;
             let silent = match (is_me, metrics.heartbeat.is_some()) {
                 (true, _) => Duration::ZERO,
                 (false, true) => seen.silent.min(silence),
                 (false, false) => silence,
             };
-            let unready = match (is_me, heard) {
+            let unready = match (is_me, received) {
                 (true, _) => self.unready_but_for_quorum(),
-                (false, Some(heard)) => heard.pulse.unready.clone(),
+                (false, Some(received)) => received.heartbeat.unready.clone(),
                 (false, None) => None,
             };
             // Heartbeats come every second; allow one to be late.
@@ -248,7 +256,7 @@ impl Members {
                 (false, false) => Role::Learner,
             };
             let address = config.get_node(&seen.id).map(|member| member.addr.clone()).unwrap_or_default();
-            let pulse = heard.map(|heard| &heard.pulse);
+            let heartbeat = received.map(|received| &received.heartbeat);
             Node {
                 id: seen.id,
                 name: seen.name,
@@ -258,8 +266,12 @@ impl Members {
                 problem,
                 silent_ms: u64::try_from(silent.as_millis()).unwrap_or(u64::MAX),
                 lag: seen.lag,
-                clock_offset_ms: if is_me { Some(0) } else { heard.map(|heard| heard.offset) },
-                supports: if is_me { Some(versions::supported()) } else { pulse.map(|pulse| pulse.supports) },
+                clock_offset_ms: if is_me { Some(0) } else { received.map(|received| received.offset) },
+                supports: if is_me {
+                    Some(versions::supported())
+                } else {
+                    heartbeat.map(|heartbeat| heartbeat.supports)
+                },
             }
         });
         Status {
@@ -272,7 +284,7 @@ impl Members {
             nodes: nodes.collect(),
             ..Status::default()
         }
-        .concluded()
+        .with_summary()
     }
 
     /// Returns the reason this node is not ready, ignoring a missing quorum, which the status reports separately.
@@ -295,8 +307,10 @@ impl Members {
         let applied = metrics.last_applied.as_ref().map_or(0, |id| id.index);
         let committed = metrics.cluster_committed.as_ref().map_or(0, |id| id.index);
         gauge("keyraft_cluster_apply_lag", committed.saturating_sub(applied));
-        let theirs: Vec<i64> =
-            lock(&self.known).recent(Duration::from_secs(5)).map(|(_, heard)| heard.offset).collect();
+        let theirs: Vec<i64> = lock(&self.peer_table)
+            .recent(Duration::from_secs(5))
+            .map(|(_, received)| received.offset)
+            .collect();
         let offset = super::clock::offset(&theirs);
         #[expect(clippy::cast_precision_loss, reason = "gauges are floating-point")]
         metrics::gauge!("keyraft_cluster_clock_offset_seconds").set(offset as f64 / 1_000.0);

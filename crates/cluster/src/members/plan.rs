@@ -17,7 +17,7 @@ pub(crate) const CAUGHT_UP: u64 = 256;
 
 /// The timeouts after which unresponsive members are replaced or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Patience {
+pub struct MemberTimeouts {
     /// The time after which an unresponsive voter is replaced by a healthy learner, if there is one, or removed if the
     /// replicas file excludes it. Default: 30 s.
     pub replace: Duration,
@@ -25,7 +25,7 @@ pub struct Patience {
     pub remove: Duration,
 }
 
-impl Default for Patience {
+impl Default for MemberTimeouts {
     fn default() -> Self {
         Self { replace: Duration::from_secs(30), remove: Duration::from_mins(10) }
     }
@@ -33,7 +33,7 @@ impl Default for Patience {
 
 /// A member as the leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct MemberView {
     pub(crate) id: u64,
     pub(crate) name: String,
     pub(crate) is_voter: bool,
@@ -45,19 +45,19 @@ pub(crate) struct Seen {
 
 /// The information available to the leader.
 #[derive(Clone, Debug)]
-pub(crate) struct Outlook<'a> {
+pub(crate) struct PlanInput<'a> {
     /// The leader's own id.
     pub(crate) me: u64,
     /// Whether the membership is a joint configuration, left by an interrupted change.
     pub(crate) is_joint: bool,
-    pub(crate) members: &'a [Seen],
+    pub(crate) members: &'a [MemberView],
     /// Members that have a new address.
     pub(crate) moved: &'a BTreeMap<u64, Member>,
     /// Members that an operator asked to remove.
     pub(crate) unwanted: &'a BTreeSet<u64>,
     /// The number of nodes that the replicas file specifies.
     pub(crate) replicas: Option<u64>,
-    pub(crate) patience: Patience,
+    pub(crate) timeouts: MemberTimeouts,
     /// The time without a response after which a member counts as unreachable.
     pub(crate) lost: Duration,
 }
@@ -76,45 +76,45 @@ pub(crate) enum Change {
 }
 
 /// Decides the next change.
-pub(crate) fn next(outlook: &Outlook<'_>) -> Option<Change> {
-    if outlook.is_joint {
+pub(crate) fn next(input: &PlanInput<'_>) -> Option<Change> {
+    if input.is_joint {
         return Some(Change::Finish);
     }
-    if !outlook.moved.is_empty() {
-        return Some(Change::Move(outlook.moved.clone()));
+    if !input.moved.is_empty() {
+        return Some(Change::Move(input.moved.clone()));
     }
-    let gone = outlook.gone();
-    let voters: BTreeSet<u64> = outlook.voters().map(|seen| seen.id).collect();
-    let wanted = outlook.wanted(&gone);
-    if wanted != voters && outlook.is_decidable(&voters, &wanted) {
+    let gone = input.gone();
+    let voters: BTreeSet<u64> = input.voters().map(|seen| seen.id).collect();
+    let wanted = input.wanted(&gone);
+    if wanted != voters && input.has_joint_quorum(&voters, &wanted) {
         return Some(Change::Voters(wanted));
     }
     let learners: BTreeSet<u64> = gone.difference(&voters).copied().collect();
     (!learners.is_empty()).then_some(Change::Forget(learners))
 }
 
-impl Outlook<'_> {
-    fn voters(&self) -> impl Iterator<Item = &Seen> {
+impl PlanInput<'_> {
+    fn voters(&self) -> impl Iterator<Item = &MemberView> {
         self.members.iter().filter(|seen| seen.is_voter)
     }
 
-    fn answers(&self, seen: &Seen) -> bool {
+    fn is_responsive(&self, seen: &MemberView) -> bool {
         seen.id == self.me || seen.silent < self.lost
     }
 
-    fn is_caught_up(&self, seen: &Seen) -> bool {
-        self.answers(seen) && seen.lag.is_some_and(|lag| lag <= CAUGHT_UP)
+    fn is_caught_up(&self, seen: &MemberView) -> bool {
+        self.is_responsive(seen) && seen.lag.is_some_and(|lag| lag <= CAUGHT_UP)
     }
 
     /// Whether a member with the same name and a newer disk can take over. It is the same node, so the earlier disk
     /// will not return.
-    fn is_superseded(&self, seen: &Seen) -> bool {
+    fn is_superseded(&self, seen: &MemberView) -> bool {
         let later = self.members.iter().filter(|other| other.name == seen.name && other.id > seen.id);
         let mut later = later.filter(|other| !seen.is_voter || self.is_caught_up(other));
-        later.next().is_some() && !(seen.is_voter && self.answers(seen))
+        later.next().is_some() && !(seen.is_voter && self.is_responsive(seen))
     }
 
-    fn is_beyond(&self, seen: &Seen) -> bool {
+    fn is_beyond_replicas(&self, seen: &MemberView) -> bool {
         match (self.replicas, ordinal(&seen.name)) {
             (Some(replicas), Some(ordinal)) => ordinal >= replicas,
             _ => false,
@@ -124,14 +124,15 @@ impl Outlook<'_> {
     /// Returns the members to remove.
     fn gone(&self) -> BTreeSet<u64> {
         let voters = self.voters().count();
-        let answering = self.voters().filter(|seen| self.answers(seen)).count();
+        let answering = self.voters().filter(|seen| self.is_responsive(seen)).count();
         let may_forget_voters = answering * 2 > voters && answering >= 3;
-        let is_gone = |seen: &&Seen| {
+        let is_gone = |seen: &&MemberView| {
             let is_unwanted = self.unwanted.contains(&seen.id);
-            let is_scaled_away = self.is_beyond(seen) && seen.silent >= self.patience.replace;
-            let is_long_silent = seen.silent >= self.patience.remove && (!seen.is_voter || may_forget_voters);
+            let is_scaled_away = self.is_beyond_replicas(seen) && seen.silent >= self.timeouts.replace;
+            let is_long_silent = seen.silent >= self.timeouts.remove && (!seen.is_voter || may_forget_voters);
             // A member that the replicas file includes is waited for.
-            let is_wanted = self.replicas.is_some() && ordinal(&seen.name).is_some() && !self.is_beyond(seen);
+            let is_wanted =
+                self.replicas.is_some() && ordinal(&seen.name).is_some() && !self.is_beyond_replicas(seen);
             let is_forgotten = is_long_silent && !is_wanted;
             is_unwanted
                 || self.is_superseded(seen)
@@ -142,11 +143,11 @@ impl Outlook<'_> {
 
     /// Returns the desired voters: the largest possible set of 1, 3 or 5, preferring reachable members.
     fn wanted(&self, gone: &BTreeSet<u64>) -> BTreeSet<u64> {
-        let rank = |seen: &Seen| match seen {
+        let rank = |seen: &MemberView| match seen {
             seen if gone.contains(&seen.id) => None,
             seen if seen.id == self.me => Some(0),
-            seen if seen.is_voter && seen.silent < self.patience.replace => Some(1),
-            seen if !seen.is_voter && self.is_caught_up(seen) && !self.waits_for_its_name(seen, gone) => {
+            seen if seen.is_voter && seen.silent < self.timeouts.replace => Some(1),
+            seen if !seen.is_voter && self.is_caught_up(seen) && !self.has_name_conflict(seen, gone) => {
                 Some(2)
             }
             seen if seen.is_voter => Some(3),
@@ -155,7 +156,9 @@ impl Outlook<'_> {
         let mut usable: Vec<_> = self
             .members
             .iter()
-            .filter_map(|seen| Some((rank(seen)?, self.is_beyond(seen), ordinal(&seen.name), seen.id)))
+            .filter_map(|seen| {
+                Some((rank(seen)?, self.is_beyond_replicas(seen), ordinal(&seen.name), seen.id))
+            })
             .collect();
         usable.sort_unstable();
         let count = match usable.len() {
@@ -170,14 +173,15 @@ impl Outlook<'_> {
     }
 
     /// Whether a learner's earlier disk still votes and responds, so that two nodes have the same name.
-    fn waits_for_its_name(&self, seen: &Seen, gone: &BTreeSet<u64>) -> bool {
+    fn has_name_conflict(&self, seen: &MemberView, gone: &BTreeSet<u64>) -> bool {
         self.voters().any(|voter| voter.name == seen.name && voter.id != seen.id && !gone.contains(&voter.id))
     }
 
     /// Whether the responding members are a majority of both the old and the new voters.
-    fn is_decidable(&self, before: &BTreeSet<u64>, after: &BTreeSet<u64>) -> bool {
+    fn has_joint_quorum(&self, before: &BTreeSet<u64>, after: &BTreeSet<u64>) -> bool {
         let has_majority = |voters: &BTreeSet<u64>| {
-            let there = self.members.iter().filter(|seen| voters.contains(&seen.id) && self.answers(seen));
+            let there =
+                self.members.iter().filter(|seen| voters.contains(&seen.id) && self.is_responsive(seen));
             there.count() * 2 > voters.len()
         };
         !after.is_empty() && has_majority(before) && has_majority(after)

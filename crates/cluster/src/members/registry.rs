@@ -25,7 +25,7 @@ pub trait Registry: fmt::Debug + Send + Sync + 'static {
     ) -> BoxFuture<'_, Result<(), RegistryError>>;
 
     /// Records a boot of a member's disk. Returns `false` if that boot or a later one is already recorded.
-    fn note_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>>;
+    fn record_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>>;
 }
 
 /// The reason a registry operation failed.
@@ -33,7 +33,7 @@ pub trait Registry: fmt::Debug + Send + Sync + 'static {
 pub enum RegistryError {
     /// The database is unavailable.
     #[error("the database is away")]
-    Away(#[source] Box<dyn std::error::Error + Send + Sync>),
+    Unavailable(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// Its row cannot be read by this version.
     #[error("the cluster's row cannot be read: {0}")]
     Unreadable(String),
@@ -78,8 +78,8 @@ pub(crate) fn hex(incarnation: &[u8; 16]) -> String {
 }
 
 /// Returns the ID of an epoch's founder at this zero-based position.
-pub(crate) fn founder_id(epoch: u64, place: usize) -> u64 {
-    base(epoch) + 1 + place as u64
+pub(crate) fn founder_id(epoch: u64, position: usize) -> u64 {
+    base(epoch) + 1 + position as u64
 }
 
 /// Returns the ID of a node admitted by the committed entry at `index`.
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn no_id_is_ever_assigned_twice() {
-        let founders = (1..4).flat_map(|epoch| (0..5).map(move |place| founder_id(epoch, place)));
+        let founders = (1..4).flat_map(|epoch| (0..5).map(move |position| founder_id(epoch, position)));
         let joiners = (1..4).flat_map(|epoch| [0, 1, 2, 1 << 39].map(|index| joiner_id(epoch, index)));
         let mut ids: Vec<u64> = founders.chain(joiners).collect();
         let count = ids.len();

@@ -8,12 +8,11 @@ use openraft::ReadPolicy;
 use tokio::time::Instant;
 
 use super::{
-    Members,
-    known::Heard,
-    lock,
-    message::{Answer, Claim, Letter, Pulse, Question, decode, encode},
+    Members, lock,
+    member_identity::{ask, send_envelope},
+    message::{Claim, Envelope, MembershipRequest, MembershipResponse, StatusHeartbeat, decode, encode},
+    peer_table::ReceivedHeartbeat,
     registry::joiner_id,
-    seat::{ask, pass_on},
 };
 use crate::{Member, engine::types::Types, net::Target, time, versions};
 
@@ -24,11 +23,11 @@ const HOPS: u8 = 2;
 impl Members {
     /// Handles a request from an admitted peer.
     pub(crate) fn serve(self: &Arc<Self>, bytes: &[u8]) -> BoxFuture<'static, Vec<u8>> {
-        let (members, letter) = (Arc::clone(self), decode::<Letter>(bytes));
+        let (members, envelope) = (Arc::clone(self), decode::<Envelope>(bytes));
         async move {
-            let answer = match letter {
-                Some(letter) => members.answer(letter).await,
-                None => Answer::Unknown,
+            let answer = match envelope {
+                Some(envelope) => members.answer(envelope).await,
+                None => MembershipResponse::Unknown,
             };
             encode(&answer)
         }
@@ -36,32 +35,36 @@ impl Members {
     }
 
     /// Handles a request, or forwards it to the leader.
-    pub(super) async fn answer(self: &Arc<Self>, letter: Letter) -> Answer {
-        if letter.question.is_for_the_leader() && !self.is_leader() {
-            return self.to_the_leader(letter).await;
+    pub(super) async fn answer(self: &Arc<Self>, envelope: Envelope) -> MembershipResponse {
+        if envelope.request.is_for_the_leader() && !self.is_leader() {
+            return self.forward_to_leader(envelope).await;
         }
-        match letter.question {
-            Question::Pulse => Answer::Pulse(self.pulse()),
-            Question::Fresh => Answer::Fresh(lock(&self.known).fresh.iter().copied().collect()),
-            Question::Seat => self.new_seat().await,
-            Question::Join(claim) => self.admit_learner(claim).await,
-            Question::Moved(claim) => self.note_move(claim).await,
-            Question::Remove(name) => self.remove(&name).await,
-            Question::Transfer(name) => self.transfer(name.as_deref()).await,
-            Question::Status => Answer::Status(Box::new(self.status())),
-            Question::IsMember(id) => self.is_member(id).await,
+        match envelope.request {
+            MembershipRequest::StatusHeartbeat => MembershipResponse::StatusHeartbeat(self.heartbeat()),
+            MembershipRequest::Fresh => {
+                MembershipResponse::Fresh(lock(&self.peer_table).fresh.iter().copied().collect())
+            }
+            MembershipRequest::MemberIdentity => self.assign_identity().await,
+            MembershipRequest::Join(claim) => self.admit_learner(claim).await,
+            MembershipRequest::Moved(claim) => self.note_move(claim).await,
+            MembershipRequest::Remove(name) => self.remove(&name).await,
+            MembershipRequest::Transfer(name) => self.transfer(name.as_deref()).await,
+            MembershipRequest::Status => MembershipResponse::Status(Box::new(self.status())),
+            MembershipRequest::IsMember(id) => self.is_member(id).await,
         }
     }
 
-    async fn to_the_leader(&self, letter: Letter) -> Answer {
+    async fn forward_to_leader(&self, envelope: Envelope) -> MembershipResponse {
         let (Some(net), Some(metrics)) = (self.net.get(), self.raft_metrics()) else {
-            return Answer::NoLeader;
+            return MembershipResponse::NoLeader;
         };
         let leader = metrics.current_leader.filter(|leader| Some(*leader) != self.id());
-        let Some(leader) = leader.filter(|_| letter.hops < HOPS) else { return Answer::NoLeader };
-        let Some(target) = self.target_of(leader, &metrics) else { return Answer::NoLeader };
-        let letter = Letter { hops: letter.hops + 1, ..letter };
-        pass_on(net, &target, &letter).await.unwrap_or(Answer::NoLeader)
+        let Some(leader) = leader.filter(|_| envelope.hops < HOPS) else {
+            return MembershipResponse::NoLeader;
+        };
+        let Some(target) = self.target_of(leader, &metrics) else { return MembershipResponse::NoLeader };
+        let envelope = Envelope { hops: envelope.hops + 1, ..envelope };
+        send_envelope(net, &target, &envelope).await.unwrap_or(MembershipResponse::NoLeader)
     }
 
     /// Returns the target for a member, preferring the address at which discovery found it.
@@ -72,10 +75,10 @@ impl Members {
     }
 
     /// Returns this node's status heartbeat.
-    pub(super) fn pulse(&self) -> Pulse {
+    pub(super) fn heartbeat(&self) -> StatusHeartbeat {
         let metrics = self.raft_metrics();
         let of = |read: fn(&openraft::RaftMetrics<Types>) -> u64| metrics.as_ref().map_or(0, read);
-        Pulse {
+        StatusHeartbeat {
             id: self.id(),
             epoch: self.epoch(),
             clock: time::wall_us() / 1_000,
@@ -89,35 +92,37 @@ impl Members {
     }
 
     /// Records a peer's status heartbeat.
-    pub(super) fn heard(&self, id: u64, pulse: Pulse, sent_ms: i64, took: Duration) {
+    pub(super) fn record_heartbeat(&self, id: u64, heartbeat: StatusHeartbeat, sent_ms: i64, took: Duration) {
         let half = i64::try_from(took.as_millis() / 2).unwrap_or(i64::MAX);
-        let offset = pulse.clock.saturating_sub(sent_ms.saturating_add(half));
-        self.clocks.note(id, UnixMs(pulse.clock.saturating_add(half)));
-        lock(&self.known).pulses.insert(id, Heard { pulse, at: Instant::now(), offset });
+        let offset = heartbeat.clock.saturating_sub(sent_ms.saturating_add(half));
+        self.clocks.note(id, UnixMs(heartbeat.clock.saturating_add(half)));
+        lock(&self.peer_table)
+            .heartbeats
+            .insert(id, ReceivedHeartbeat { heartbeat, at: Instant::now(), offset });
     }
 
     /// Assigns an ID that no disk ever had, derived from the index of a newly committed entry.
-    async fn new_seat(&self) -> Answer {
-        let Some(raft) = self.raft.get() else { return Answer::NoLeader };
+    async fn assign_identity(&self) -> MembershipResponse {
+        let Some(raft) = self.raft.get() else { return MembershipResponse::NoLeader };
         match raft.write_blank().await {
             Ok(written) => {
                 let epoch = self.epoch();
-                Answer::Seat { epoch, id: joiner_id(epoch, written.log_id.index) }
+                MembershipResponse::MemberIdentity { epoch, id: joiner_id(epoch, written.log_id.index) }
             }
-            Err(_) => Answer::NoLeader,
+            Err(_) => MembershipResponse::NoLeader,
         }
     }
 
     /// Checks linearizably whether an ID is a member.
-    async fn is_member(&self, id: u64) -> Answer {
-        let Some(raft) = self.raft.get() else { return Answer::NoLeader };
+    async fn is_member(&self, id: u64) -> MembershipResponse {
+        let Some(raft) = self.raft.get() else { return MembershipResponse::NoLeader };
         if raft.ensure_linearizable(ReadPolicy::ReadIndex).await.is_err() {
-            return Answer::NoLeader;
+            return MembershipResponse::NoLeader;
         }
         let metrics = self.raft_metrics();
         let is_member =
             metrics.is_some_and(|metrics| metrics.membership_config.membership().get_node(&id).is_some());
-        Answer::IsMember(is_member)
+        MembershipResponse::IsMember(is_member)
     }
 
     /// Checks that the node that claims an ID is reachable at its claimed address and under its claimed name.
@@ -140,19 +145,19 @@ impl Members {
         Ok(())
     }
 
-    async fn note_move(&self, claim: Claim) -> Answer {
+    async fn note_move(&self, claim: Claim) -> MembershipResponse {
         match self.verify(&claim).await {
             Ok(()) => {
                 tracing::info!(member = %claim.member, "a member has a new address");
-                lock(&self.known).moved.insert(claim.id, claim.member);
-                Answer::Done
+                lock(&self.peer_table).moved.insert(claim.id, claim.member);
+                MembershipResponse::Done
             }
-            Err(why) => Answer::No(why),
+            Err(reason) => MembershipResponse::Rejected(reason),
         }
     }
 
     /// Sends a request to each known node in turn until one can handle it.
-    pub(super) async fn ask_anybody(&self, question: &Question) -> Option<Answer> {
+    pub(super) async fn ask_any_node(&self, request: &MembershipRequest) -> Option<MembershipResponse> {
         let (Some(net), Some(metrics)) = (self.net.get(), self.raft_metrics()) else { return None };
         let own = self.id();
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
@@ -160,10 +165,12 @@ impl Members {
         let found = self.finder.find().await.into_iter().filter(|addr| *addr != self.me.addr);
         let mut refused = None;
         for target in members.chain(found.map(Target::at)) {
-            match ask(net, &target, question.clone()).await {
-                None | Some(Answer::NoLeader | Answer::Unknown) => {}
+            match ask(net, &target, request.clone()).await {
+                None | Some(MembershipResponse::NoLeader | MembershipResponse::Unknown) => {}
                 // Another node may admit this one.
-                Some(Answer::No(why)) => refused = Some(Answer::No(why)),
+                Some(MembershipResponse::Rejected(reason)) => {
+                    refused = Some(MembershipResponse::Rejected(reason));
+                }
                 answer => return answer,
             }
         }

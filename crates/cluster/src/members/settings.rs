@@ -2,8 +2,8 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use super::{plan::Patience, registry::Registry};
-use crate::{Operators, discovery::Discovery};
+use super::{plan::MemberTimeouts, registry::Registry};
+use crate::{OperatorHandle, discovery::Discovery};
 
 /// The settings with which nodes find each other and form a group.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub struct Founding {
     /// A file that holds the desired number of nodes. Changes take effect without a restart.
     pub replicas_file: Option<PathBuf>,
     /// The timeouts for unresponsive members.
-    pub patience: Patience,
+    pub timeouts: MemberTimeouts,
     /// The handle for operator commands, which is bound once the node opens.
-    pub operators: Operators,
+    pub operators: OperatorHandle,
 }

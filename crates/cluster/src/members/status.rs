@@ -67,7 +67,7 @@ pub enum Role {
 
 impl Status {
     /// Computes the fields that are derived from the nodes.
-    pub(crate) fn concluded(mut self) -> Self {
+    pub(crate) fn with_summary(mut self) -> Self {
         let voters = self.nodes.iter().filter(|node| node.role != Role::Learner);
         let (total, healthy) = voters
             .fold((0_u32, 0_u32), |(total, healthy), node| (total + 1, healthy + u32::from(node.healthy)));
@@ -108,12 +108,12 @@ mod tests {
             ..Node::default()
         };
         let nodes = nodes.iter().enumerate().map(node).collect();
-        let status = Status { nodes, ..Status::default() }.concluded();
+        let status = Status { nodes, ..Status::default() }.with_summary();
         (status.summary, status.can_lose)
     }
 
     #[test]
-    fn the_summary_says_how_many_may_be_lost() {
+    fn status_summary_reports_how_many_nodes_can_fail() {
         use Role::{Leader, Learner, Voter};
         type Row = (&'static [(Role, bool)], &'static str, u32);
         let table: [Row; 7] = [

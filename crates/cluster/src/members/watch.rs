@@ -9,50 +9,53 @@ use tokio::time::{Instant, interval, sleep};
 
 use super::{
     Members, clock, lock,
-    message::{Answer, Claim, Question},
-    seat::ask,
+    member_identity::ask,
+    message::{Claim, MembershipRequest, MembershipResponse},
 };
 use crate::{net::Target, time};
 
 /// The interval between status heartbeats.
-const PULSE: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum age of a heartbeat that is used for the clock check.
 const FRESH: Duration = Duration::from_secs(5);
 /// The interval between searches for unreachable members.
-const PLACES: Duration = Duration::from_secs(2);
+const LOCATE_INTERVAL: Duration = Duration::from_secs(2);
 /// The interval between checks of the database's epoch.
 const EPOCH: Duration = Duration::from_secs(30);
 
 /// Requests every peer's status heartbeat and checks this node's clock against the responses.
-pub(super) async fn pulses(members: Arc<Members>) {
-    let mut every = interval(PULSE);
+pub(super) async fn heartbeats(members: Arc<Members>) {
+    let mut every = interval(HEARTBEAT_INTERVAL);
     loop {
         every.tick().await;
         if let Some(metrics) = members.raft_metrics() {
             let own = members.id();
             let peers = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
             let peers: Vec<u64> = peers.filter(|id| Some(*id) != own).collect();
-            lock(&members.known).pulses.retain(|id, _| peers.contains(id));
+            lock(&members.peer_table).heartbeats.retain(|id, _| peers.contains(id));
             let targets = peers.into_iter().filter_map(|id| Some((id, members.target_of(id, &metrics)?)));
-            join_all(targets.map(|(id, target)| pulse(&members, id, target))).await;
+            join_all(targets.map(|(id, target)| heartbeat(&members, id, target))).await;
         }
-        judge_clock(&members).await;
+        check_clock(&members).await;
         members.publish();
     }
 }
 
-async fn pulse(members: &Arc<Members>, id: u64, target: Target) {
+async fn heartbeat(members: &Arc<Members>, id: u64, target: Target) {
     let Some(net) = members.net.get() else { return };
     let (sent, began) = (time::wall_us() / 1_000, Instant::now());
-    if let Some(Answer::Pulse(pulse)) = ask(net, &target, Question::Pulse).await {
-        members.heard(id, pulse, sent, began.elapsed());
+    if let Some(MembershipResponse::StatusHeartbeat(heartbeat)) =
+        ask(net, &target, MembershipRequest::StatusHeartbeat).await
+    {
+        members.record_heartbeat(id, heartbeat, sent, began.elapsed());
     }
 }
 
 /// Checks this node's clock. A node with a wrong clock must not timestamp entries, so it gives up leadership and does
 /// not stand for election.
-async fn judge_clock(members: &Arc<Members>) {
-    let theirs: Vec<i64> = lock(&members.known).recent(FRESH).map(|(_, heard)| heard.offset).collect();
+async fn check_clock(members: &Arc<Members>) {
+    let theirs: Vec<i64> =
+        lock(&members.peer_table).recent(FRESH).map(|(_, received)| received.offset).collect();
     let offset = clock::offset(&theirs);
     let is_off = clock::is_off(offset);
     let was_off = lock(&members.clock_off).is_some();
@@ -76,8 +79,8 @@ async fn judge_clock(members: &Arc<Members>) {
 }
 
 /// Searches for members that are unreachable at their recorded address.
-pub(super) async fn places(members: Arc<Members>) {
-    let mut every = interval(PLACES);
+pub(super) async fn locate_members(members: Arc<Members>) {
+    let mut every = interval(LOCATE_INTERVAL);
     loop {
         every.tick().await;
         let (Some(net), Some(metrics)) = (members.net.get(), members.raft_metrics()) else { continue };
@@ -90,18 +93,19 @@ pub(super) async fn places(members: Arc<Members>) {
             .collect();
         let lost = members.timing.lost;
         let silent: Vec<u64> = {
-            let known = lock(&members.known);
-            let heard: Vec<u64> = known.recent(lost.max(PULSE * 2)).map(|(id, _)| id).collect();
-            recorded.keys().filter(|id| Some(**id) != own && !heard.contains(id)).copied().collect()
+            let peer_table = lock(&members.peer_table);
+            let received: Vec<u64> =
+                peer_table.recent(lost.max(HEARTBEAT_INTERVAL * 2)).map(|(id, _)| id).collect();
+            recorded.keys().filter(|id| Some(**id) != own && !received.contains(id)).copied().collect()
         };
         if silent.is_empty() {
             continue;
         }
-        for met in members.meet(net).await {
+        for met in members.discover_nodes(net).await {
             let Ok(hello) = net.dial(&met.at).await else { continue };
             let Some(id) = hello.id.filter(|id| silent.contains(id)) else { continue };
             if recorded.get(&id) != Some(&met.at) {
-                let before = lock(&members.known).places.insert(id, met.at.clone());
+                let before = lock(&members.peer_table).discovered_addresses.insert(id, met.at.clone());
                 if before.as_ref() != Some(&met.at) {
                     tracing::info!(member = met.name, at = met.at, "found a member at a new address");
                 }
@@ -111,49 +115,49 @@ pub(super) async fn places(members: Arc<Members>) {
 }
 
 /// Keeps this node in the membership, with its current address.
-pub(super) async fn own_place(members: Arc<Members>) {
+pub(super) async fn announce_self(members: Arc<Members>) {
     let mut said = None;
     loop {
-        sleep(PULSE / 2).await;
+        sleep(HEARTBEAT_INTERVAL / 2).await;
         if members.leaving.load(std::sync::atomic::Ordering::Relaxed) {
             continue;
         }
         let (Some(metrics), Some(id)) = (members.raft_metrics(), members.id()) else { continue };
         let recorded = metrics.membership_config.membership().get_node(&id).cloned();
         let claim = Claim { id, member: members.me.clone() };
-        let question = match recorded {
+        let request = match recorded {
             Some(member) if member == members.me => {
-                if members.is_informed() {
+                if members.has_recent_leader_contact() {
                     continue;
                 }
                 // A member that was removed while it was down has not learned of its removal.
-                match members.ask_anybody(&Question::IsMember(id)).await {
-                    Some(Answer::IsMember(false)) => Question::Join(claim),
+                match members.ask_any_node(&MembershipRequest::IsMember(id)).await {
+                    Some(MembershipResponse::IsMember(false)) => MembershipRequest::Join(claim),
                     _ => continue,
                 }
             }
-            Some(_) => Question::Moved(claim),
+            Some(_) => MembershipRequest::Moved(claim),
             None if members.is_founder()
                 && metrics.membership_config.membership().nodes().next().is_none() =>
             {
                 continue;
             }
-            None => Question::Join(claim),
+            None => MembershipRequest::Join(claim),
         };
         let answer = if members.is_leader() {
-            Some(members.answer(super::message::Letter { question, hops: 0 }).await)
+            Some(members.answer(super::message::Envelope { request, hops: 0 }).await)
         } else {
-            members.ask_anybody(&question).await
+            members.ask_any_node(&request).await
         };
-        if let Some(Answer::No(why)) = answer
-            && said.as_ref() != Some(&why)
+        if let Some(MembershipResponse::Rejected(reason)) = answer
+            && said.as_ref() != Some(&reason)
         {
-            if why.starts_with(super::lead::CHANGING) {
-                tracing::info!("waiting to join the cluster: {why}");
+            if reason.starts_with(super::lead::CHANGING) {
+                tracing::info!("waiting to join the cluster: {reason}");
             } else {
-                tracing::warn!("the cluster refused to add this node: {why}");
+                tracing::warn!("the cluster refused to add this node: {reason}");
             }
-            said = Some(why);
+            said = Some(reason);
         }
     }
 }
@@ -176,7 +180,7 @@ pub(super) async fn epoch(members: Arc<Members>) {
 /// Records on disk that this node participates once it has a log, which must exist from then on.
 pub(super) async fn formed(members: Arc<Members>) {
     while !members.was_formed() {
-        sleep(PULSE / 20).await;
+        sleep(HEARTBEAT_INTERVAL / 20).await;
         let has_log = members.raft_metrics().is_some_and(|metrics| metrics.last_log_index.is_some());
         if has_log && let Err(error) = members.note_formed().await {
             tracing::error!(%error, "failed to save the node's identity");

@@ -1,6 +1,6 @@
 //! The target, lane and errors of a call to a peer.
 
-use super::wire::Refusal;
+use super::wire::Rejection;
 use crate::Member;
 
 /// One of the two connections between a pair of nodes.
@@ -49,7 +49,7 @@ pub(crate) enum CallError {
     WrongPeer(String),
     /// The peer rejected the request.
     #[error("refused: {0}")]
-    Refused(Refusal),
+    Refused(Rejection),
     /// The request is larger than a frame may be.
     #[error("the request is too large")]
     TooLarge,

@@ -28,14 +28,14 @@ use super::{
 
 /// The idle timeout and ping interval of a connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Patience {
+pub(crate) struct Keepalive {
     /// The time without traffic that ends a connection.
     pub(crate) silence: Duration,
     /// The interval between the client's pings.
     pub(crate) ping: Duration,
 }
 
-impl Patience {
+impl Keepalive {
     /// Chooses values that detect a half-open connection within `lost`.
     pub(crate) fn new(lost: Duration) -> Self {
         Self { silence: lost * 3 / 4, ping: lost / 5 }
@@ -48,7 +48,7 @@ pub(crate) struct Connection {
     /// The peer's handshake message.
     pub(crate) peer: Hello,
     outbox: Outbox,
-    waiting: Arc<Waiting>,
+    waiting: Arc<Waiters>,
     next: AtomicU64,
     closed: watch::Receiver<bool>,
     tasks: [AbortHandle; 2],
@@ -62,27 +62,27 @@ impl Drop for Connection {
 
 impl Connection {
     /// Wraps a stream on which the handshake is complete.
-    pub(crate) fn new<S>(stream: S, peer: Hello, patience: Patience) -> Self
+    pub(crate) fn new<S>(stream: S, peer: Hello, keepalive: Keepalive) -> Self
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
     {
         let (outbox, queue) = Outbox::new();
         let (close, closed) = watch::channel(false);
         let close = Arc::new(close);
-        let waiting = Arc::<Waiting>::default();
+        let waiting = Arc::<Waiters>::default();
         let (from, to) = tokio::io::split(stream);
         let reader = {
             let (waiting, close) = (Arc::clone(&waiting), Arc::clone(&close));
-            let guard = Closing { waiting, close };
+            let guard = CloseGuard { waiting, close };
             tokio::spawn(async move {
-                let ended = receive(from, &guard.waiting, patience.silence).await;
+                let ended = receive(from, &guard.waiting, keepalive.silence).await;
                 tracing::debug!(error = ?ended.err(), "a connection ended");
             })
         };
         let writer = {
-            let guard = Closing { waiting: Arc::clone(&waiting), close };
+            let guard = CloseGuard { waiting: Arc::clone(&waiting), close };
             tokio::spawn(async move {
-                let ended = queue.write_to(to, Some(patience.ping)).await;
+                let ended = queue.write_to(to, Some(keepalive.ping)).await;
                 tracing::debug!(error = ?ended.err(), "failed to write to a connection");
                 drop(guard);
             })
@@ -99,7 +99,7 @@ impl Connection {
     ) -> impl Future<Output = Result<Vec<u8>, CallError>> + Send + 'static + use<> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let asked = self.ask(number, payload);
-        let slot = Slot { waiting: Arc::clone(&self.waiting), number };
+        let slot = WaiterGuard { waiting: Arc::clone(&self.waiting), number };
         async move {
             let answer = asked?;
             let answered = tokio::time::timeout(deadline, answer).await;
@@ -139,7 +139,7 @@ fn gone() -> CallError {
 
 async fn receive<S: AsyncRead + AsyncWrite>(
     mut from: ReadHalf<S>,
-    waiting: &Waiting,
+    waiting: &Waiters,
     silence: Duration,
 ) -> io::Result<()> {
     let mut from = tokio::io::BufReader::with_capacity(64 << 10, &mut from);
@@ -157,15 +157,15 @@ async fn receive<S: AsyncRead + AsyncWrite>(
 
 /// The waiters by request number; `None` once the connection is closed.
 #[derive(Debug)]
-struct Waiting(Mutex<Option<BTreeMap<u64, oneshot::Sender<Vec<u8>>>>>);
+struct Waiters(Mutex<Option<BTreeMap<u64, oneshot::Sender<Vec<u8>>>>>);
 
-impl Default for Waiting {
+impl Default for Waiters {
     fn default() -> Self {
         Self(Mutex::new(Some(BTreeMap::new())))
     }
 }
 
-impl Waiting {
+impl Waiters {
     fn with<T>(&self, act: impl FnOnce(&mut Option<BTreeMap<u64, oneshot::Sender<Vec<u8>>>>) -> T) -> T {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -192,24 +192,24 @@ impl Waiting {
 }
 
 /// Unregisters a request when its caller stops waiting.
-struct Slot {
-    waiting: Arc<Waiting>,
+struct WaiterGuard {
+    waiting: Arc<Waiters>,
     number: u64,
 }
 
-impl Drop for Slot {
+impl Drop for WaiterGuard {
     fn drop(&mut self) {
         self.waiting.forget(self.number);
     }
 }
 
 /// Closes the connection when the task that holds it ends for any reason.
-struct Closing {
-    waiting: Arc<Waiting>,
+struct CloseGuard {
+    waiting: Arc<Waiters>,
     close: Arc<watch::Sender<bool>>,
 }
 
-impl Drop for Closing {
+impl Drop for CloseGuard {
     fn drop(&mut self) {
         self.waiting.close();
         self.close.send_replace(true);

@@ -74,11 +74,11 @@ pub(crate) async fn write<W: AsyncWrite + Unpin>(to: &mut W, frame: &Frame, max:
 pub(crate) async fn read<R: AsyncRead + Unpin>(
     from: &mut R,
     max: usize,
-    patience: Duration,
+    idle_limit: Duration,
 ) -> io::Result<Frame> {
     let refused = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what.to_owned());
     let mut head = [0; HEAD];
-    timeout(patience, from.read_exact(&mut head)).await??;
+    timeout(idle_limit, from.read_exact(&mut head)).await??;
     let (length, rest) = head.split_at(4);
     let length = length.iter().fold(0_usize, |length, byte| length << 8 | usize::from(*byte));
     let kind = *Kind::ALL.get(usize::from(rest[0])).ok_or_else(|| refused("unknown kind of frame"))?;
@@ -89,7 +89,7 @@ pub(crate) async fn read<R: AsyncRead + Unpin>(
     let mut payload = Vec::with_capacity(length.min(64 << 10));
     while payload.len() < length {
         let mut left = from.take((length - payload.len()) as u64);
-        if timeout(patience, left.read_buf(&mut payload)).await?? == 0 {
+        if timeout(idle_limit, left.read_buf(&mut payload)).await?? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
@@ -103,7 +103,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     #[tokio::test]
-    async fn a_frame_comes_back_as_it_went_and_a_larger_one_is_refused() {
+    async fn frame_round_trips_and_oversized_frames_are_rejected() {
         let frame = Frame { kind: Kind::Request, number: 7, payload: vec![1; 100] };
         let mut bytes = Vec::new();
         write(&mut bytes, &frame, 100).await.unwrap();
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn no_bytes_panic_and_a_promised_length_sets_nothing_aside() {
+    async fn arbitrary_bytes_never_panic_and_a_declared_length_is_not_preallocated() {
         let mut seed = 1_u64;
         for _ in 0..20_000 {
             let mut next = || {

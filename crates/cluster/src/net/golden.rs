@@ -1,8 +1,8 @@
 //! Golden bytes of every message, which a node of the previous release must understand.
 
 use super::wire::{
-    Append, AppendResult, Appended, Ballot, Chunk, ClusterVersion, Greeting, Hello, Proposed, Received,
-    Refusal, Request, Response, Transfer, Transferred, Voted, Welcome, Word, decode, encode,
+    Append, AppendResult, Appended, Ballot, Chunk, ClusterVersion, ContactStamp, Greeting, Hello, Proposed,
+    Received, Rejection, Request, Response, Transfer, Transferred, Voted, Welcome, decode, encode,
 };
 use crate::engine::layout::{LogId, Vote};
 
@@ -34,7 +34,7 @@ fn ballot() -> Ballot {
 }
 
 #[test]
-fn greetings_are_as_they_always_were() {
+fn greetings_match_golden_bytes() {
     let hello_hex = "0102016304010506060606060606060606060606060606016e03613a31070176010304";
 
     assert_eq!(
@@ -42,17 +42,17 @@ fn greetings_are_as_they_always_were() {
         format!("01{hello_hex}01017800")
     );
     assert_eq!(hex(&Welcome::Welcome(hello())), format!("0100{hello_hex}"));
-    assert_eq!(hex(&Welcome::Refused(hello(), Refusal::Stopped)), format!("0101{hello_hex}02"));
+    assert_eq!(hex(&Welcome::Refused(hello(), Rejection::Stopped)), format!("0101{hello_hex}02"));
 }
 
 #[test]
-fn questions_are_as_they_always_were() {
+fn requests_match_golden_bytes() {
     let append = Append {
         vote: VOTE,
         previous: Some(ID),
         entries: Vec::new(),
         commit: None,
-        word: Some(Word { echo: 300, age: 2 }),
+        leader_contact: Some(ContactStamp { echo: 300, age: 2 }),
     };
     let chunk =
         Chunk { vote: VOTE, transfer: 9, offset: 1, total: 300, checksum: 5, bytes: vec![0xaa, 0xbb] };
@@ -66,11 +66,11 @@ fn questions_are_as_they_always_were() {
     assert_eq!(hex(&Request::Propose(vec![vec![1, 2], vec![3]])), "0105020201020103");
     assert_eq!(hex(&Request::ReadIndex), "0106");
     assert_eq!(hex(&Request::Members(vec![8])), "01070108");
-    assert_eq!(hex(&Request::Entities(vec![8])), "01080108");
+    assert_eq!(hex(&Request::PeerQuery(vec![8])), "01080108");
 }
 
 #[test]
-fn answers_are_as_they_always_were() {
+fn responses_match_golden_bytes() {
     let appended = |result| Response::Append(Appended { result, boot_us: 300 });
 
     assert_eq!(hex(&appended(AppendResult::Success)), "010000ac02");
@@ -85,19 +85,20 @@ fn answers_are_as_they_always_were() {
     let unflushed = Transferred::LogNotFlushed { expected: None, actual: Some(ID) };
     assert_eq!(hex(&Response::Transfer(unflushed)), "01020200010301c801");
     assert_eq!(hex(&Response::Snapshot(Received::Next(300))), "010300ac02");
-    assert_eq!(hex(&Response::Snapshot(Received::Whole(VOTE))), "010301030101");
+    assert_eq!(hex(&Response::Snapshot(Received::Complete(VOTE))), "010301030101");
     assert_eq!(hex(&Response::Snapshot(Received::Restart)), "010302");
-    let proposed = vec![Proposed::Applied(vec![1]), Proposed::Again, Proposed::Unreadable];
+    let proposed = vec![Proposed::Applied(vec![1]), Proposed::Retry, Proposed::Unreadable];
     assert_eq!(hex(&Response::Proposed(proposed)), "0104030001010102");
     assert_eq!(hex(&Response::ReadIndex(300)), "0105ac02");
     assert_eq!(hex(&Response::Members(vec![8])), "01060108");
-    assert_eq!(hex(&Response::Entities(vec![8])), "01070108");
-    for (number, refusal) in
-        [Refusal::NotLeader, Refusal::Busy, Refusal::Stopped, Refusal::Unknown].into_iter().enumerate()
+    assert_eq!(hex(&Response::PeerQuery(vec![8])), "01070108");
+    for (number, refusal) in [Rejection::NotLeader, Rejection::Busy, Rejection::Stopped, Rejection::Unknown]
+        .into_iter()
+        .enumerate()
     {
         assert_eq!(hex(&Response::Refused(refusal)), format!("01080{number}"));
     }
-    assert_eq!(hex(&Response::Refused(Refusal::Stranger("s".to_owned()))), "0108040173");
+    assert_eq!(hex(&Response::Refused(Rejection::NotAdmitted("s".to_owned()))), "0108040173");
 }
 
 #[test]

@@ -14,14 +14,14 @@ use super::{
     CallError, Serve, Target,
     frames::{self, Frame, Kind},
     identity::NodeUri,
-    tls::{self, Identity},
-    wire::{self, Greeting, Hello, Refusal, Welcome},
+    tls::{self, TlsIdentity},
+    wire::{self, Greeting, Hello, Rejection, Welcome},
 };
 use crate::versions;
 
 /// Connects to a peer. The stream is ready for requests when this returns.
 pub(crate) async fn connect(
-    identity: &Identity,
+    identity: &TlsIdentity,
     serve: &dyn Serve,
     to: &Target,
     limit: Duration,
@@ -45,7 +45,7 @@ pub(crate) async fn connect(
 
 /// Identifies the node at an address, whether or not it admits this node.
 pub(crate) async fn probe(
-    identity: &Identity,
+    identity: &TlsIdentity,
     serve: &dyn Serve,
     addr: &str,
     limit: Duration,
@@ -60,11 +60,11 @@ pub(crate) async fn probe(
 
 /// Sends the greeting and returns the peer's identity and whether it admits this node.
 pub(crate) async fn greet(
-    identity: &Identity,
+    identity: &TlsIdentity,
     hello: &(dyn Fn() -> Hello + Send + Sync),
     to: &Target,
-    patience: Duration,
-) -> io::Result<(TlsStream<TcpStream>, Hello, Option<Refusal>)> {
+    time_limit: Duration,
+) -> io::Result<(TlsStream<TcpStream>, Hello, Option<Rejection>)> {
     let stream = TcpStream::connect(&to.addr).await?;
     stream.set_nodelay(true)?;
     // Never compared with a certificate, and never sent: names come from the URI.
@@ -73,8 +73,8 @@ pub(crate) async fn greet(
     let certified = certified(stream.get_ref().1.peer_certificates());
     let mut stream = TlsStream::from(stream);
     let greeting = Greeting { hello: hello(), to: (to.name.clone(), to.id) };
-    say(&mut stream, &greeting).await?;
-    let (hello, refusal) = match hear(&mut stream, patience).await? {
+    send_message(&mut stream, &greeting).await?;
+    let (hello, refusal) = match receive_message(&mut stream, time_limit).await? {
         Welcome::Welcome(hello) => (hello, None),
         Welcome::Refused(hello, refusal) => (hello, Some(refusal)),
     };
@@ -86,21 +86,21 @@ pub(crate) async fn greet(
 
 /// Accepts a connection; `None` if the peer was rejected.
 pub(crate) async fn accept(
-    identity: &Identity,
+    identity: &TlsIdentity,
     serve: &dyn Serve,
     stream: TcpStream,
-    patience: Duration,
+    time_limit: Duration,
 ) -> io::Result<Option<(TlsStream<TcpStream>, Hello)>> {
     stream.set_nodelay(true)?;
     let stream = TlsAcceptor::from(identity.configs().server).accept(stream).await?;
     let certified = certified(stream.get_ref().1.peer_certificates());
     let mut stream = TlsStream::from(stream);
-    let Greeting { hello, to } = hear(&mut stream, patience).await?;
+    let Greeting { hello, to } = receive_message(&mut stream, time_limit).await?;
     let own = serve.hello();
-    let refusal = refusal_of(&hello, &own, certified.as_ref(), &to).or_else(|| serve.admit(&hello).err());
+    let refusal = rejection_of(&hello, &own, certified.as_ref(), &to).or_else(|| serve.admit(&hello).err());
     match refusal {
         None => {
-            say(&mut stream, &Welcome::Welcome(own)).await?;
+            send_message(&mut stream, &Welcome::Welcome(own)).await?;
             Ok(Some((stream, hello)))
         }
         Some(refusal) => {
@@ -108,32 +108,32 @@ pub(crate) async fn accept(
             if (hello.incarnation, hello.boot) != (own.incarnation, own.boot) {
                 tracing::info!(peer = %hello.name, %refusal, "a node was refused");
             }
-            say(&mut stream, &Welcome::Refused(own, refusal)).await?;
+            send_message(&mut stream, &Welcome::Refused(own, refusal)).await?;
             stream.shutdown().await?;
             Ok(None)
         }
     }
 }
 
-fn refusal_of(
+fn rejection_of(
     hello: &Hello,
     own: &Hello,
     certified: Option<&NodeUri>,
     (name, id): &(Option<String>, Option<u64>),
-) -> Option<Refusal> {
+) -> Option<Rejection> {
     if certified.is_none_or(|node| node.name != hello.name) {
-        return Some(Refusal::Stranger("the certificate is another's".to_owned()));
+        return Some(Rejection::NotAdmitted("the certificate is another's".to_owned()));
     }
     if name.as_ref().is_some_and(|name| *name != own.name) || (id.is_some() && *id != own.id) {
-        return Some(Refusal::Stranger(format!("this is {}", own.name)));
+        return Some(Rejection::NotAdmitted(format!("this is {}", own.name)));
     }
     check(hello, own).err()
 }
 
 /// Runs the checks that do not depend on the state of either side.
-fn check(hello: &Hello, own: &Hello) -> Result<(), Refusal> {
+fn check(hello: &Hello, own: &Hello) -> Result<(), Rejection> {
     if hello.cluster != own.cluster {
-        return Err(Refusal::Stranger(format!("this is cluster {}", own.cluster)));
+        return Err(Rejection::NotAdmitted(format!("this is cluster {}", own.cluster)));
     }
     versions::check(hello, own)
 }
@@ -142,18 +142,18 @@ fn certified(chain: Option<&[rustls::pki_types::CertificateDer<'_>]>) -> Option<
     tls::node_of(chain?.first()?)
 }
 
-async fn say<S: AsyncWrite + Unpin>(to: &mut S, words: &impl serde::Serialize) -> io::Result<()> {
-    let frame = Frame { kind: Kind::Hello, number: 0, payload: wire::encode_greeting(words)? };
+async fn send_message<S: AsyncWrite + Unpin>(to: &mut S, message: &impl serde::Serialize) -> io::Result<()> {
+    let frame = Frame { kind: Kind::Hello, number: 0, payload: wire::encode_greeting(message)? };
     frames::write(to, &frame, frames::MAX_HELLO).await?;
     to.flush().await
 }
 
-async fn hear<S, T>(from: &mut S, patience: Duration) -> io::Result<T>
+async fn receive_message<S, T>(from: &mut S, time_limit: Duration) -> io::Result<T>
 where
     S: AsyncRead + Unpin,
     T: serde::de::DeserializeOwned,
 {
-    let frame = frames::read(from, frames::MAX_HELLO, patience).await?;
+    let frame = frames::read(from, frames::MAX_HELLO, time_limit).await?;
     if frame.kind != Kind::Hello {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "no greeting"));
     }
@@ -163,7 +163,7 @@ where
 /// The shared configuration for outgoing connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Dialler {
-    pub(crate) identity: Arc<Identity>,
+    pub(crate) identity: Arc<TlsIdentity>,
     pub(crate) serve: Arc<dyn Serve>,
     pub(crate) limit: Duration,
 }
@@ -175,7 +175,7 @@ impl Dialler {
     /// found it.
     pub(crate) async fn connect(&self, to: &Target) -> Result<(TlsStream<TcpStream>, Hello), CallError> {
         let first = connect(&self.identity, &*self.serve, to, self.limit).await;
-        let moved = || to.id.and_then(|id| self.serve.place(id)).filter(|addr| *addr != to.addr);
+        let moved = || to.id.and_then(|id| self.serve.discovered_address(id)).filter(|addr| *addr != to.addr);
         match (&first, moved) {
             (Err(CallError::Unreachable(_) | CallError::WrongPeer(_)), moved) => match moved() {
                 Some(addr) => {

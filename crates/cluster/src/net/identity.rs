@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_uri_comes_back_as_it_went_and_nothing_else_passes() {
+    fn node_uri_round_trips_and_other_uris_are_rejected() {
         let uri = NodeUri::new("blue", "keyraft-0").unwrap();
 
         assert_eq!(NodeUri::parse(&uri.to_string()), Some(uri));

@@ -13,7 +13,7 @@ use tokio::{
 
 use super::{
     CallError, Target,
-    connection::{Connection, Patience},
+    connection::{Connection, Keepalive},
     handshake::Dialler,
 };
 
@@ -47,11 +47,11 @@ impl Drop for Link {
 
 impl Link {
     /// Starts dialling.
-    pub(crate) fn new(dialler: Dialler, to: Target, patience: Patience) -> Self {
+    pub(crate) fn new(dialler: Dialler, to: Target, keepalive: Keepalive) -> Self {
         let (publish, state) = watch::channel(State::Dialling);
         let hurry = Arc::<Notify>::default();
         let down = Arc::new(Mutex::new(Some(Instant::now())));
-        let task = keep(dialler, to, patience, publish, (Arc::clone(&hurry), Arc::clone(&down)));
+        let task = keep(dialler, to, keepalive, publish, (Arc::clone(&hurry), Arc::clone(&down)));
         Self { state, hurry, down, task: tokio::spawn(task).abort_handle() }
     }
 
@@ -102,7 +102,7 @@ impl Link {
 async fn keep(
     dialler: Dialler,
     to: Target,
-    patience: Patience,
+    keepalive: Keepalive,
     publish: watch::Sender<State>,
     (hurry, down): (Arc<Notify>, Arc<Mutex<Option<Instant>>>),
 ) {
@@ -113,7 +113,7 @@ async fn keep(
         let error = match dialler.connect(&to).await {
             Ok((stream, hello)) => {
                 pause = PAUSE_MIN;
-                let connection = Arc::new(Connection::new(stream, hello, patience));
+                let connection = Arc::new(Connection::new(stream, hello, keepalive));
                 publish.send_replace(State::Up(Arc::clone(&connection)));
                 note(None);
                 connection.closed().await;

@@ -8,7 +8,7 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{Serve, answering, connection::Patience, handshake, tls::Identity};
+use super::{Serve, connection::Keepalive, handshake, responder, tls::TlsIdentity};
 
 /// The maximum number of concurrent handshakes. Further connections are rejected.
 const MAX_HANDSHAKES: usize = 64;
@@ -17,16 +17,16 @@ const MAX_CONNECTIONS: usize = 512;
 
 /// The dependencies and limits of the listener.
 #[derive(Clone, Debug)]
-pub(crate) struct Reception {
-    pub(crate) identity: Arc<Identity>,
+pub(crate) struct ListenerContext {
+    pub(crate) identity: Arc<TlsIdentity>,
     pub(crate) serve: Arc<dyn Serve>,
-    pub(crate) patience: Patience,
+    pub(crate) keepalive: Keepalive,
     /// The handshake timeout.
     pub(crate) limit: Duration,
 }
 
 /// Accepts until it is dropped; its connections end with it.
-pub(crate) async fn listen(listener: TcpListener, reception: Reception) {
+pub(crate) async fn listen(listener: TcpListener, context: ListenerContext) {
     let handshakes = Arc::new(Semaphore::new(MAX_HANDSHAKES));
     let mut connections = JoinSet::new();
     loop {
@@ -38,9 +38,9 @@ pub(crate) async fn listen(listener: TcpListener, reception: Reception) {
                         metrics::counter!("keyraft_cluster_turned_away_total").increment(1);
                         continue;
                     };
-                    let reception = reception.clone();
+                    let context = context.clone();
                     connections.spawn(async move {
-                        if let Err(error) = receive(stream, reception, permit).await {
+                        if let Err(error) = receive(stream, context, permit).await {
                             tracing::debug!(%from, %error, "a handshake failed");
                         }
                     });
@@ -58,15 +58,15 @@ pub(crate) async fn listen(listener: TcpListener, reception: Reception) {
 
 async fn receive(
     stream: TcpStream,
-    reception: Reception,
+    context: ListenerContext,
     permit: tokio::sync::OwnedSemaphorePermit,
 ) -> std::io::Result<()> {
-    let Reception { identity, serve, patience, limit } = reception;
+    let ListenerContext { identity, serve, keepalive, limit } = context;
     let accepted = handshake::accept(&identity, &*serve, stream, limit);
     let accepted = tokio::time::timeout(limit, accepted).await??;
     drop(permit);
     if let Some((stream, hello)) = accepted {
-        answering::answer(stream, hello, serve, patience).await;
+        responder::answer(stream, hello, serve, keepalive).await;
     }
     Ok(())
 }

@@ -5,7 +5,6 @@
 //! in advance. Incoming requests go to one [`Serve`]. This module does not interpret requests, and a peer that cannot
 //! prove that it belongs to this cluster gets no further than the handshake.
 
-mod answering;
 mod authority;
 mod bind;
 mod call;
@@ -16,6 +15,7 @@ mod identity;
 mod links;
 mod listener;
 mod outbox;
+mod responder;
 mod settings;
 mod tcp;
 pub(crate) mod tls;
@@ -33,8 +33,8 @@ use futures::future::BoxFuture;
 pub use self::bind::bind;
 pub(crate) use self::call::{CallError, Lane, Target};
 pub use self::settings::{CaSeed, Formation, NetworkSettings, Tls};
-use self::wire::{Hello, Refusal, Request, Response};
-pub(crate) use self::{tcp::Tcp, tls::Identity};
+use self::wire::{Hello, Rejection, Request, Response};
+pub(crate) use self::{tcp::Tcp, tls::TlsIdentity};
 use crate::Member;
 
 /// The transport between nodes: TLS over TCP, or a simulation in tests.
@@ -71,10 +71,10 @@ pub(crate) trait Serve: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// The reason for the rejection.
-    fn admit(&self, peer: &Hello) -> Result<(), Refusal>;
+    fn admit(&self, peer: &Hello) -> Result<(), Rejection>;
 
     /// Returns the address at which discovery found a peer that is unreachable at its recorded address.
-    fn place(&self, id: u64) -> Option<String>;
+    fn discovered_address(&self, id: u64) -> Option<String>;
 
     /// Handles a request. Requests of one connection are started in the order they were sent, so order-dependent work
     /// must be done before this returns or in the future's first poll.

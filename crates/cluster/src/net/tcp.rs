@@ -11,11 +11,11 @@ use tokio::{net::TcpListener, task::AbortHandle, time::Instant};
 
 use super::{
     CallError, Lane, Serve, Target, Transport,
-    connection::{Connection, Patience},
+    connection::{Connection, Keepalive},
     handshake::Dialler,
     links::Link,
-    listener::{self, Reception},
-    tls::Identity,
+    listener::{self, ListenerContext},
+    tls::TlsIdentity,
     wire::Hello,
 };
 use crate::{Member, Timing};
@@ -31,7 +31,7 @@ type Links = BTreeMap<(u64, Lane), (Target, Arc<Link>)>;
 #[derive(Debug)]
 pub(crate) struct Tcp {
     dialler: Dialler,
-    patience: Patience,
+    keepalive: Keepalive,
     links: Mutex<Links>,
     tasks: Vec<AbortHandle>,
 }
@@ -46,20 +46,20 @@ impl Tcp {
     /// Starts the listener, and dials the peers passed to [`Transport::keep`].
     pub(crate) fn start(
         listener: TcpListener,
-        identity: Arc<Identity>,
+        identity: Arc<TlsIdentity>,
         serve: Arc<dyn Serve>,
         timing: &Timing,
     ) -> Self {
-        let patience = Patience::new(timing.lost);
+        let keepalive = Keepalive::new(timing.lost);
         let dialler =
             Dialler { identity: Arc::clone(&identity), serve: Arc::clone(&serve), limit: timing.connect };
         let limit = timing.connect * HANDSHAKES;
-        let reception = Reception { identity: Arc::clone(&identity), serve, patience, limit };
+        let context = ListenerContext { identity: Arc::clone(&identity), serve, keepalive, limit };
         let tasks = vec![
-            tokio::spawn(listener::listen(listener, reception)).abort_handle(),
+            tokio::spawn(listener::listen(listener, context)).abort_handle(),
             tokio::spawn(renew(identity)).abort_handle(),
         ];
-        Self { dialler, patience, links: Mutex::default(), tasks }
+        Self { dialler, keepalive, links: Mutex::default(), tasks }
     }
 
     fn links(&self) -> MutexGuard<'_, Links> {
@@ -69,13 +69,13 @@ impl Tcp {
     /// Sends one request over a temporary connection to a peer without a persistent one.
     async fn ask_once(
         dialler: Dialler,
-        patience: Patience,
+        keepalive: Keepalive,
         to: Target,
         request: Vec<u8>,
         until: Instant,
     ) -> Result<Vec<u8>, CallError> {
         let (stream, hello) = dialler.connect(&to).await?;
-        let connection = Arc::new(Connection::new(stream, hello, patience));
+        let connection = Arc::new(Connection::new(stream, hello, keepalive));
         connection.call(request, until.saturating_duration_since(Instant::now())).await
     }
 }
@@ -92,7 +92,7 @@ impl Transport for Tcp {
         // Match by ID only: a member may be connected at an address other than its recorded one.
         let link = to.id.and_then(|id| self.links().get(&(id, lane)).map(|(_, link)| Arc::clone(link)));
         let Some(link) = link else {
-            return Self::ask_once(self.dialler.clone(), self.patience, to.clone(), request, until).boxed();
+            return Self::ask_once(self.dialler.clone(), self.keepalive, to.clone(), request, until).boxed();
         };
         if let Some(connection) = link.up() {
             return connection.call(request, deadline).boxed();
@@ -124,7 +124,7 @@ impl Transport for Tcp {
             for lane in [Lane::Raft, Lane::Bulk] {
                 links.entry((*id, lane)).or_insert_with(|| {
                     let target = Target::member(*id, member);
-                    let link = Link::new(self.dialler.clone(), target.clone(), self.patience);
+                    let link = Link::new(self.dialler.clone(), target.clone(), self.keepalive);
                     (target, Arc::new(link))
                 });
             }
@@ -138,7 +138,7 @@ impl Transport for Tcp {
 }
 
 /// Renews certificates periodically. Open connections stay open, and new ones use the new certificates.
-async fn renew(identity: Arc<Identity>) {
+async fn renew(identity: Arc<TlsIdentity>) {
     loop {
         tokio::time::sleep(identity.renewal()).await;
         let renewing = Arc::clone(&identity);

@@ -16,13 +16,13 @@ use tokio::{
 use super::{
     CaSeed, CallError, Formation, Lane, Net, NetworkSettings, Serve, Target, Tcp, Tls, Transport,
     authority::Authority,
-    connection::{Connection, Patience},
+    connection::{Connection, Keepalive},
     frames, handshake,
     identity::NodeUri,
-    tls::Identity,
-    wire::{self, ClusterVersion, Hello, Refusal, Request, Response},
+    tls::TlsIdentity,
+    wire::{self, ClusterVersion, Hello, Rejection, Request, Response},
 };
-use crate::{Discovery, Founding, Member, Neighbour, Timing, look_around, versions};
+use crate::{Discovery, Founding, Member, PeerInfo, Timing, probe_peers, versions};
 
 /// Responds to `ReadIndex` with 42, echoes `Members`, and never responds to `PeerQuery`.
 #[derive(Debug)]
@@ -33,11 +33,11 @@ impl Serve for Echo {
         self.0.clone()
     }
 
-    fn admit(&self, peer: &Hello) -> Result<(), Refusal> {
-        if peer.name == "banned" { Err(Refusal::Stranger("not you".to_owned())) } else { Ok(()) }
+    fn admit(&self, peer: &Hello) -> Result<(), Rejection> {
+        if peer.name == "banned" { Err(Rejection::NotAdmitted("not you".to_owned())) } else { Ok(()) }
     }
 
-    fn place(&self, _: u64) -> Option<String> {
+    fn discovered_address(&self, _: u64) -> Option<String> {
         None
     }
 
@@ -78,7 +78,7 @@ fn timing() -> Timing {
 struct End {
     net: Net,
     addr: String,
-    identity: Arc<Identity>,
+    identity: Arc<TlsIdentity>,
     serve: Arc<Echo>,
 }
 
@@ -94,7 +94,7 @@ async fn end_of(settings: &NetworkSettings, id: u64) -> End {
         addr: addr.clone(),
         ..Hello::default()
     };
-    let (identity, serve) = (Arc::new(Identity::new(settings).unwrap()), Arc::new(Echo(hello)));
+    let (identity, serve) = (Arc::new(TlsIdentity::new(settings).unwrap()), Arc::new(Echo(hello)));
     let transport = Tcp::start(listener, Arc::clone(&identity), Arc::clone(&serve) as _, &timing());
     End { net: Net::new(Arc::new(transport)), addr, identity, serve }
 }
@@ -110,7 +110,7 @@ impl End {
 }
 
 /// Probes an address as an operator on the node `name` would.
-async fn look(name: &str, seed: u8, address: &str) -> Result<Neighbour, String> {
+async fn look(name: &str, seed: u8, address: &str) -> Result<PeerInfo, String> {
     let discovery = Discovery::Static(vec![address.to_owned()]);
     let founding = Founding {
         expect: 3,
@@ -118,19 +118,19 @@ async fn look(name: &str, seed: u8, address: &str) -> Result<Neighbour, String> 
         registry: None,
         replicas_file: None,
         timeouts: crate::MemberTimeouts::default(),
-        operators: crate::Operators::default(),
+        operators: crate::OperatorHandle::default(),
     };
     let formation = Formation::Founded(founding);
     let settings = NetworkSettings { formation, ..settings("blue", name, derived(&[seed])) };
-    look_around(&settings, Duration::from_secs(5)).await.unwrap().remove(0).node
+    probe_peers(&settings, Duration::from_secs(5)).await.unwrap().remove(0).node
 }
 
 #[tokio::test]
-async fn an_operator_sees_who_is_where_and_what_keeps_nodes_apart() {
+async fn peer_probe_reports_nodes_and_incompatibilities() {
     let alice = end("alice", 1).await;
 
     let seen = look("bob", 1, &alice.addr).await.unwrap();
-    assert_eq!((seen.name.as_str(), seen.objection), ("alice", None));
+    assert_eq!((seen.name.as_str(), seen.incompatibility), ("alice", None));
     assert!(seen.certificate_until.is_some_and(|until| until > 1_700_000_000));
     assert!(seen.clock_offset_ms < -1_000_000, "her clock stands at 1970: {}", seen.clock_offset_ms);
 
@@ -143,7 +143,7 @@ fn target(of: &End, name: &str, id: u64) -> Target {
 }
 
 #[tokio::test]
-async fn many_questions_are_in_flight_and_each_gets_its_own_answer() {
+async fn concurrent_requests_get_their_own_responses() {
     let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
     alice.net.keep(&[(2, Member::new("bob", bob.addr.clone()))].into());
 
@@ -158,13 +158,13 @@ async fn many_questions_are_in_flight_and_each_gets_its_own_answer() {
         let expected = u32::try_from(number).unwrap().to_be_bytes().to_vec();
         assert_eq!(answer, Ok(Response::Members(expected)));
     }
-    let nothing = Request::Entities(vec![]);
+    let nothing = Request::PeerQuery(vec![]);
     let late = alice.net.call(&to, Lane::Raft, &nothing, Duration::from_millis(100)).await;
     assert_eq!(late, Err(CallError::Lost));
 }
 
 #[tokio::test]
-async fn who_answers_must_be_who_was_meant() {
+async fn peer_must_match_the_targeted_name_and_id() {
     let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
 
     assert_eq!(alice.ask(&target(&bob, "bob", 2)).await, Ok(Response::ReadIndex(42)));
@@ -262,7 +262,7 @@ async fn files_of_another_node_are_refused_before_anything_starts() {
     let folder = Folder::new();
     let tls = files(&folder.0, 1, "bob", now());
 
-    let refused = Identity::new(&settings("blue", "alice", tls)).unwrap_err();
+    let refused = TlsIdentity::new(&settings("blue", "alice", tls)).unwrap_err();
 
     assert!(refused.contains("keyraft://blue/node/alice"), "{refused}");
 }
@@ -319,7 +319,7 @@ impl rustls::client::ResolvesClientCert for NoCertificate {
 }
 
 #[tokio::test]
-async fn whatever_bytes_a_stranger_sends_he_is_cut_off_and_members_are_served() {
+async fn arbitrary_bytes_from_unauthenticated_callers_close_only_their_connection() {
     let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
     let mut seed = 7_u64;
     let mut next = move || {
@@ -357,7 +357,7 @@ async fn whatever_bytes_a_stranger_sends_he_is_cut_off_and_members_are_served() 
 }
 
 #[tokio::test]
-async fn a_member_that_sends_more_than_a_frame_may_hold_is_cut_off() {
+async fn oversized_frame_from_a_member_closes_the_connection() {
     let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
     let to = Target::at(bob.addr.clone());
     let (mut stream, _) = handshake::connect(&alice.identity, &*alice.serve, &to, SECOND).await.unwrap();
@@ -375,7 +375,7 @@ async fn a_member_that_sends_more_than_a_frame_may_hold_is_cut_off() {
 }
 
 #[tokio::test]
-async fn a_half_open_connection_is_found_before_it_is_lost() {
+async fn half_open_connection_is_detected_within_the_timeout() {
     // Detection comes a tenth before the timeout; that margin must exceed the delays on a busy machine.
     let lost = Duration::from_secs(4);
     let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
@@ -392,7 +392,7 @@ async fn a_half_open_connection_is_found_before_it_is_lost() {
 
     let to = Target::at(addr);
     let (stream, hello) = handshake::connect(&alice.identity, &*alice.serve, &to, SECOND).await.unwrap();
-    let connection = Arc::new(Connection::new(stream, hello, Patience::new(lost)));
+    let connection = Arc::new(Connection::new(stream, hello, Keepalive::new(lost)));
     let begun = Instant::now();
     let answer = connection.call(wire::encode(&Request::ReadIndex).unwrap(), Duration::from_mins(1)).await;
 
@@ -403,7 +403,7 @@ async fn a_half_open_connection_is_found_before_it_is_lost() {
 }
 
 #[tokio::test]
-async fn a_peer_that_comes_back_is_found_again() {
+async fn connection_is_reestablished_when_a_peer_returns() {
     let alice = end("alice", 1).await;
     let bob = end("bob", 2).await;
     let (addr, member) = (bob.addr.clone(), Member::new("bob", bob.addr.clone()));
@@ -418,7 +418,7 @@ async fn a_peer_that_comes_back_is_found_again() {
     }
     let listener = TcpListener::bind(&addr).await.unwrap();
     let hello = Hello { id: Some(2), name: "bob".to_owned(), ..alice.serve.0.clone() };
-    let identity = Identity::new(&settings("blue", "bob", derived(&[1]))).unwrap();
+    let identity = TlsIdentity::new(&settings("blue", "bob", derived(&[1]))).unwrap();
     let again: Arc<dyn Transport> =
         Arc::new(Tcp::start(listener, Arc::new(identity), Arc::new(Echo(hello)), &timing()));
 

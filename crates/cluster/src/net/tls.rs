@@ -44,14 +44,14 @@ pub(crate) struct Configs {
 }
 
 /// The source of the certificates, and the current TLS configurations.
-pub(crate) struct Identity {
+pub(crate) struct TlsIdentity {
     uri: NodeUri,
     source: Source,
     life: Duration,
     current: RwLock<Configs>,
 }
 
-impl std::fmt::Debug for Identity {
+impl std::fmt::Debug for TlsIdentity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("TlsIdentity").field("uri", &self.uri).finish_non_exhaustive()
     }
@@ -62,7 +62,7 @@ enum Source {
     Files { ca: std::path::PathBuf, cert: std::path::PathBuf, key: std::path::PathBuf },
 }
 
-impl Identity {
+impl TlsIdentity {
     /// Reads or issues the first certificate. Blocking.
     ///
     /// # Errors
@@ -321,7 +321,7 @@ mod tests {
     use crate::net::CaSeed;
 
     #[test]
-    fn a_certificate_says_until_when_it_is_good() {
+    fn certificate_expiry_is_parsed() {
         let authority = Authority::new("blue", &CaSeed::new([7; 32])).unwrap();
         let uri = NodeUri::new("blue", "node-1").unwrap();
 

@@ -110,7 +110,7 @@ pub(crate) enum Welcome {
     /// The server's identity; requests are served from now on.
     Welcome(Hello),
     /// The server's identity, and its reason for rejecting the connection.
-    Refused(Hello, Refusal),
+    Refused(Hello, Rejection),
 }
 
 /// A request to a peer. Variants may only be appended.
@@ -133,7 +133,7 @@ pub(crate) enum Request {
     /// A membership request, encoded by `members`.
     Members(#[serde(with = "blob")] Vec<u8>),
     /// A peer query, such as one for a cached document, encoded by `engine::peer_queries`.
-    Entities(#[serde(with = "blob")] Vec<u8>),
+    PeerQuery(#[serde(with = "blob")] Vec<u8>),
 }
 
 /// The response to a request. Variants may only be appended.
@@ -154,14 +154,14 @@ pub(crate) enum Response {
     /// The response to `Members`.
     Members(#[serde(with = "blob")] Vec<u8>),
     /// The response to `PeerQuery`.
-    Entities(#[serde(with = "blob")] Vec<u8>),
+    PeerQuery(#[serde(with = "blob")] Vec<u8>),
     /// The request was rejected.
-    Refused(Refusal),
+    Refused(Rejection),
 }
 
 /// The reason a peer rejects a request. Variants may only be appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Refusal {
+pub(crate) enum Rejection {
     /// It is not the leader, or has no quorum.
     NotLeader,
     /// It is overloaded and did not start the request.
@@ -171,17 +171,17 @@ pub(crate) enum Refusal {
     /// It does not support the request.
     Unknown,
     /// It does not admit this node at all, for this human-readable reason.
-    Stranger(String),
+    NotAdmitted(String),
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotLeader => f.write_str("not the leader"),
             Self::Busy => f.write_str("overloaded"),
             Self::Stopped => f.write_str("has stopped"),
             Self::Unknown => f.write_str("unsupported request"),
-            Self::Stranger(why) => f.write_str(why),
+            Self::NotAdmitted(reason) => f.write_str(reason),
         }
     }
 }
@@ -193,12 +193,12 @@ pub(crate) struct Append {
     pub(crate) previous: Option<LogId>,
     pub(crate) entries: Vec<Entry>,
     pub(crate) commit: Option<LogId>,
-    pub(crate) word: Option<Word>,
+    pub(crate) leader_contact: Option<ContactStamp>,
 }
 
 /// Evidence that the leader had a quorum, which the follower can date by its own clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Word {
+pub(crate) struct ContactStamp {
     /// The follower's newest boot time that the leader has received, in microseconds.
     pub(crate) echo: u64,
     /// An upper bound on how long before that a majority confirmed the leader, in microseconds.
@@ -281,7 +281,7 @@ pub(crate) enum Received {
     /// The chunk is stored, and the next one starts at this offset.
     Next(u64),
     /// The snapshot is complete, and is installed unless this vote is higher than the sender's.
-    Whole(Vote),
+    Complete(Vote),
     /// The chunk does not follow the received data: restart the transfer.
     Restart,
 }
@@ -292,7 +292,7 @@ pub(crate) enum Proposed {
     /// Applied; the encoded outcome.
     Applied(#[serde(with = "blob")] Vec<u8>),
     /// The result is unknown: retry under the same sequence number.
-    Again,
+    Retry,
     /// The leader's version cannot decode it.
     Unreadable,
 }

@@ -10,7 +10,7 @@ impl Writer {
     /// Evicts until the memory pressure ends or nothing is evictable. More sessions may start between two batches of
     /// rows than one command evicts.
     pub(super) async fn evict(&mut self) -> Result<(), Error> {
-        while self.view().is_tight() {
+        while self.view().is_under_memory_pressure() {
             let (keys, next) = self.view().evictable(self.evicted_to, MARKED);
             self.evicted_to = next;
             if keys.is_empty() {

@@ -7,13 +7,13 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, sieve::Sieve};
+use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, bisector::Bisector};
 use crate::{
     Error, View,
     backing::{Backing, BackingError, Batch, Flushed},
     command::{Command, Durability, MarkPersisted, Outcome},
     engine::proposer::Proposer,
-    machine::{Body, dirty::Waiting},
+    machine::{Body, dirty::DirtyChange},
     row::{Row, RowKey, Version},
     shared::{Shared, as_f64},
 };
@@ -23,19 +23,19 @@ pub(super) struct Writer {
     pub(super) proposer: Arc<Proposer>,
     shared: Arc<Shared>,
     pub(super) backing: Arc<dyn Backing>,
-    sieve: Sieve,
+    bisector: Bisector,
     checked: Option<Instant>,
     /// The time since which there have been dirty objects.
     behind: Option<Instant>,
     /// The slot at which eviction continues.
     pub(super) evicted_to: u16,
     /// Whether this leader has looked for logout notifications of a lost log.
-    pub(super) has_notices: bool,
+    pub(super) has_adopted_notifications: bool,
 }
 
 /// The reason a round ended early. The next round retries.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Stopped {
+pub(super) enum RoundError {
     #[error(transparent)]
     Database(#[from] BackingError),
     #[error(transparent)]
@@ -43,13 +43,13 @@ pub(super) enum Stopped {
 }
 
 /// The input of a round, taken from the state.
-struct Due {
-    changes: Vec<Waiting>,
+struct RoundInput {
+    changes: Vec<DirtyChange>,
     rows: Vec<Row>,
     is_more: bool,
     version: Version,
     flushed: Version,
-    is_redoing: bool,
+    is_resyncing: bool,
 }
 
 impl Writer {
@@ -58,11 +58,11 @@ impl Writer {
             proposer,
             shared,
             backing,
-            sieve: Sieve::new(),
+            bisector: Bisector::new(),
             checked: None,
             behind: None,
             evicted_to: 0,
-            has_notices: false,
+            has_adopted_notifications: false,
         }
     }
 
@@ -75,69 +75,69 @@ impl Writer {
         if self.view().persisted() > Version::default() {
             return Ok(());
         }
-        self.say_what_is_durable().await?;
+        self.enable_persistence().await?;
         self.begin().await.map_err(|stopped| match stopped {
-            Stopped::Database(error) => Error::Away(error),
-            Stopped::Log(error) => error,
+            RoundError::Database(error) => Error::Unavailable(error),
+            RoundError::Log(error) => error,
         })
     }
 
     pub(super) async fn run(mut self) {
-        let mut away = None;
+        let mut unavailable_since = None;
         let mut applied = self.proposer.applied.clone();
         loop {
             if !self.proposer.leads() {
                 // Reset, so that the next leadership starts with a check. Leadership begins with an entry, which ends
                 // this wait.
-                (self.checked, self.behind, self.has_notices) = (None, None, false);
-                away = None;
-                self.sieve = Sieve::new();
+                (self.checked, self.behind, self.has_adopted_notifications) = (None, None, false);
+                unavailable_since = None;
+                self.bisector = Bisector::new();
                 metrics::gauge!("keyraft_cluster_rows_set_aside").set(0.0);
                 metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(0.0);
-                rest(&mut applied).await;
+                wait_for_changes(&mut applied).await;
                 continue;
             }
             match self.round().await {
                 Ok(is_more) => {
-                    if away.take().is_some() {
+                    if unavailable_since.take().is_some() {
                         tracing::info!("the database is back");
                     }
                     if !is_more {
-                        rest(&mut applied).await;
+                        wait_for_changes(&mut applied).await;
                     }
                 }
                 Err(stopped) => {
-                    if away.is_none() {
+                    if unavailable_since.is_none() {
                         tracing::warn!(error = %stopped, "failed to write session rows; will retry");
                     }
-                    if away.get_or_insert_with(Instant::now).elapsed() >= ALONE {
-                        self.proposer.lead_where_rows_are().await;
+                    if unavailable_since.get_or_insert_with(Instant::now).elapsed() >= ALONE {
+                        self.proposer.transfer_to_node_with_database().await;
                     }
                     sleep(PAUSE).await;
                 }
             }
-            self.tell();
+            self.publish_metrics();
         }
     }
 
     /// Publishes the number of dirty rows and the flush lag.
-    fn tell(&mut self) {
+    fn publish_metrics(&mut self) {
         let waiting = self.view().dirty_count();
         self.behind = (waiting > 0).then(|| self.behind.unwrap_or_else(Instant::now));
         let lag = self.behind.map(|since| since.elapsed()).unwrap_or_default();
-        metrics::gauge!("keyraft_cluster_rows_set_aside").set(as_f64(self.sieve.aside()));
+        metrics::gauge!("keyraft_cluster_rows_set_aside").set(as_f64(self.bisector.quarantined()));
         metrics::gauge!("keyraft_cluster_dirty").set(as_f64(waiting));
         metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(lag.as_secs_f64());
     }
 
     /// Writes one batch if anything is dirty, and returns whether the next should follow immediately.
-    async fn round(&mut self) -> Result<bool, Stopped> {
-        self.say_what_is_durable().await?;
+    async fn round(&mut self) -> Result<bool, RoundError> {
+        self.enable_persistence().await?;
         if self.view().persisted() == Version::default() {
             self.begin().await?;
         }
         self.evict().await?;
-        self.take_over_notices().await?;
+        self.adopt_notifications().await?;
         let mut due = self.due();
         if due.rows.is_empty() && self.checked.is_some_and(|at| at.elapsed() < CHECK) {
             return Ok(false);
@@ -145,22 +145,22 @@ impl Writer {
         let keys: Vec<_> = due.rows.iter().map(|row| (row.key.clone(), row.version)).collect();
         match self.write(&mut due).await {
             Ok(None) => {
-                self.sieve.taken(&due.changes);
+                self.bisector.taken(&due.changes);
                 self.checked = Some(Instant::now());
                 self.mark(&keys, due.version).await?;
                 return Ok(due.is_more);
             }
             Ok(Some(found)) => {
-                self.sieve = Sieve::new();
+                self.bisector = Bisector::new();
                 self.restored(found, due.flushed).await?;
             }
-            Err(Stopped::Database(BackingError::Refused(error))) => {
-                if !self.sieve.refused(&due.changes, Instant::now()) {
+            Err(RoundError::Database(BackingError::Refused(error))) => {
+                if !self.bisector.refused(&due.changes, Instant::now()) {
                     return Err(BackingError::Refused(error).into());
                 }
                 if let [(key, _)] = &keys[..] {
-                    self.go_on_without(key).await?;
-                    if self.sieve.is_all_refused() {
+                    self.postpone_rejected(key).await?;
+                    if self.bisector.is_all_refused() {
                         return Err(BackingError::Refused(error).into());
                     }
                     tracing::error!(?key, %error, "the database refuses a row; it stays in memory");
@@ -172,7 +172,7 @@ impl Writer {
     }
 
     /// Postpones a rejected row during a resync, in which sessions wait for all ends and loads for all rows.
-    async fn go_on_without(&self, key: &RowKey) -> Result<(), Error> {
+    async fn postpone_rejected(&self, key: &RowKey) -> Result<(), Error> {
         if self.view().loads_held() {
             self.propose(Command::Postpone { keys: vec![key.clone()] }).await?;
         }
@@ -181,9 +181,9 @@ impl Writer {
 
     /// Writes the due rows, or only checks the position if there are none. Returns the database's position if it is
     /// behind.
-    async fn write(&self, due: &mut Due) -> Result<Option<Version>, Stopped> {
+    async fn write(&self, due: &mut RoundInput) -> Result<Option<Version>, RoundError> {
         // During a resync, the position is known to be behind.
-        let flushed = if due.is_redoing { Version::default() } else { due.flushed };
+        let flushed = if due.is_resyncing { Version::default() } else { due.flushed };
         if due.rows.is_empty() {
             let found = self.backing.position().await?.unwrap_or_default();
             return Ok((found < flushed).then_some(found));
@@ -195,22 +195,22 @@ impl Writer {
         })
     }
 
-    fn due(&mut self) -> Due {
+    fn due(&mut self) -> RoundInput {
         let state = self.shared.read();
-        let (changes, is_more) = self.sieve.pick(&state.dirty, Instant::now());
+        let (changes, is_more) = self.bisector.pick(&state.dirty, Instant::now());
         let rows = changes.iter().filter_map(|(rank, at, key)| state.row_of(*rank, *at, key)).collect();
-        Due {
+        RoundInput {
             changes,
             rows,
             is_more,
             version: state.version(),
             flushed: state.persisted,
-            is_redoing: state.are_loads_held(),
+            is_resyncing: state.are_loads_held(),
         }
     }
 
     /// Enables persistence for all maps, unless it is already enabled.
-    async fn say_what_is_durable(&self) -> Result<(), Error> {
+    async fn enable_persistence(&self) -> Result<(), Error> {
         let all = Durability { online: true, offline: true, outbox: true };
         if self.view().durability() == all {
             return Ok(());
@@ -222,7 +222,7 @@ impl Writer {
     ///
     /// The log records that it has started writing before it does, so that a position row found later is always its
     /// own.
-    async fn begin(&self) -> Result<(), Stopped> {
+    async fn begin(&self) -> Result<(), RoundError> {
         let (epoch, version) = (self.view().epoch(), self.view().position());
         let found = self.backing.position().await?;
         // Another node may have become the leader and written that position while the read was under way.
@@ -242,7 +242,7 @@ impl Writer {
     }
 
     /// Starts a resync after the database was restored from an older backup.
-    async fn restored(&self, found: Version, flushed: Version) -> Result<(), Stopped> {
+    async fn restored(&self, found: Version, flushed: Version) -> Result<(), RoundError> {
         tracing::error!(
             ?found,
             ?flushed,
@@ -259,13 +259,13 @@ impl Writer {
         if keys.is_empty() && self.view().persisted() > Version::default() {
             return Ok(());
         }
-        let mut rest = keys;
+        let mut wait_for_changes = keys;
         loop {
-            let (rows, behind) = rest.split_at(rest.len().min(MARKED));
+            let (rows, behind) = wait_for_changes.split_at(wait_for_changes.len().min(MARKED));
             let mark = MarkPersisted { rows: rows.to_vec(), position };
             self.propose(Command::MarkPersisted(mark)).await?;
-            rest = behind;
-            if rest.is_empty() {
+            wait_for_changes = behind;
+            if wait_for_changes.is_empty() {
                 return Ok(());
             }
         }
@@ -281,7 +281,7 @@ impl Writer {
 }
 
 /// Waits until an entry is applied and then briefly for more, or until a timeout.
-async fn rest(applied: &mut watch::Receiver<u64>) {
+async fn wait_for_changes(applied: &mut watch::Receiver<u64>) {
     if matches!(timeout(CHECK, applied.changed()).await, Ok(Err(_))) {
         // The engine has stopped, and this task is about to be aborted.
         sleep(PAUSE).await;

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     Error, View,
-    backing::{Answer, Backing, BackingError, Whose},
+    backing::{Backing, BackingError, FoundRows, SessionOwner},
     command::{Command, FenceScope, Load, Loading, Outcome, Used},
     engine::proposer::Proposer,
     machine::Body,
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Rows that are read at a time for lists.
 const PAGE: usize = 500;
 /// The maximum number of sessions per load, because rows are large and commands are limited in size.
-const AT_ONCE: usize = 8;
+const MAX_PER_LOAD: usize = 8;
 
 /// Loads sessions into memory, and reads those that are only listed.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl Loader {
         used: Option<&'a Used>,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            for sessions in sessions.chunks(AT_ONCE) {
+            for sessions in sessions.chunks(MAX_PER_LOAD) {
                 self.load_few(sessions, used).await?;
             }
             Ok(())
@@ -66,8 +66,8 @@ impl Loader {
             let view = View::new(Arc::clone(&self.shared));
             let (read_at, flushed, is_held) = (view.applied(), view.persisted(), view.loads_held());
             // The database was restored from a backup, and may be stale until the resync is done.
-            let answer = if is_held { None } else { Some(self.ask(sessions).await?) };
-            let Some(Answer { rows, .. }) = answer.filter(|answer| answer.position >= flushed) else {
+            let answer = if is_held { None } else { Some(self.read_rows(sessions).await?) };
+            let Some(FoundRows { rows, .. }) = answer.filter(|answer| answer.position >= flushed) else {
                 sleep(PAUSE * 10).await;
                 continue;
             };
@@ -83,11 +83,11 @@ impl Loader {
             match rows.into_iter().chain(absent).find(|loading| !is_known(*loading)) {
                 None => return Ok(()),
                 Some(Loading::Full) => return Err(Error::Busy),
-                Some(Loading::Invalid) => return Err(away("a stored session cannot be read")),
+                Some(Loading::Invalid) => return Err(unavailable("a stored session cannot be read")),
                 Some(_) => sleep(PAUSE).await,
             }
         }
-        Err(away("the stored sessions are changing or stale"))
+        Err(unavailable("the stored sessions are changing or stale"))
     }
 
     /// Loads the sessions of a user into memory.
@@ -101,13 +101,13 @@ impl Loader {
         kind: Kind,
         is_unknown: impl Fn(&str) -> bool,
     ) -> Result<(), Error> {
-        let whose = Whose::User(realm.clone(), user.clone());
+        let owner = SessionOwner::User(realm.clone(), user.clone());
         let mut missing = Vec::new();
         let mut after = None;
         loop {
-            let rows = self.page(&whose, kind, UnixMs(i64::MIN), after).await?;
+            let rows = self.page(&owner, kind, UnixMs(i64::MIN), after).await?;
             let is_last = rows.len() < PAGE;
-            after = rows.last().and_then(place);
+            after = rows.last().and_then(page_cursor);
             missing.extend(rows.iter().filter_map(|found| sid_of(&found.row.key)).map(str::to_owned));
             if is_last || after.is_none() {
                 break;
@@ -124,24 +124,24 @@ impl Loader {
     /// As [`Loader::load`].
     pub(crate) async fn visit(
         &self,
-        whose: &Whose,
+        owner: &SessionOwner,
         kind: Kind,
         view: &View,
         mut visit: impl FnMut(UserSession) -> ControlFlow<()>,
     ) -> Result<(), Error> {
         let mut after = None;
         loop {
-            let rows = self.page(whose, kind, view.now(), after).await?;
+            let rows = self.page(owner, kind, view.now(), after).await?;
             for row in &rows {
                 let is_unknown = |sid: &&str| matches!(view.find(sid, kind), Found::NotLoaded);
                 if let Some(session) =
-                    sid_of(&row.row.key).filter(is_unknown).and_then(|_| alive(row, whose, view.now()))
+                    sid_of(&row.row.key).filter(is_unknown).and_then(|_| alive(row, owner, view.now()))
                     && visit(session).is_break()
                 {
                     return Ok(());
                 }
             }
-            after = rows.last().filter(|_| rows.len() >= PAGE).and_then(place);
+            after = rows.last().filter(|_| rows.len() >= PAGE).and_then(page_cursor);
             if after.is_none() {
                 return Ok(());
             }
@@ -150,26 +150,29 @@ impl Loader {
 
     fn page<'a>(
         &'a self,
-        whose: &'a Whose,
+        owner: &'a SessionOwner,
         kind: Kind,
         now: UnixMs,
         after: Option<(UserId, String)>,
     ) -> BoxFuture<'a, Result<Vec<LoadRow>, Error>> {
         Box::pin(async move {
             let flushed = View::new(Arc::clone(&self.shared)).persisted();
-            let answer =
-                self.backing.list(whose.clone(), kind, now, (after, PAGE)).await.map_err(Error::Away)?;
+            let answer = self
+                .backing
+                .list(owner.clone(), kind, now, (after, PAGE))
+                .await
+                .map_err(Error::Unavailable)?;
             if answer.position < flushed {
-                return Err(away("the database is stale"));
+                return Err(unavailable("the database is stale"));
             }
             Ok(answer.rows)
         })
     }
 
-    async fn ask(&self, sessions: &[(String, Kind)]) -> Result<Answer, Error> {
+    async fn read_rows(&self, sessions: &[(String, Kind)]) -> Result<FoundRows, Error> {
         match timeout(DEADLINE, self.backing.find(sessions.to_vec())).await {
-            Ok(answer) => answer.map_err(Error::Away),
-            Err(_) => Err(away("the database query timed out")),
+            Ok(answer) => answer.map_err(Error::Unavailable),
+            Err(_) => Err(unavailable("the database query timed out")),
         }
     }
 }
@@ -188,7 +191,7 @@ fn sid_of(key: &RowKey) -> Option<&str> {
 /// Whether the maps now hold the session or its absence.
 fn is_known(loading: Loading) -> bool {
     match loading {
-        Loading::Loaded | Loading::Stands | Loading::Ended | Loading::Over => true,
+        Loading::Loaded | Loading::AlreadyLoaded | Loading::Ended | Loading::Expired => true,
         Loading::Refused | Loading::Full | Loading::Invalid => false,
     }
 }
@@ -202,17 +205,17 @@ fn is_over(scope: &FenceScope, session: &UserSession) -> bool {
     }
 }
 
-fn away(why: &'static str) -> Error {
-    Error::Away(BackingError::Away(why.into()))
+fn unavailable(reason: &'static str) -> Error {
+    Error::Unavailable(BackingError::Unavailable(reason.into()))
 }
 
-fn place(found: &LoadRow) -> Option<(UserId, String)> {
+fn page_cursor(found: &LoadRow) -> Option<(UserId, String)> {
     let sid = sid_of(&found.row.key)?.to_owned();
     Some((found.row.user.clone().unwrap_or_default(), sid))
 }
 
 /// Returns the live parts of a row's session; `None` if it does not match the query.
-fn alive(found: &LoadRow, whose: &Whose, now: UnixMs) -> Option<UserSession> {
+fn alive(found: &LoadRow, owner: &SessionOwner, now: UnixMs) -> Option<UserSession> {
     if found.row.ended || found.row.check(now).is_err() {
         return None;
     }
@@ -229,8 +232,8 @@ fn alive(found: &LoadRow, whose: &Whose, now: UnixMs) -> Option<UserSession> {
         })
     };
     session.clients.retain(|client, held| held.expires > now && !ends_part(client, held.started));
-    match whose {
-        Whose::Client(_, client) if !session.clients.contains_key(client) => None,
+    match owner {
+        SessionOwner::Client(_, client) if !session.clients.contains_key(client) => None,
         _ => Some(session),
     }
 }

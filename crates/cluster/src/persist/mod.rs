@@ -4,11 +4,11 @@
 //! replicated, so a new leader continues where the old one stopped, and writes are idempotent. While the database is
 //! unavailable, dirty objects stay in the state and no request waits for them.
 
+mod bisector;
 mod evict;
 mod flush;
 mod load;
-mod notices;
-mod sieve;
+mod notifications;
 
 use std::{
     sync::{

@@ -10,7 +10,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{FenceScope, Notice},
+    command::{FenceScope, LogoutNotification},
     session::{Kind, UserSession},
 };
 
@@ -99,7 +99,7 @@ pub enum RowError {
 
 impl Row {
     /// The maximum time from now until a row's expiry.
-    pub const MOST_AHEAD: DurationMs = DurationMs(10 * 366 * 86_400_000);
+    pub const MAX_LIFETIME: DurationMs = DurationMs(10 * 366 * 86_400_000);
     /// No row is older than this: 2020-01-01.
     pub const EARLIEST: UnixMs = UnixMs(1_577_836_800_000);
 
@@ -119,30 +119,30 @@ impl Row {
     }
 
     /// Builds the row of a logout notification that awaits delivery.
-    pub(crate) fn of_notice(notice: &Notice, version: Version, now: UnixMs) -> Self {
+    pub(crate) fn of_notification(notification: &LogoutNotification, version: Version, now: UnixMs) -> Self {
         Self {
-            key: RowKey::Outbox { id: notice.id },
-            realm: notice.realm.clone(),
-            user: Some(notice.user.clone()),
-            clients: notice.clients.clone(),
-            created: notice.ended,
-            expires: capped(notice.expires, now),
+            key: RowKey::Outbox { id: notification.id },
+            realm: notification.realm.clone(),
+            user: Some(notification.user.clone()),
+            clients: notification.clients.clone(),
+            created: notification.ended,
+            expires: capped(notification.expires, now),
             version,
             ended: false,
-            payload: payload::of_notice(notice),
+            payload: payload::of_notification(notification),
         }
     }
 
     /// Rebuilds the row of a pending notification from its stored columns and payload. If the payload is unreadable,
     /// [`Row::notification`] reports that.
-    pub fn of_stored_notice(id: u64, expires: UnixMs, version: Version, payload: Vec<u8>) -> Self {
-        let notice = payload::notice(&payload).ok();
+    pub fn of_stored_notification(id: u64, expires: UnixMs, version: Version, payload: Vec<u8>) -> Self {
+        let notification = payload::notification(&payload).ok();
         Self {
             key: RowKey::Outbox { id },
-            realm: notice.as_ref().map(|notice| notice.realm.clone()).unwrap_or_default(),
-            user: notice.as_ref().map(|notice| notice.user.clone()),
-            created: notice.as_ref().map_or(expires, |notice| notice.ended),
-            clients: notice.map(|notice| notice.clients).unwrap_or_default(),
+            realm: notification.as_ref().map(|notification| notification.realm.clone()).unwrap_or_default(),
+            user: notification.as_ref().map(|notification| notification.user.clone()),
+            created: notification.as_ref().map_or(expires, |notification| notification.ended),
+            clients: notification.map(|notification| notification.clients).unwrap_or_default(),
             expires,
             version,
             ended: false,
@@ -168,10 +168,10 @@ impl Row {
     ///
     /// # Errors
     /// [`RowError::Payload`] and [`RowError::Mismatch`].
-    pub fn notice(&self) -> Result<Notice, RowError> {
-        let notice = payload::notice(&self.payload)?;
-        let is_same = self.key == RowKey::Outbox { id: notice.id } && notice.realm == self.realm;
-        if is_same { Ok(notice) } else { Err(RowError::Mismatch) }
+    pub fn notification(&self) -> Result<LogoutNotification, RowError> {
+        let notification = payload::notification(&self.payload)?;
+        let is_same = self.key == RowKey::Outbox { id: notification.id } && notification.realm == self.realm;
+        if is_same { Ok(notification) } else { Err(RowError::Mismatch) }
     }
 
     /// Validates the row's times.
@@ -179,7 +179,7 @@ impl Row {
     /// # Errors
     /// [`RowError::Expiry`] and [`RowError::Creation`].
     pub fn check(&self, now: UnixMs) -> Result<(), RowError> {
-        if self.expires < Self::EARLIEST || self.expires > now.plus(Self::MOST_AHEAD) {
+        if self.expires < Self::EARLIEST || self.expires > now.plus(Self::MAX_LIFETIME) {
             return Err(RowError::Expiry);
         }
         // An earlier leader's clock may have been ahead of the current one's by the allowed skew.
@@ -194,5 +194,5 @@ impl Row {
 /// Caps an expiry time to what a row can hold.
 pub(crate) fn capped(expires: UnixMs, now: UnixMs) -> UnixMs {
     // A day less than the accepted maximum, because the reader's clock may be behind.
-    expires.min(now.plus(Row::MOST_AHEAD).minus(DurationMs(86_400_000)))
+    expires.min(now.plus(Row::MAX_LIFETIME).minus(DurationMs(86_400_000)))
 }

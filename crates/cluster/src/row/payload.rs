@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::RowError;
 use crate::{
     SmallMap,
-    command::Notice,
+    command::LogoutNotification,
     session::{Chain, ClientSession, Kind, Limits, UserSession},
 };
 
@@ -53,7 +53,7 @@ struct ChainV1 {
 }
 
 #[derive(Serialize, Deserialize)]
-struct NoticeV1 {
+struct NotificationV1 {
     id: u64,
     issuer: String,
     realm: RealmId,
@@ -143,17 +143,17 @@ fn client(row: ClientV1) -> (ClientUuid, ClientSession) {
 }
 
 /// Encodes a logout notification.
-pub(super) fn of_notice(notice: &Notice) -> Vec<u8> {
-    let Notice { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
-        notice.clone();
-    encode(&NoticeV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
+pub(super) fn of_notification(notification: &LogoutNotification) -> Vec<u8> {
+    let LogoutNotification { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
+        notification.clone();
+    encode(&NotificationV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
 }
 
 /// Decodes a logout notification.
-pub(super) fn notice(payload: &[u8]) -> Result<Notice, RowError> {
-    let NoticeV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
+pub(super) fn notification(payload: &[u8]) -> Result<LogoutNotification, RowError> {
+    let NotificationV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
         decode(payload)?;
-    Ok(Notice { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
+    Ok(LogoutNotification { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
 }
 
 fn pairs(notes: &SmallMap<String, String>) -> Vec<(String, String)> {

@@ -56,7 +56,7 @@ fn meet(time: &LeaderTime<Fake>, clocks: &Fake, peers: &[i64]) {
     for (peer, millis) in (0..).zip(peers) {
         known.note_at(peer, after(*millis), clocks.boot_us());
     }
-    time.heed(Arc::new(known));
+    time.set_peer_clocks(Arc::new(known));
 }
 
 fn after(millis: i64) -> UnixMs {
@@ -64,7 +64,7 @@ fn after(millis: i64) -> UnixMs {
 }
 
 #[test]
-fn a_stepped_wall_clock_draws_time_by_a_millisecond_a_second() {
+fn stepped_wall_clock_slews_time_by_a_millisecond_per_second() {
     for step in [HOUR, -HOUR] {
         let clocks = Fake::at_noon();
         let time = LeaderTime::with(clocks.clone(), UnixMs(0));
@@ -76,12 +76,12 @@ fn a_stepped_wall_clock_draws_time_by_a_millisecond_a_second() {
         }
 
         assert_eq!(time.now(), after(100 * SECOND + 100 * step.signum()));
-        assert_eq!(drawn(5_000_000, 1_000_000, 5_000_010), 5_000_010, "and no further than to it");
+        assert_eq!(slewed(5_000_000, 1_000_000, 5_000_010), 5_000_010, "and no further than to it");
     }
 }
 
 #[test]
-fn asking_often_draws_no_less_and_no_more() {
+fn slew_rate_is_independent_of_read_frequency() {
     let clocks = Fake::at_noon();
     let time = LeaderTime::with(clocks.clone(), UnixMs(0));
     clocks.step(HOUR);
@@ -96,19 +96,19 @@ fn asking_often_draws_no_less_and_no_more() {
 }
 
 #[test]
-fn time_begins_no_earlier_than_the_state_and_waits_for_nothing() {
+fn time_starts_no_earlier_than_the_state_clock() {
     let clocks = Fake::at_noon();
     let time = LeaderTime::with(clocks.clone(), after(HOUR));
 
     clocks.pass(1_000 * SECOND);
 
     assert_eq!(time.now(), after(HOUR + 999 * SECOND), "drawn back by a second");
-    assert_eq!(time.take_over(after(2 * HOUR), Begin::AfterFullStop), Ok(()));
+    assert_eq!(time.take_over(after(2 * HOUR), LeadershipStart::AfterFullStop), Ok(()));
     assert_eq!(time.now(), after(2 * HOUR));
 }
 
 #[test]
-fn a_machine_that_slept_knows_how_long() {
+fn time_includes_machine_sleep() {
     let clocks = Fake::at_noon();
     let time = LeaderTime::with(clocks.clone(), UnixMs(0));
 
@@ -127,24 +127,24 @@ fn only_the_first_leader_after_a_full_stop_jumps() {
     clocks.pass(SECOND);
     meet(&time, &clocks, &[HOUR + SECOND, HOUR + SECOND]);
 
-    assert_eq!(time.take_over(NOON, Begin::Among), Ok(()));
+    assert_eq!(time.take_over(NOON, LeadershipStart::AfterFailover), Ok(()));
     assert_eq!(time.now(), after(SECOND + 1));
 
-    assert_eq!(time.take_over(NOON, Begin::AfterFullStop), Ok(()));
+    assert_eq!(time.take_over(NOON, LeadershipStart::AfterFullStop), Ok(()));
     assert_eq!(time.now(), after(HOUR + SECOND));
 }
 
 #[test]
-fn a_leader_that_never_heard_one_takes_the_clock_that_its_peers_share() {
+fn leader_without_a_predecessor_uses_its_peers_clocks() {
     let time = among(&Fake::at_noon(), &[1_500, -1_500]);
 
-    assert_eq!(time.take_over(after(-HOUR), Begin::Among), Ok(()));
+    assert_eq!(time.take_over(after(-HOUR), LeadershipStart::AfterFailover), Ok(()));
 
     assert_eq!(time.now(), NOON);
 }
 
 #[test]
-fn a_clock_that_is_not_its_peers_does_not_lead() {
+fn node_with_a_skewed_clock_must_not_lead() {
     let off = |peers: &[i64]| {
         let peers: Vec<_> = peers.iter().map(|millis| after(*millis)).collect();
         check(NOON.0 * 1_000, &peers).map_err(|off| off.millis)
@@ -165,28 +165,28 @@ fn a_refused_leadership_changes_nothing() {
     time.observe(NOON);
     clocks.step(HOUR);
 
-    let refused = time.take_over(UnixMs(0), Begin::Among);
+    let refused = time.take_over(UnixMs(0), LeadershipStart::AfterFailover);
 
     assert_eq!(refused, Err(ClockOff { millis: HOUR }));
     assert_eq!(time.now(), NOON);
 }
 
 #[test]
-fn after_a_full_stop_a_clock_that_is_off_moves_time_nowhere() {
+fn skewed_clock_does_not_move_time_after_a_full_stop() {
     for off in [HOUR, -HOUR] {
         let clocks = Fake::at_noon();
         let time = among(&clocks, &[0, 10]);
         clocks.step(off);
         clocks.pass(SECOND);
 
-        assert!(time.take_over(NOON, Begin::AfterFullStop).is_err(), "and it must not lead");
+        assert!(time.take_over(NOON, LeadershipStart::AfterFullStop).is_err(), "and it must not lead");
 
         assert!(time.now().0.abs_diff(after(SECOND).0) <= 10, "{}", time.now().0);
     }
 }
 
 #[test]
-fn who_has_heard_no_leader_goes_by_the_clocks_of_its_peers() {
+fn node_without_leader_contact_uses_its_peers_clocks() {
     let clocks = Fake::at_noon();
     clocks.step(HOUR);
     let time = among(&clocks, &[0, 10]);
@@ -199,7 +199,7 @@ fn who_has_heard_no_leader_goes_by_the_clocks_of_its_peers() {
 }
 
 #[test]
-fn one_peer_proves_nothing_and_an_old_word_neither() {
+fn single_peer_or_stale_sample_does_not_override_the_wall_clock() {
     let clocks = Fake::at_noon();
     clocks.step(HOUR);
     assert_eq!(among(&clocks, &[0]).now(), after(HOUR));
@@ -226,7 +226,7 @@ fn a_follower_keeps_the_leaders_time_when_its_own_clock_is_stepped() {
 }
 
 #[test]
-fn an_entry_of_before_says_nothing_of_now() {
+fn old_entry_does_not_affect_the_current_time() {
     let clocks = Fake::at_noon();
     let time = LeaderTime::with(clocks, UnixMs(0));
 

@@ -6,7 +6,7 @@ use super::View;
 use crate::{
     command::{ChangeRecord, Durability},
     handle::Sid,
-    maps::room,
+    maps::capacity,
     row::{Row, RowKey, Version},
     session::Kind,
 };
@@ -79,8 +79,8 @@ impl View {
     }
 
     /// Whether idle sessions should be evicted.
-    pub fn is_tight(&self) -> bool {
-        room::is_tight(&self.shared.read())
+    pub fn is_under_memory_pressure(&self) -> bool {
+        capacity::is_under_memory_pressure(&self.shared.read())
     }
 
     /// Returns the least recently used evictable sessions in the slots from `from_slot` on, and the slot to continue

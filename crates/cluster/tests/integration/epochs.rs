@@ -11,7 +11,7 @@ use std::{
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     Cluster, Settings,
-    backing::{Answer, Backing, BackingError, Batch, Flushed, Whose},
+    backing::{Backing, BackingError, Batch, Flushed, FoundRows, SessionOwner},
     row::{Row, Version},
     session::Kind,
 };
@@ -53,21 +53,21 @@ impl Backing for Position {
         })
     }
 
-    fn find(&self, _: Vec<(String, Kind)>) -> BoxFuture<'_, Result<Answer, BackingError>> {
-        Box::pin(async { Ok(Answer::default()) })
+    fn find(&self, _: Vec<(String, Kind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
+        Box::pin(async { Ok(FoundRows::default()) })
     }
 
     fn list(
         &self,
-        _: Whose,
+        _: SessionOwner,
         _: Kind,
         _: UnixMs,
         _: (Option<(UserId, String)>, usize),
-    ) -> BoxFuture<'_, Result<Answer, BackingError>> {
-        Box::pin(async { Ok(Answer::default()) })
+    ) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
+        Box::pin(async { Ok(FoundRows::default()) })
     }
 
-    fn notices(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>> {
+    fn notifications(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 }

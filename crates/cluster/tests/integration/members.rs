@@ -33,8 +33,8 @@ async fn three_nodes_started_at_once_form_one_cluster_each_time() {
         let lab = three().await;
 
         let mut leaders = BTreeSet::new();
-        for place in 0..3 {
-            let status = lab.until(place, "all are healthy", |status| status.can_lose == 1).await;
+        for index in 0..3 {
+            let status = lab.until(index, "all are healthy", |status| status.can_lose == 1).await;
             assert_eq!(status.summary, "3 of 3 nodes healthy. You can lose 1.");
             assert_eq!((voters(&status), status.epoch), (vec!["k-0".into(), "k-1".into(), "k-2".into()], 1));
             leaders.insert(status.leader);
@@ -45,24 +45,24 @@ async fn three_nodes_started_at_once_form_one_cluster_each_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_node_serves_and_one_that_was_stopped_is_back() {
+async fn every_node_serves_and_a_stopped_node_rejoins() {
     let mut lab = three().await;
     let mut sids = Vec::new();
-    for place in 0..3 {
-        sids.push(sign_in(lab.cluster(place), &format!("user-{place}").as_str().into(), None).await.sid);
+    for index in 0..3 {
+        sids.push(sign_in(lab.cluster(index), &format!("user-{index}").as_str().into(), None).await.sid);
     }
 
-    for place in 0..3 {
-        lab.stop(place).await;
-        let other = (place + 1) % 3;
-        sids.push(sign_in(lab.cluster(other), &format!("meanwhile-{place}").as_str().into(), None).await.sid);
-        lab.start(place).await.unwrap();
-        lab.ready(place).await;
+    for index in 0..3 {
+        lab.stop(index).await;
+        let other = (index + 1) % 3;
+        sids.push(sign_in(lab.cluster(other), &format!("meanwhile-{index}").as_str().into(), None).await.sid);
+        lab.start(index).await.unwrap();
+        lab.ready(index).await;
     }
 
-    for place in 0..3 {
-        let view = lab.cluster(place).view().await.unwrap();
-        assert!(sids.iter().all(|sid| view.session(sid, Kind::Online).is_some()), "node {place}");
+    for index in 0..3 {
+        let view = lab.cluster(index).view().await.unwrap();
+        assert!(sids.iter().all(|sid| view.session(sid, Kind::Online).is_some()), "node {index}");
     }
 }
 
@@ -70,21 +70,21 @@ async fn each_node_serves_and_one_that_was_stopped_is_back() {
 async fn all_nodes_come_back_from_a_full_stop_without_the_database() {
     let mut lab = three().await;
     let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
-    for place in 0..3 {
-        lab.stop(place).await;
+    for index in 0..3 {
+        lab.stop(index).await;
     }
-    lab.database.go_away(true);
+    lab.database.set_unavailable(true);
 
     lab.start_all(&[2, 0, 1]).await;
 
-    for place in 0..3 {
-        let view = lab.cluster(place).view().await.unwrap();
+    for index in 0..3 {
+        let view = lab.cluster(index).view().await.unwrap();
         assert!(view.session(&sid, Kind::Online).is_some());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_a_new_disk_takes_its_earlier_place_under_a_new_id() {
+async fn node_with_a_new_disk_replaces_itself_under_a_new_id() {
     let mut lab = three().await;
     let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
     let before = lab.status(0).await.nodes;
@@ -119,7 +119,7 @@ async fn a_disk_that_was_rolled_back_is_fenced_by_the_database_and_by_its_peers(
     for database_is_away in [false, true] {
         lab.wipe(2);
         copy(&copy_of, &lab.nodes[2].dir);
-        lab.database.go_away(database_is_away);
+        lab.database.set_unavailable(database_is_away);
         if database_is_away {
             // Its peers reject it, so it never hears from a leader.
             lab.start(2).await.unwrap();
@@ -136,7 +136,7 @@ async fn a_disk_that_was_rolled_back_is_fenced_by_the_database_and_by_its_peers(
         }
     }
 
-    lab.database.go_away(false);
+    lab.database.set_unavailable(false);
     offline::set_aside(&lab.nodes[2].dir).unwrap().unwrap();
     lab.start(2).await.unwrap();
     lab.until(0, "it is a member again", |status| status.can_lose == 1 && status.nodes.len() == 3).await;
@@ -173,7 +173,7 @@ async fn a_cluster_grows_to_five_voters_and_shrinks_to_three_by_the_replicas_fil
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_file_a_long_silence_takes_five_to_three_and_three_stay() {
+async fn without_a_replicas_file_five_voters_shrink_to_three_and_no_further() {
     let mut lab = Lab::new(5);
     lab.remove_after = Duration::from_secs(12);
     lab.start_all(&[0, 1, 2]).await;
@@ -181,8 +181,8 @@ async fn without_a_file_a_long_silence_takes_five_to_three_and_three_stay() {
     lab.start(4).await.unwrap();
     lab.until(0, "five vote", |status| voters(status).len() == 5 && status.can_lose == 2).await;
 
-    for place in [4, 3] {
-        lab.stop(place).await;
+    for index in [4, 3] {
+        lab.stop(index).await;
     }
     lab.until(0, "until then they are missed", |status| status.can_lose == 0).await;
     let status =
@@ -196,7 +196,7 @@ async fn without_a_file_a_long_silence_takes_five_to_three_and_three_stay() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_followed_to_a_new_address_and_all_of_them_at_once_too() {
+async fn membership_follows_address_changes_of_one_node_and_of_all() {
     let mut lab = three().await;
     lab.stop(1).await;
     lab.nodes[1].addr = format!("127.0.0.1:{}", lab.spare_port(0));
@@ -207,8 +207,8 @@ async fn a_node_is_followed_to_a_new_address_and_all_of_them_at_once_too() {
     };
     lab.until(0, "the new address is known", is_there).await;
 
-    for place in 0..3 {
-        lab.stop(place).await;
+    for index in 0..3 {
+        lab.stop(index).await;
     }
     let first = lab.nodes[0].addr.clone();
     lab.nodes[0].addr = lab.nodes[2].addr.clone();
@@ -217,11 +217,11 @@ async fn a_node_is_followed_to_a_new_address_and_all_of_them_at_once_too() {
     let status = lab.until(1, "two have swapped their addresses", |status| status.can_lose == 1).await;
     eventually("the membership says so", async || {
         let status = lab.status(1).await;
-        let says = |place: usize| {
+        let says = |index: usize| {
             status
                 .nodes
                 .iter()
-                .any(|node| node.name == lab.nodes[place].name && node.address == lab.nodes[place].addr)
+                .any(|node| node.name == lab.nodes[index].name && node.address == lab.nodes[index].addr)
         };
         if (0..3).all(says) { Ok(()) } else { Err(format!("{status:?}")) }
     })
@@ -230,7 +230,7 @@ async fn a_node_is_followed_to_a_new_address_and_all_of_them_at_once_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leadership_is_handed_to_whom_an_operator_names() {
+async fn leadership_is_transferred_to_the_named_node() {
     let lab = three().await;
     let status = lab.until(0, "all are healthy", |status| status.can_lose == 1).await;
     let follower = status.nodes.iter().find(|node| node.role == Role::Voter).unwrap().name.clone();
@@ -245,13 +245,13 @@ async fn the_leadership_is_handed_to_whom_an_operator_names() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_disks_lost_is_a_new_epoch_when_an_operator_says_so() {
+async fn reform_starts_a_new_epoch_after_all_disks_are_lost() {
     let mut lab = three().await;
-    for place in 0..3 {
-        lab.stop(place).await;
-        lab.wipe(place);
+    for index in 0..3 {
+        lab.stop(index).await;
+        lab.wipe(index);
     }
-    let settings: Vec<_> = (0..3).map(|place| lab.settings(place)).collect();
+    let settings: Vec<_> = (0..3).map(|index| lab.settings(index)).collect();
     let opening: Vec<_> =
         settings.into_iter().map(|settings| tokio::spawn(keyraft_cluster::Cluster::open(settings))).collect();
     let operators: Vec<_> = lab.nodes.iter().map(|node| node.operators.clone()).collect();
@@ -265,8 +265,8 @@ async fn all_disks_lost_is_a_new_epoch_when_an_operator_says_so() {
         operator.operate(Operation::Reform).await.unwrap();
     }
 
-    for (place, opening) in opening.into_iter().enumerate() {
-        lab.nodes[place].cluster = Some(opening.await.unwrap().unwrap());
+    for (index, opening) in opening.into_iter().enumerate() {
+        lab.nodes[index].cluster = Some(opening.await.unwrap().unwrap());
     }
     let status = lab.until(0, "they form anew", |status| status.can_lose == 1).await;
     assert_eq!(status.epoch, 2);
@@ -279,8 +279,8 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
     // The other two nodes alone are a quorum for that write. A linearizable read waits until this one has it too.
     assert!(lab.cluster(0).view().await.unwrap().session(&sid, Kind::Online).is_some());
-    for place in 0..3 {
-        lab.stop(place).await;
+    for index in 0..3 {
+        lab.stop(index).await;
     }
     let survivor = offline::Survivor {
         cluster: "lab".to_owned(),
@@ -298,7 +298,7 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     let fenced = lab.start(1).await;
     assert!(matches!(&fenced, Err(Error::Fenced(_))), "{fenced:?}");
     // Without the database, it learns the new epoch from its peer.
-    lab.database.go_away(true);
+    lab.database.set_unavailable(true);
     lab.start(1).await.unwrap();
     eventually("a peer of a higher epoch fences it", async || match lab.cluster(1).unready() {
         Some(why) if why.contains("formed anew") => Ok(()),
@@ -307,9 +307,9 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     .await;
     assert!(lab.cluster(1).view().await.is_err());
     lab.stop(1).await;
-    lab.database.go_away(false);
-    for place in [1, 2] {
-        offline::set_aside(&lab.nodes[place].dir).unwrap().unwrap();
+    lab.database.set_unavailable(false);
+    for index in [1, 2] {
+        offline::set_aside(&lab.nodes[index].dir).unwrap().unwrap();
     }
     lab.start(1).await.unwrap();
     lab.start(2).await.unwrap();
@@ -329,7 +329,7 @@ async fn first_view(cluster: &keyraft_cluster::Cluster) -> keyraft_cluster::View
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_others_says_nothing_before_it_has_applied_its_log() {
+async fn sole_voter_serves_nothing_before_applying_its_log() {
     let mut lab = Lab::new(1);
     lab.start_all(&[0]).await;
     let cluster = lab.cluster(0).clone();
@@ -352,7 +352,7 @@ async fn a_node_without_others_says_nothing_before_it_has_applied_its_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_recovery_the_first_answer_is_of_the_new_epoch() {
+async fn first_response_after_a_recovery_belongs_to_the_new_epoch() {
     let mut lab = Lab::new(1);
     lab.start_all(&[0]).await;
     let (alice, bob) = ("alice".into(), "bob".into());
@@ -386,7 +386,7 @@ async fn after_a_recovery_the_first_answer_is_of_the_new_epoch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_leaves_when_another_takes_its_place_and_not_before() {
+async fn node_can_leave_only_once_a_replacement_exists() {
     let mut lab = Lab::new(4);
     lab.start_all(&[0, 1, 2]).await;
     lab.until(0, "all are healthy", |status| status.can_lose == 1).await;

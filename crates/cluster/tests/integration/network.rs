@@ -11,12 +11,12 @@ use keyraft_model::DurationMs;
 
 use crate::common::{
     self, CODE, alice,
-    group::{Nodes, persist, start_session, view},
+    group::{Nodes, start_session, view, write_with_retries},
     redeem, sign_in, start,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_one_node_is_told_every_node_knows() {
+async fn write_on_one_node_is_visible_on_all() {
     let nodes = Nodes::start(3).await;
     nodes.leader().await;
 
@@ -39,8 +39,8 @@ async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
     // A client without a response retries, and could not distinguish its own redemption from another's.
     nodes.leader().await;
     let others = nodes.running();
-    let first = persist(nodes.node(others[0]), redeem(&session.sid, CODE)).await;
-    let second = persist(nodes.node(others[1]), redeem(&session.sid, CODE)).await;
+    let first = write_with_retries(nodes.node(others[0]), redeem(&session.sid, CODE)).await;
+    let second = write_with_retries(nodes.node(others[1]), redeem(&session.sid, CODE)).await;
 
     assert!(
         matches!(&first, Outcome::Redeemed(one) if matches!(**one, Redemption::Redeemed { .. })),
@@ -58,15 +58,17 @@ async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_a_majority_nothing_is_answered_and_nothing_is_believed() {
+async fn without_a_quorum_requests_fail_and_leader_contact_expires() {
     let mut nodes = Nodes::start(3).await;
     nodes.leader().await;
     sign_in(nodes.node(1), &alice(), None).await;
-    nodes.until("all are informed", |nodes| (1..=3).all(|id| nodes.node(id).is_informed())).await;
+    nodes
+        .until("all are informed", |nodes| (1..=3).all(|id| nodes.node(id).has_recent_leader_contact()))
+        .await;
 
     nodes.kill(2);
     nodes.kill(3);
-    nodes.until("the one that is left says so", |nodes| !nodes.node(1).is_informed()).await;
+    nodes.until("the one that is left says so", |nodes| !nodes.node(1).has_recent_leader_contact()).await;
     let begun = Instant::now();
     let write = nodes.node(1).write(Command::StartSession(start(&alice(), None))).await;
     let read = nodes.node(1).view().await;
@@ -82,7 +84,7 @@ async fn without_a_majority_nothing_is_answered_and_nothing_is_believed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_stops_in_order_hands_over_and_nobody_waits() {
+async fn graceful_shutdown_transfers_leadership_without_an_election_timeout() {
     let mut nodes = Nodes::start_with(3, |settings| {
         // Timeouts so long that only a transfer can explain the result.
         settings.timing = Timing {
@@ -97,7 +99,8 @@ async fn a_leader_that_stops_in_order_hands_over_and_nobody_waits() {
     sign_in(nodes.node(leader), &alice(), None).await;
     // The successor needs the vote of the other follower, which may still be joining the new group.
     let applied = nodes.node(leader).metrics().applied;
-    let has_caught_up = |node: &Cluster| node.is_informed() && node.metrics().applied >= applied;
+    let has_caught_up =
+        |node: &Cluster| node.has_recent_leader_contact() && node.metrics().applied >= applied;
     nodes.until("all have the write", |nodes| (1..=3).all(|id| has_caught_up(nodes.node(id)))).await;
 
     let begun = Instant::now();
@@ -110,7 +113,7 @@ async fn a_leader_that_stops_in_order_hands_over_and_nobody_waits() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_was_away_for_long_gets_a_snapshot() {
+async fn lagging_node_catches_up_from_a_snapshot() {
     let mut nodes = Nodes::start_with(3, |settings| {
         settings.snapshot_after_bytes = 8 << 10;
         settings.kept_entries = 10;
@@ -142,7 +145,7 @@ async fn a_node_that_was_away_for_long_gets_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_master_key_is_replaced_node_by_node_and_nobody_is_signed_out() {
+async fn rolling_master_key_rotation_keeps_all_sessions() {
     let (old, new) = ([1; 32], [2; 32]);
     let mut nodes = Nodes::start(3).await;
     nodes.leader().await;
@@ -164,7 +167,7 @@ async fn the_master_key_is_replaced_node_by_node_and_nobody_is_signed_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn what_may_be_taken_once_is_taken_once_by_all_nodes_together() {
+async fn single_use_value_is_consumed_once_across_nodes() {
     let nodes = Nodes::start(3).await;
     nodes.leader().await;
 
@@ -180,7 +183,7 @@ async fn what_may_be_taken_once_is_taken_once_by_all_nodes_together() {
                     id: [round; 32],
                 };
                 let command = Command::TakeOnce { key, lifespan: DurationMs(60_000) };
-                tokio::spawn(async move { persist(&cluster, command).await })
+                tokio::spawn(async move { write_with_retries(&cluster, command).await })
             })
             .collect();
         let mut taken = 0;

@@ -29,7 +29,7 @@ where
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_64_redemptions_of_one_code_one_succeeds() {
+async fn concurrent_redemptions_of_one_code_succeed_once() {
     let folder = Folder::new();
     let cluster = folder.open().await;
     let session = sign_in(&cluster, &alice(), Some(CODE)).await;
@@ -53,7 +53,7 @@ async fn of_64_redemptions_of_one_code_one_succeeds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_64_uses_of_one_refresh_token_one_succeeds() {
+async fn concurrent_uses_of_one_refresh_token_succeed_once() {
     let folder = Folder::new();
     let cluster = folder.open().await;
     let session = sign_in(&cluster, &alice(), None).await;
@@ -117,7 +117,7 @@ async fn attempt(cluster: Cluster, number: u64, outcome: AttemptOutcome) -> bool
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_200_wrong_passwords_at_a_limit_of_five_five_are_looked_at() {
+async fn concurrent_wrong_passwords_are_checked_only_up_to_the_limit() {
     let folder = Folder::new();
     let cluster = folder.open().await;
     let wrong = AttemptOutcome::Failure { secondary: false };
@@ -208,7 +208,7 @@ async fn lists_and_counts_agree_and_pages_do_not_overlap() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_no_caller_may_propose_is_refused_before_the_log() {
+async fn invalid_commands_are_rejected_before_the_log() {
     let folder = Folder::new();
     let cluster = folder.open().await;
     let before = cluster.metrics().last_log;
@@ -249,7 +249,7 @@ async fn reading_writes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_shutdown_nothing_is_answered() {
+async fn requests_fail_after_shutdown() {
     let folder = Folder::new();
     let cluster = folder.open().await;
 

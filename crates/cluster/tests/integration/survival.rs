@@ -106,7 +106,7 @@ fn killed_after(dir: &Path, lines: usize) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_was_signed_in_is_signed_in_after_a_kill() {
+async fn acknowledged_sessions_survive_a_kill() {
     let folder = Folder::new();
     let sids = killed_after(folder.path(), 40);
 
@@ -120,7 +120,7 @@ async fn whoever_was_signed_in_is_signed_in_after_a_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_takes_no_more_stops_the_node_and_loses_nothing_that_was_answered() {
+async fn full_disk_stops_the_node_and_loses_no_acknowledged_write() {
     // Limits the child's file size in blocks of 512 bytes, which has the same effect on writes as a full disk.
     const LIMITED: &str =
         "trap '' XFSZ; ulimit -f 800; exec \"$0\" --exact survival::child --ignored --nocapture";
@@ -196,7 +196,7 @@ fn log_bytes(dir: &Path) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_torn_tail_is_cut_and_nothing_else() {
+async fn torn_tail_is_truncated_and_earlier_entries_are_kept() {
     let folder = Folder::new();
     let cluster = folder.open().await;
     let kept = sign_in(&cluster, &alice(), None).await;
@@ -224,7 +224,7 @@ async fn a_torn_tail_is_cut_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flipped_bit_in_the_log_is_named_and_nothing_is_served() {
+async fn corrupt_log_is_reported_and_nothing_is_served() {
     let folder = Folder::new();
     let cluster = folder.open().await;
     for _ in 0..5 {
@@ -248,7 +248,7 @@ async fn a_flipped_bit_in_the_log_is_named_and_nothing_is_served() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_snapshot_is_named_and_nothing_is_served() {
+async fn corrupt_snapshot_is_reported_and_nothing_is_served() {
     let folder = Folder::new();
     saved(&folder).await;
     let path = folder.path().join("snapshot/state.snapshot");
@@ -267,7 +267,7 @@ async fn a_damaged_snapshot_is_named_and_nothing_is_served() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_identity_without_its_log_does_not_start_anew() {
+async fn identity_without_its_log_is_rejected() {
     let folder = Folder::new();
     folder.open().await.shutdown().await.unwrap();
     fs::remove_dir_all(folder.path().join("log")).unwrap();

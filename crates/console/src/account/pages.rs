@@ -5,7 +5,7 @@ use keyraft_web::{Frame, Messages, Notice};
 
 /// An entry of the navigation bar.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tab {
+pub struct NavTab {
     /// The label.
     pub text: String,
     /// The link target.
@@ -16,18 +16,18 @@ pub struct Tab {
 
 /// The navigation bar above every account page.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bar {
+pub struct NavBar {
     /// The display name of the signed-in user.
     pub person: String,
     /// The URL of the logout confirmation page.
     pub sign_out: String,
     /// The pages.
-    pub tabs: Vec<Tab>,
+    pub tabs: Vec<NavTab>,
 }
 
 /// The verification status of a profile field.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct State {
+pub struct FieldStatus {
     /// The label.
     pub text: String,
     /// Whether it is verified.
@@ -36,13 +36,13 @@ pub struct State {
 
 /// A field of the user's profile.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fact {
+pub struct ProfileField {
     /// The label.
     pub name: String,
     /// The value; empty if it is not set.
     pub value: String,
     /// The verification status, if the field has one.
-    pub state: Option<State>,
+    pub state: Option<FieldStatus>,
 }
 
 /// The profile page.
@@ -54,9 +54,9 @@ pub struct ProfilePage<'a> {
     /// The page layout.
     pub frame: &'a Frame<'a>,
     /// The navigation bar.
-    pub bar: &'a Bar,
+    pub bar: &'a NavBar,
     /// The fields, in the order of the realm's user profile.
-    pub facts: &'a [Fact],
+    pub facts: &'a [ProfileField],
 }
 
 /// A user session, shown as the device that it runs on.
@@ -87,7 +87,7 @@ pub struct DevicesPage<'a> {
     /// The page layout.
     pub frame: &'a Frame<'a>,
     /// The navigation bar.
-    pub bar: &'a Bar,
+    pub bar: &'a NavBar,
     /// The result of the previous action.
     pub notice: Option<Notice<'a>>,
     /// The devices, this one first.

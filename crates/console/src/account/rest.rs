@@ -12,7 +12,7 @@ mod sessions;
 use axum::body::Bytes;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use keyraft_core::actor::{Actor, Principal};
+use keyraft_core::admin::actor::{Actor, Principal};
 use keyraft_core::{Core, Error};
 use keyraft_model::{Event, EventType};
 use keyraft_oidc::Oidc;
@@ -20,7 +20,7 @@ use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
 use serde_json::{Value, json};
 
-use super::{ACCOUNT, SWITCHED_OFF};
+use super::{ACCOUNT, DISABLED_MESSAGE};
 
 /// The methods that a CORS preflight response allows.
 const METHODS: &str = "HEAD, DELETE, POST, GET, OPTIONS, PUT";
@@ -34,7 +34,7 @@ const MANAGES_CONSENT: &[&str] = &["manage-account", "manage-consent"];
 const READS_GROUPS: &[&str] = &["manage-account", "view-groups"];
 
 /// A request for the API.
-pub(super) struct Ask {
+pub(super) struct ApiRequest {
     pub(super) realm: String,
     /// The path after `account/`.
     pub(super) rest: String,
@@ -47,25 +47,25 @@ pub(super) struct Ask {
 }
 
 /// An authenticated request.
-struct Call {
+struct ApiContext {
     core: Core,
     bearer: Bearer,
     t: Messages,
     actor: Actor,
     roles: Vec<String>,
-    ask: Ask,
+    request: ApiRequest,
 }
 
 /// A successful response. The variants also select `Cache-Control: no-cache`, which Keycloak does not always send.
 enum Reply {
     Json(Value),
     UncachedJson(Value),
-    Nothing,
+    NoContent,
     UncachedNothing,
 }
 
 /// An error response.
-enum Refusal {
+enum ApiError {
     /// A status with `{"error": …}`.
     Plain(StatusCode, String),
     /// A status with a custom body.
@@ -74,13 +74,13 @@ enum Refusal {
     Failure(Error),
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for ApiError {
     fn from(error: Error) -> Self {
         Self::Failure(error)
     }
 }
 
-impl Refusal {
+impl ApiError {
     fn status(status: StatusCode) -> Self {
         let reason = status.canonical_reason().unwrap_or_default();
         Self::Plain(status, format!("HTTP {} {reason}", status.as_u16()))
@@ -91,39 +91,39 @@ impl Refusal {
     }
 }
 
-impl Call {
+impl ApiContext {
     /// Emits an event for the user's action. The event's client is `account`, as in Keycloak.
     fn event(&self, kind: EventType, details: &[(&str, &str)]) {
         self.core.events.emit(&Event {
             kind: kind.to_string(),
-            realm_id: self.bearer.realm.realm.id.clone(),
+            realm_id: self.bearer.realm.id.clone(),
             client_id: Some(ACCOUNT.to_owned()),
             user_id: Some(self.bearer.user.user.id.to_string()),
-            ip_address: Some(self.ask.origin.client_ip.to_string()),
+            ip_address: Some(self.request.origin.client_ip.to_string()),
             details: details.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())).collect(),
             ..Event::default()
         });
     }
 
     /// Rejects a caller who has none of these roles.
-    fn require(&self, one_of: &[&str]) -> Result<(), Refusal> {
+    fn require(&self, one_of: &[&str]) -> Result<(), ApiError> {
         let may = self.roles.iter().any(|role| one_of.contains(&role.as_str()));
-        if may { Ok(()) } else { Err(Refusal::status(StatusCode::FORBIDDEN)) }
+        if may { Ok(()) } else { Err(ApiError::status(StatusCode::FORBIDDEN)) }
     }
 }
 
 /// Handles a request.
-pub(super) async fn serve(oidc: &Oidc, ask: Ask) -> Response {
-    if ask.method == Method::OPTIONS {
-        return bearer::preflight(&ask.headers, METHODS);
+pub(super) async fn serve(oidc: &Oidc, request: ApiRequest) -> Response {
+    if request.method == Method::OPTIONS {
+        return bearer::preflight(&request.headers, METHODS);
     }
-    let origin = bearer::foreign_origin(&ask.origin, &ask.headers).cloned();
-    let mut response = match enter(oidc, ask).await {
-        Ok(call) => route(&call).await.map_or_else(refuse, respond),
+    let origin = bearer::foreign_origin(&request.origin, &request.headers).cloned();
+    let mut response = match authenticate(oidc, request).await {
+        Ok(cx) => route(&cx).await.map_or_else(error_response, respond),
         // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
-        Err(refusal @ Refusal::Plain(StatusCode::UNAUTHORIZED, _)) => refuse(refusal),
+        Err(api_error @ ApiError::Plain(StatusCode::UNAUTHORIZED, _)) => error_response(api_error),
         // Otherwise only a valid token says which origins may read the response.
-        Err(refusal) => return refuse(refusal),
+        Err(api_error) => return error_response(api_error),
     };
     if let Some(origin) = origin {
         let headers = response.headers_mut();
@@ -133,32 +133,33 @@ pub(super) async fn serve(oidc: &Oidc, ask: Ask) -> Response {
     response
 }
 
-async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
-    let unauthorized = || Refusal::status(StatusCode::UNAUTHORIZED);
-    let realm = oidc.core.realm(&ask.realm).await?;
+async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, ApiError> {
+    let unauthorized = || ApiError::status(StatusCode::UNAUTHORIZED);
+    let realm = oidc.core.realm(&request.realm).await?;
     let realm =
-        realm.ok_or_else(|| Refusal::Plain(StatusCode::NOT_FOUND, "Realm does not exist".to_owned()))?;
+        realm.ok_or_else(|| ApiError::Plain(StatusCode::NOT_FOUND, "Realm does not exist".to_owned()))?;
     let bearer = match bearer::bearer_or_holder(
         oidc,
-        &ask.origin,
-        &ask.headers,
-        (&ask.method, ask.uri.path()),
+        &request.origin,
+        &request.headers,
+        (&request.method, request.uri.path()),
     )
     .await
     {
         Ok(bearer) => bearer,
         Err(BearerError::Unauthorized) => return Err(unauthorized()),
         Err(BearerError::ForeignOrigin) => {
-            return Err(Refusal::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()));
+            return Err(ApiError::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()));
         }
         Err(BearerError::Failure(error)) => return Err(error.into()),
     };
     // Rejects tokens of other realms and of service accounts.
-    if bearer.realm.realm.id != realm.realm.id || bearer.user.user.service_account_client.is_some() {
+    if bearer.realm.id != realm.id || bearer.user.user.service_account_client.is_some() {
         return Err(unauthorized());
     }
     let account = oidc.core.client(&realm, ACCOUNT).await?.filter(|client| client.client.enabled);
-    let account = account.ok_or_else(|| Refusal::Plain(StatusCode::NOT_FOUND, SWITCHED_OFF.to_owned()))?;
+    let account =
+        account.ok_or_else(|| ApiError::Plain(StatusCode::NOT_FOUND, DISABLED_MESSAGE.to_owned()))?;
     let principal = Principal {
         realm: bearer.realm.clone(),
         user: bearer.user.clone(),
@@ -170,47 +171,47 @@ async fn enter(oidc: &Oidc, ask: Ask) -> Result<Call, Refusal> {
     let of_account = held.filter(|role| role.client.as_ref() == Some(&account.client.id));
     let roles: Vec<String> = of_account.map(|role| role.name.clone()).collect();
     // A service that received a token for its own audience must not manage the account with it.
-    if roles.is_empty() || !Box::pin(bearer.is_for(oidc, &ask.origin, ACCOUNT)).await? {
+    if roles.is_empty() || !Box::pin(bearer.is_for(oidc, &request.origin, ACCOUNT)).await? {
         return Err(unauthorized());
     }
-    let t = Messages::for_locale(&realm.realm, &Locales::read(&ask.headers, &ask.query));
-    let actor = super::self_service(&realm, &bearer.user.user.id, &ask.origin);
-    Ok(Call { core: oidc.core.clone(), bearer, t, actor, roles, ask })
+    let t = Messages::for_locale(&realm.settings, &Locales::read(&request.headers, &request.query));
+    let actor = super::self_service(&realm, &bearer.user.user.id, &request.origin);
+    Ok(ApiContext { core: oidc.core.clone(), bearer, t, actor, roles, request })
 }
 
-async fn route(call: &Call) -> Result<Reply, Refusal> {
-    let path: Vec<&str> = call.ask.rest.split('/').filter(|segment| !segment.is_empty()).collect();
+async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
+    let path: Vec<&str> = cx.request.rest.split('/').filter(|segment| !segment.is_empty()).collect();
     let path = match path.as_slice() {
         ["v1alpha1", rest @ ..] => rest,
         path => path,
     };
-    match (call.ask.method.as_str(), path) {
-        ("GET" | "HEAD", []) => profile::read(call),
-        ("POST", []) => profile::update(call).await,
-        ("GET" | "HEAD", ["sessions"]) => sessions::list(call).await,
-        ("GET" | "HEAD", ["sessions", "devices"]) => sessions::devices(call).await,
-        ("DELETE", ["sessions"]) => sessions::end_all(call).await,
-        ("DELETE", ["sessions", sid]) => sessions::end(call, sid).await,
-        ("GET" | "HEAD", ["credentials"]) => credentials::list(call).await,
-        ("DELETE", ["credentials", id]) => credentials::remove(call, id).await,
-        ("PUT", ["credentials", id, "label"]) => credentials::label(call, id).await,
-        ("GET" | "HEAD", ["applications"]) => applications::list(call).await,
-        ("GET" | "HEAD", ["applications", id, "consent"]) => applications::consent(call, id).await,
-        ("POST" | "PUT", ["applications", id, "consent"]) => applications::grant(call, id).await,
-        ("DELETE", ["applications", id, "consent"]) => applications::revoke(call, id).await,
+    match (cx.request.method.as_str(), path) {
+        ("GET" | "HEAD", []) => profile::read(cx),
+        ("POST", []) => profile::update(cx).await,
+        ("GET" | "HEAD", ["sessions"]) => sessions::list(cx).await,
+        ("GET" | "HEAD", ["sessions", "devices"]) => sessions::devices(cx).await,
+        ("DELETE", ["sessions"]) => sessions::end_all(cx).await,
+        ("DELETE", ["sessions", sid]) => sessions::end(cx, sid).await,
+        ("GET" | "HEAD", ["credentials"]) => credentials::list(cx).await,
+        ("DELETE", ["credentials", id]) => credentials::remove(cx, id).await,
+        ("PUT", ["credentials", id, "label"]) => credentials::label(cx, id).await,
+        ("GET" | "HEAD", ["applications"]) => applications::list(cx).await,
+        ("GET" | "HEAD", ["applications", id, "consent"]) => applications::consent(cx, id).await,
+        ("POST" | "PUT", ["applications", id, "consent"]) => applications::grant(cx, id).await,
+        ("DELETE", ["applications", id, "consent"]) => applications::revoke(cx, id).await,
         // Always empty: this release has no login through identity providers.
         ("GET" | "HEAD", ["linked-accounts"]) => {
-            call.require(READS_PROFILE)?;
+            cx.require(READS_PROFILE)?;
             Ok(Reply::UncachedJson(json!([])))
         }
-        ("GET" | "HEAD", ["groups"]) => profile::groups(call).await,
-        ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(call)),
+        ("GET" | "HEAD", ["groups"]) => profile::groups(cx).await,
+        ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(cx)),
         ("GET" | "HEAD", ["resources"]) => {
-            let sentence = json!({ "errorMessage": "User-managed access not enabled" });
-            Err(Refusal::Body(StatusCode::FORBIDDEN, sentence))
+            let message = json!({ "errorMessage": "User-managed access not enabled" });
+            Err(ApiError::Body(StatusCode::FORBIDDEN, message))
         }
-        ("GET" | "HEAD" | "POST" | "PUT" | "DELETE", _) => Err(Refusal::not_found()),
-        _ => Err(Refusal::status(StatusCode::METHOD_NOT_ALLOWED)),
+        ("GET" | "HEAD" | "POST" | "PUT" | "DELETE", _) => Err(ApiError::not_found()),
+        _ => Err(ApiError::status(StatusCode::METHOD_NOT_ALLOWED)),
     }
 }
 
@@ -218,7 +219,7 @@ fn respond(reply: Reply) -> Response {
     let (body, cached) = match reply {
         Reply::Json(body) => (Some(body), true),
         Reply::UncachedJson(body) => (Some(body), false),
-        Reply::Nothing => (None, true),
+        Reply::NoContent => (None, true),
         Reply::UncachedNothing => (None, false),
     };
     let mut response = match body {
@@ -234,11 +235,11 @@ fn respond(reply: Reply) -> Response {
     response
 }
 
-fn refuse(refusal: Refusal) -> Response {
-    let (status, body) = match refusal {
-        Refusal::Plain(status, error) => (status, json!({ "error": error })),
-        Refusal::Body(status, body) => (status, body),
-        Refusal::Failure(error) => {
+fn error_response(api_error: ApiError) -> Response {
+    let (status, body) = match api_error {
+        ApiError::Plain(status, error) => (status, json!({ "error": error })),
+        ApiError::Body(status, body) => (status, body),
+        ApiError::Failure(error) => {
             tracing::error!(%error, "account API request failed");
             let unavailable = matches!(error, Error::Unavailable(_) | Error::Busy);
             let status =

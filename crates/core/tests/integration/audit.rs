@@ -1,15 +1,22 @@
 //! A change and its admin event are written atomically.
 
-use keyraft_core::{actor::Actor, events::AdminFilter, groups::GroupInput};
+use keyraft_core::{
+    admin::{
+        actor::{Actor, RequestInfo},
+        groups::GroupInput,
+        users::UserInput,
+    },
+    services::events::AdminFilter,
+};
 
-use crate::support::{Folder, Place, audited_administrator, fill, node, stop, store};
+use crate::support::{Folder, TestDatabase, audited_administrator, fill, node, stop, store};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_that_is_refused_leaves_no_event() {
+async fn rejected_change_writes_no_admin_event() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        fill(&store(&place).await).await;
-        let core = node(&place, &folder.join(place.name()), None).await;
+    for database in TestDatabase::each(&folder) {
+        fill(&store(&database).await).await;
+        let core = node(&database, &folder.join(database.name()), None).await;
         let actor = audited_administrator(&core).await;
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let group = GroupInput { name: Some("staff".into()), ..GroupInput::default() };
@@ -23,7 +30,28 @@ async fn a_change_that_is_refused_leaves_no_event() {
             outcomes.push((made.is_ok(), events.expect("reads").len()));
         }
 
-        assert_eq!(outcomes, [(true, 1), (false, 1)], "{}", place.name());
+        assert_eq!(outcomes, [(true, 1), (false, 1)], "{}", database.name());
         stop(core).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn creation_event_path_ends_with_the_new_id() {
+    let folder = Folder::new();
+    let database = TestDatabase::File(folder.join("k.db"));
+    fill(&store(&database).await).await;
+    let core = node(&database, &folder.join("node"), None).await;
+    let actor = audited_administrator(&core).await;
+    let realm = core.realm("lab").await.expect("reads").expect("exists");
+
+    for (name, resource_path) in [("direct", None), ("by-api", Some("users".to_owned()))] {
+        let actor = actor.clone().with_request(RequestInfo { resource_path, ..RequestInfo::default() });
+        let input = UserInput { username: Some(name.into()), ..UserInput::default() };
+        let user = core.create_user(&actor, &realm, &input).await.expect("creates");
+
+        let events = core.list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), (0, 9)).await;
+        let path = Some(format!("users/{}", user.id));
+        assert!(events.expect("reads").iter().any(|event| event.resource_path == path), "{name}");
+    }
+    stop(core).await;
 }

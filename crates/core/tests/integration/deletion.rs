@@ -2,9 +2,9 @@
 
 use keyraft_core::{
     Core,
-    actor::Actor,
-    events::AdminFilter,
-    import::partial::{IfExists, PartialImport},
+    admin::actor::Actor,
+    services::events::AdminFilter,
+    transfer::import::partial::{IfExists, PartialImport},
 };
 use keyraft_model::{Group, Membership, Organization, RealmId, Role, User};
 use keyraft_store::{
@@ -17,12 +17,12 @@ use keyraft_store::{
 };
 use serde_json::json;
 
-use crate::support::{Folder, Place, audited_administrator, fill, node, stop, store};
+use crate::support::{Folder, TestDatabase, audited_administrator, fill, node, stop, store};
 
 const USERS: usize = BATCH as usize + 10;
 
 /// Adds users who hold `role` and are members of `group` and `org`; the last ones are managed by it.
-async fn crowd(core: &Core, realm: &RealmId) {
+async fn add_users(core: &Core, realm: &RealmId) {
     let user = |number: usize| User {
         id: format!("u{number:05}").into(),
         username: format!("u{number}"),
@@ -40,8 +40,8 @@ async fn crowd(core: &Core, realm: &RealmId) {
     let organization = Organization { id: "org".into(), name: "org".into(), ..Organization::default() };
     let written = core.store.write(async |tx| {
         // As in an import, so that the users need no change each.
-        keyraft_store::realms::delete_whole(&tx, realm).await?;
-        let lab = keyraft_model::Realm { id: realm.clone(), realm: "lab".into(), ..Default::default() };
+        keyraft_store::realms::delete_with_rows(&tx, realm).await?;
+        let lab = keyraft_model::Realm { id: realm.clone(), name: "lab".into(), ..Default::default() };
         keyraft_store::realms::insert(&tx, &lab).await?;
         roles::insert(&tx, realm, &role).await?;
         groups::insert(&tx, realm, &group).await?;
@@ -54,10 +54,10 @@ async fn crowd(core: &Core, realm: &RealmId) {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_role_group_and_organization_are_deleted_with_one_event() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        let core = node(&place, &folder.join(place.name()), None).await;
+    for database in TestDatabase::each(&folder) {
+        let core = node(&database, &folder.join(database.name()), None).await;
         let (id, by) = (&RealmId::from("lab"), Actor::system());
-        crowd(&core, id).await;
+        add_users(&core, id).await;
         let audited = audited_administrator(&core).await;
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let role = realm.roles.find_by_name(None, "role").expect("is there");
@@ -90,9 +90,9 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
     let folder = Folder::new();
-    let place = Place::File(folder.join("k.db"));
-    fill(&store(&place).await).await;
-    let core = node(&place, &folder.join("node"), None).await;
+    let database = TestDatabase::File(folder.join("k.db"));
+    fill(&store(&database).await).await;
+    let core = node(&database, &folder.join("node"), None).await;
     let (id, alice, by) = (&RealmId::from("lab"), &"alice".into(), Actor::system());
     let role = Role { id: "role".into(), name: "role".into(), ..Role::default() };
     let granted = core.store.write(async |tx| {

@@ -4,7 +4,10 @@
 use std::time::Duration;
 
 use keyraft_cluster::Cluster;
-use keyraft_core::{Core, Error, actor::Actor, realms::Cache};
+use keyraft_core::{
+    Core, Error,
+    admin::{actor::Actor, realms::Cache},
+};
 use keyraft_crypto::password::{self, HashParameters};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
@@ -12,10 +15,10 @@ use keyraft_store::{Db, changes, clients, realms, users};
 use crate::support::{Folder, TestDatabase, cluster, fill, node, stop, store, within};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {
+async fn change_is_visible_on_other_nodes_when_the_write_returns() {
     let folder = Folder::new();
-    for place in TestDatabase::each(&folder) {
-        let Two { here, there, .. } = Two::nodes(&place, &folder).await;
+    for database in TestDatabase::each(&folder) {
+        let TwoNodes { here, there, .. } = TwoNodes::nodes(&database, &folder).await;
         for round in 0..20 {
             let (realm, known) = (here.realm("lab").await, there.realm("lab").await);
             let (realm, known) = (realm.expect("reads").expect("is"), known.expect("reads").expect("is"));
@@ -26,7 +29,7 @@ async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {
 
             let mut shop = client.client.clone();
             shop.name = Some(name(round + 1));
-            let id = &realm.realm.id;
+            let id = &realm.id;
             here.store
                 .write(async |tx| clients::update(&tx, id, &shop, client.ver).await)
                 .await
@@ -38,8 +41,8 @@ async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {
 
             let fresh = there.client(&known, "shop").await.expect("reads").expect("is");
             let user = there.user(&known, &alice).await.expect("reads").expect("is");
-            assert_eq!(fresh.client.name, Some(name(round + 1)), "{}", place.name());
-            assert_eq!(user.user.first_name, Some(name(round + 1)), "{}", place.name());
+            assert_eq!(fresh.client.name, Some(name(round + 1)), "{}", database.name());
+            assert_eq!(user.user.first_name, Some(name(round + 1)), "{}", database.name());
         }
         there.store.close().await;
         stop(here).await;
@@ -47,10 +50,10 @@ async fn what_one_node_changes_the_other_has_when_the_writer_is_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_one_node_is_told_to_forget_every_node_reads_anew() {
+async fn clearing_a_realm_cache_affects_every_node() {
     let folder = Folder::new();
-    for place in TestDatabase::each(&folder) {
-        let Two { shared, here, there, .. } = Two::nodes(&place, &folder).await;
+    for database in TestDatabase::each(&folder) {
+        let TwoNodes { shared, here, there, .. } = TwoNodes::nodes(&database, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
         let known = there.realm("lab").await.expect("reads").expect("is");
         let again = there.realm("lab").await.expect("reads").expect("is");
@@ -58,21 +61,21 @@ async fn what_one_node_is_told_to_forget_every_node_reads_anew() {
 
         here.clear_cache(&Actor::system(), &realm, Cache::Realm).await.expect("tells");
 
-        assert!(shared.change_of("whole", &realm.realm.id, "lab").is_some());
+        assert!(shared.change_of("whole", &realm.id, "lab").is_some());
         let fresh = there.realm("lab").await.expect("reads").expect("is");
-        assert!(!std::sync::Arc::ptr_eq(&known, &fresh), "{}", place.name());
+        assert!(!std::sync::Arc::ptr_eq(&known, &fresh), "{}", database.name());
         there.store.close().await;
         stop(here).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_and_a_credential_that_one_node_gives_on_count_at_the_other_at_once() {
+async fn reassigned_username_and_credential_apply_on_other_nodes_at_once() {
     let folder = Folder::new();
-    for place in TestDatabase::each(&folder) {
-        let Two { here, there, .. } = Two::nodes(&place, &folder).await;
+    for database in TestDatabase::each(&folder) {
+        let TwoNodes { here, there, .. } = TwoNodes::nodes(&database, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
-        let (lab, alice, bob) = (&realm.realm.id, UserId::from("alice"), UserId::from("bob"));
+        let (lab, alice, bob) = (&realm.id, UserId::from("alice"), UserId::from("bob"));
         let second = User { id: bob.clone(), username: "bob".into(), enabled: true, ..User::default() };
         here.store.write(async |tx| users::insert(&tx, lab, &second, true).await).await.expect("inserts");
         let (id, kind) = ("first".into(), "password".to_owned());
@@ -98,10 +101,10 @@ async fn a_name_and_a_credential_that_one_node_gives_on_count_at_the_other_at_on
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_decoy_is_the_same_for_each_spelling_and_of_the_kind_that_its_user_holds() {
+async fn decoy_hash_is_the_same_for_each_spelling_and_matches_the_users_hash() {
     let folder = Folder::new();
-    for place in TestDatabase::each(&folder) {
-        let Two { here, there, .. } = Two::nodes(&place, &folder).await;
+    for database in TestDatabase::each(&folder) {
+        let TwoNodes { here, there, .. } = TwoNodes::nodes(&database, &folder).await;
         let (realm, alice) = (here.realm("lab").await.expect("reads").expect("is"), UserId::from("alice"));
         let decoy = async |user, name| here.decoy(&realm, user, name).await.expect("draws");
         assert_eq!(decoy(None, "Carol").await.secret_data(), decoy(None, " carol").await.secret_data());
@@ -125,7 +128,7 @@ async fn a_decoy_is_the_same_for_each_spelling_and_of_the_kind_that_its_user_hol
 }
 
 /// Two nodes over one log and one database.
-struct Two {
+struct TwoNodes {
     /// A separate database handle, like that of a CLI command beside the server.
     beside: Db,
     shared: Cluster,
@@ -133,13 +136,13 @@ struct Two {
     there: Core,
 }
 
-impl Two {
-    async fn nodes(place: &TestDatabase, folder: &Folder) -> Self {
-        let beside = store(place).await;
+impl TwoNodes {
+    async fn nodes(database: &TestDatabase, folder: &Folder) -> Self {
+        let beside = store(database).await;
         fill(&beside).await;
-        let shared = cluster(&folder.join(place.name()), &beside).await;
-        let here = node(place, &folder.join("here"), Some(shared.clone())).await;
-        let there = node(place, &folder.join("there"), Some(shared.clone())).await;
+        let shared = cluster(&folder.join(database.name()), &beside).await;
+        let here = node(database, &folder.join("here"), Some(shared.clone())).await;
+        let there = node(database, &folder.join("there"), Some(shared.clone())).await;
         Self { beside, shared, here, there }
     }
 }
@@ -149,34 +152,34 @@ fn name(round: u32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_whose_node_died_before_telling_is_everywhere_within_two_seconds() {
+async fn unpublished_change_is_visible_everywhere_within_two_seconds() {
     let folder = Folder::new();
-    for place in TestDatabase::each(&folder) {
+    for database in TestDatabase::each(&folder) {
         // Commits without publishing, like a node that was killed in between or a CLI command beside the server.
-        let Two { beside, shared, here, there } = Two::nodes(&place, &folder).await;
+        let TwoNodes { beside, shared, here, there } = TwoNodes::nodes(&database, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
         there.realm("lab").await.expect("reads").expect("is");
 
-        let mut renamed = (*realm.realm).clone();
+        let mut renamed = (*realm.settings).clone();
         renamed.display_name = Some("Lab".into());
-        let ver = realms::find(&beside, &realm.realm.id).await.expect("reads").expect("is").ver;
+        let ver = realms::find(&beside, &realm.id).await.expect("reads").expect("is").ver;
         beside.write(async |tx| realms::update(&tx, &renamed, ver).await).await.expect("updates");
 
         for core in [&here, &there] {
             within(Duration::from_secs(2), "the new name", async || {
                 let view = core.realm("lab").await.expect("reads").expect("is");
-                view.realm.display_name.is_some()
+                view.display_name.is_some()
             })
             .await;
         }
-        let is_told =
-            async || shared.change_of("realm", &realm.realm.id, "lab").is_some_and(|told| told.ver > ver);
-        within(Duration::from_secs(2), "the change is published", is_told).await;
+        let is_published =
+            async || shared.change_of("realm", &realm.id, "lab").is_some_and(|published| published.ver > ver);
+        within(Duration::from_secs(2), "the change is published", is_published).await;
         // Both nodes may have been publishing it; after this pause neither is.
         tokio::time::sleep(Duration::from_millis(1_100)).await;
-        let told = shared.changes_seq();
+        let published = shared.changes_seq();
         tokio::time::sleep(Duration::from_millis(2_500)).await;
-        assert_eq!(shared.changes_seq(), told, "what was told is not told again");
+        assert_eq!(shared.changes_seq(), published, "what was told is not told again");
         let (left, _) = changes::list(&beside, &changes::Cursor::default(), 10).await.expect("reads");
         assert!(!left.is_empty(), "the row tells a node that lost the answer to its COMMIT");
         there.store.close().await;
@@ -185,12 +188,12 @@ async fn a_change_whose_node_died_before_telling_is_everywhere_within_two_second
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_read_serves_while_the_database_is_away_and_after_a_restart() {
+async fn cached_entities_are_served_during_a_database_outage_and_after_a_restart() {
     let folder = Folder::new();
-    let Some(place) = TestDatabase::server(&folder) else { return };
-    let TestDatabase::Server(server) = &place else { return };
-    fill(&store(&place).await).await;
-    let core = node(&place, &folder.join("node"), None).await;
+    let Some(database) = TestDatabase::server(&folder) else { return };
+    let TestDatabase::Server(server) = &database else { return };
+    fill(&store(&database).await).await;
+    let core = node(&database, &folder.join("node"), None).await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
     core.client(&realm, "shop").await.expect("reads").expect("is");
     core.find_user(&realm, "alice").await.expect("reads").expect("is");
@@ -198,7 +201,7 @@ async fn what_was_read_serves_while_the_database_is_away_and_after_a_restart() {
     within(Duration::from_secs(5), "the disk cache is written", files).await;
 
     server.stop();
-    core.caches.drop_all(&realm.realm.id);
+    core.caches.drop_all(&realm.id);
     let realm = core.realm("lab").await.expect("is copied").expect("is");
     assert!(core.client(&realm, "shop").await.expect("is copied").is_some());
     assert!(core.find_user(&realm, "alice").await.is_err(), "who alice is was in memory alone");
@@ -209,7 +212,7 @@ async fn what_was_read_serves_while_the_database_is_away_and_after_a_restart() {
     assert!(began.elapsed() < Duration::from_secs(2));
     stop(core).await;
 
-    let core = node(&place, &folder.join("node"), None).await;
+    let core = node(&database, &folder.join("node"), None).await;
     let realm = core.realm("lab").await.expect("is copied").expect("is");
     assert!(core.client(&realm, "shop").await.expect("is copied").is_some());
     assert!(core.user(&realm, &"alice".into()).await.expect("is copied").is_some());
@@ -221,7 +224,7 @@ async fn what_was_read_serves_while_the_database_is_away_and_after_a_restart() {
         core.change_user(&realm, &alice, |user| user.first_name = Some("Alice".into())).await.is_ok()
     };
     within(Duration::from_secs(10), "a write goes through", writes).await;
-    let found = users::find(&core.store, &realm.realm.id, &alice).await.expect("reads").expect("is");
+    let found = users::find(&core.store, &realm.id, &alice).await.expect("reads").expect("is");
     assert_eq!(found.value.first_name.as_deref(), Some("Alice"));
     let user = core.user(&realm, &alice).await.expect("reads").expect("is");
     assert_eq!(user.user.first_name.as_deref(), Some("Alice"));

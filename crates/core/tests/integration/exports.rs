@@ -3,13 +3,15 @@
 use std::path::PathBuf;
 
 use keyraft_core::{
-    bootstrap::{self, FirstAdmin},
-    export::{self, Options, Secrets},
-    import::{self, IfThere, Progress},
-    seal,
+    storage::seal,
+    transfer::{
+        bootstrap::{self, BootstrapAdmin},
+        export::{self, Options, Secrets},
+        import::{self, IfRealmExists, Progress},
+    },
 };
 use keyraft_crypto::{Secret, password::Hasher, seal::MasterKeys};
-use keyraft_model::{Rest, UnixMs};
+use keyraft_model::{JsonObject, UnixMs};
 use keyraft_store::{Db, Settings};
 use serde_json::{Value, json};
 
@@ -17,40 +19,46 @@ use crate::leaves::differences;
 
 const NOW: UnixMs = UnixMs(1_800_000_000_000);
 
-pub(crate) struct House {
+pub(crate) struct Fixture {
     store: Db,
     hasher: Hasher,
     folder: PathBuf,
 }
 
-impl House {
+impl Fixture {
     pub(crate) async fn open() -> Self {
         let folder = std::env::temp_dir().join(format!("keyraft-exports-{}", keyraft_crypto::random::uuid()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
         let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let (store, _) = seal::open_store(&settings, &masters, "test").await.expect("opens");
-        let house = Self { store, hasher: Hasher::with_threads(1).expect("starts"), folder };
+        let server = Self { store, hasher: Hasher::with_threads(1).expect("starts"), folder };
         let password = Some(Secret::new("admin"));
-        let first = FirstAdmin { username: "admin".into(), password, ..FirstAdmin::default() };
-        bootstrap::run(&house.store, &house.hasher, &first, NOW).await.expect("makes master");
-        house
+        let first = BootstrapAdmin { username: "admin".into(), password, ..BootstrapAdmin::default() };
+        bootstrap::run(&server.store, &server.hasher, &first, NOW).await.expect("makes master");
+        server
     }
 
-    pub(crate) async fn import(&self, given: Value) -> import::Report {
-        let given = vec![given.as_object().expect("an object").clone()];
-        let reports =
-            import::import(&self.store, &self.hasher, given, IfThere::Refuse, NOW, &Progress::default())
-                .await;
+    pub(crate) async fn import(&self, representation: Value) -> import::Report {
+        let representation = vec![representation.as_object().expect("an object").clone()];
+        let reports = import::import(
+            &self.store,
+            &self.hasher,
+            representation,
+            IfRealmExists::Refuse,
+            NOW,
+            &Progress::default(),
+        )
+        .await;
         reports.expect("imports").pop().expect("one realm")
     }
 
     async fn export(&self, realm: &str, options: Options) -> Value {
-        let image = export::read(&self.store, realm).await.expect("reads").expect("is there");
-        Value::Object(export::representation(&image, options).expect("exports"))
+        let data = export::read(&self.store, realm).await.expect("reads").expect("is there");
+        Value::Object(export::representation(&data, options).expect("exports"))
     }
 }
 
-impl Drop for House {
+impl Drop for Fixture {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.folder);
     }
@@ -66,39 +74,39 @@ fn fixture(text: &str) -> Value {
 }
 
 #[tokio::test]
-async fn organizations_come_and_go_with_their_members_and_identity_providers() {
-    let house = House::open().await;
-    let given = fixture(ORGANIZATIONS);
+async fn organizations_round_trip_with_their_members_and_identity_providers() {
+    let server = Fixture::open().await;
+    let representation = fixture(ORGANIZATIONS);
 
-    house.import(given.clone()).await;
+    server.import(representation.clone()).await;
 
-    let found = differences(&given, &house.export("orgs", Options::BACKUP).await, &|_, _, _| false);
+    let found = differences(&representation, &server.export("orgs", Options::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
-    let mut unknown = given;
+    let mut unknown = representation;
     unknown["realm"] = json!("others");
     unknown["id"] = json!("others");
     unknown["organizations"][0]["members"][0]["username"] = json!("nobody");
-    let report = house.import(unknown).await;
+    let report = server.import(unknown).await;
     assert!(report.dropped.iter().any(|line| line.contains("nobody")), "{report}");
 }
 
 #[tokio::test]
-async fn what_was_imported_is_exported_again() {
-    let house = House::open().await;
-    let given = fixture(RICH);
+async fn imported_realm_is_exported_unchanged() {
+    let server = Fixture::open().await;
+    let representation = fixture(RICH);
 
-    let report = house.import(given.clone()).await;
+    let report = server.import(representation.clone()).await;
 
-    let found = differences(&given, &house.export("rich", Options::BACKUP).await, &|_, _, _| false);
+    let found = differences(&representation, &server.export("rich", Options::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
     assert!(report.unbuilt.iter().any(|line| line.contains("samlsp")), "{report}");
     assert!(report.unbuilt.iter().any(|line| line.contains("corp")), "{report}");
 }
 
 #[tokio::test]
-async fn a_fresh_realm_is_what_keycloak_exports_of_one() {
-    let house = House::open().await;
-    house.import(json!({"realm": "demo", "enabled": true})).await;
+async fn new_realm_export_matches_keycloak() {
+    let server = Fixture::open().await;
+    server.import(json!({"realm": "demo", "enabled": true})).await;
 
     for (realm, file) in [("demo", FRESH_DEMO), ("master", FRESH_MASTER)] {
         // Placeholders stand for what differs from server to server: ids, times, keys, the password's hash.
@@ -109,18 +117,18 @@ async fn a_fresh_realm_is_what_keycloak_exports_of_one() {
                     .any(|name| path.contains(&format!(".config.{name}[")));
             left.contains("{{") || is_key
         };
-        let found = differences(&fixture(file), &house.export(realm, Options::BACKUP).await, &random);
+        let found = differences(&fixture(file), &server.export(realm, Options::BACKUP).await, &random);
         assert!(found.is_empty(), "{realm}:\n{}", found.join("\n"));
     }
 }
 
 #[tokio::test]
-async fn an_export_for_administrators_holds_no_secret() {
-    let house = House::open().await;
-    house.import(fixture(RICH)).await;
+async fn admin_api_export_contains_no_secret() {
+    let server = Fixture::open().await;
+    server.import(fixture(RICH)).await;
 
     let masked = Options { users: false, secrets: Secrets::Masked, ..Options::BACKUP };
-    let text = house.export("rich", masked).await.to_string();
+    let text = server.export("rich", masked).await.to_string();
 
     for secret in ["shop-secret", "mail-pass", "corp-secret", "privateKey", "secretData"] {
         assert!(!text.contains(secret), "{secret}");
@@ -129,10 +137,10 @@ async fn an_export_for_administrators_holds_no_secret() {
 }
 
 #[tokio::test]
-async fn an_export_moves_to_another_server() {
-    let (house, other) = (House::open().await, House::open().await);
-    house.import(fixture(RICH)).await;
-    let moved = house.export("rich", Options::BACKUP).await;
+async fn export_can_be_imported_on_another_server() {
+    let (server, other) = (Fixture::open().await, Fixture::open().await);
+    server.import(fixture(RICH)).await;
+    let moved = server.export("rich", Options::BACKUP).await;
 
     other.import(moved.clone()).await;
 
@@ -141,9 +149,9 @@ async fn an_export_moves_to_another_server() {
 }
 
 #[tokio::test]
-async fn an_old_hand_written_export_is_renewed_and_completed() {
-    let house = House::open().await;
-    let given: Rest = json!({
+async fn old_hand_written_export_is_migrated_and_completed() {
+    let server = Fixture::open().await;
+    let representation: JsonObject = json!({
         "realm": "old", "enabled": true, "defaultRoles": ["user"],
         "roles": {"realm": [{"name": "user"}], "application": {}},
         "clientTemplates": [{"name": "foo scope", "protocol": "openid-connect"}],
@@ -160,9 +168,9 @@ async fn an_old_hand_written_export_is_renewed_and_completed() {
     .expect("an object")
     .clone();
 
-    house.import(Value::Object(given)).await;
+    server.import(Value::Object(representation)).await;
 
-    let out = house.export("old", Options::BACKUP).await;
+    let out = server.export("old", Options::BACKUP).await;
     let client = out["clients"].as_array().expect("a list").iter().find(|client| client["clientId"] == "app");
     let client = client.expect("is there");
     assert_eq!(client["webOrigins"], json!(["https://app.example.com"]));
@@ -184,9 +192,9 @@ async fn an_old_hand_written_export_is_renewed_and_completed() {
 }
 
 #[tokio::test]
-async fn what_nobody_reads_comes_back_from_every_depth_and_is_listed() {
-    let house = House::open().await;
-    let given = json!({
+async fn unknown_fields_round_trip_at_every_depth_and_are_reported() {
+    let server = Fixture::open().await;
+    let representation = json!({
         "realm": "r",
         "roles": {"realm": [{"name": "buyer", "new1": "a"}], "client": {"c": [{"name": "b", "new2": {"x": 1}}]}},
         "clients": [{"clientId": "c", "protocolMappers": [
@@ -200,10 +208,10 @@ async fn what_nobody_reads_comes_back_from_every_depth_and_is_listed() {
             {"type": "otp", "secretData": "{}", "credentialData": "{}", "new9": 9}]}]
     });
 
-    let report = house.import(given).await;
-    let out = house.export("r", Options::BACKUP).await.to_string();
+    let report = server.import(representation).await;
+    let out = server.export("r", Options::BACKUP).await.to_string();
 
-    for place in [
+    for database in [
         "$.roles.realm[\"buyer\"].new1",
         "$.roles.client.c[\"b\"].new2",
         "$.clients[\"c\"].protocolMappers[\"m\"].new3",
@@ -214,7 +222,7 @@ async fn what_nobody_reads_comes_back_from_every_depth_and_is_listed() {
         "$.components[\"x.Y\"][\"k\"].new8",
         "$.users[*].credentials[*].new9 (\"u\")",
     ] {
-        assert!(report.kept.iter().any(|kept| kept == place), "{place}: {:#?}", report.kept);
+        assert!(report.kept.iter().any(|kept| kept == database), "{database}: {:#?}", report.kept);
     }
     for member in
         [r#""new1":"a""#, r#""new2":{"x":1}"#, r#""new3":[1]"#, r#""new4":4"#, r#""new5":5"#, r#""new6":6"#]
@@ -225,17 +233,17 @@ async fn what_nobody_reads_comes_back_from_every_depth_and_is_listed() {
 }
 
 #[tokio::test]
-async fn protections_that_are_not_built_stand_first_in_the_report() {
-    let house = House::open().await;
+async fn unsupported_protections_come_first_in_the_import_report() {
+    let server = Fixture::open().await;
     let policies = json!([{"name": "strict", "enabled": true, "profiles": ["fapi-1-advanced"],
                            "conditions": [{"condition": "any-client"}]}]);
-    let given = json!({
+    let representation = json!({
         "realm": "r", "clientPolicies": {"policies": policies},
         "clients": [{"clientId": "bank", "clientAuthenticatorType": "client-x509", "rootUrl": "https://${APP_HOST}",
                      "attributes": {"tls.client.certificate.bound.access.tokens": "true"}}]
     });
 
-    let report = house.import(given).await;
+    let report = server.import(representation).await;
 
     assert!(
         report.unbuilt[0].contains("\"bank\": tls.client.certificate.bound.access.tokens"),
@@ -247,12 +255,12 @@ async fn protections_that_are_not_built_stand_first_in_the_report() {
 }
 
 #[tokio::test]
-async fn a_hash_that_is_too_costly_names_its_user() {
-    let house = House::open().await;
+async fn too_costly_password_hash_is_reported_with_its_user() {
+    let server = Fixture::open().await;
     let data = json!({"hashIterations": 50_000_000, "algorithm": "pbkdf2-sha256"}).to_string();
     let secret = json!({"value": "cGFzcw==", "salt": "c2FsdA=="}).to_string();
 
-    let report = house
+    let report = server
         .import(json!({"realm": "r", "users": [
             {"username": "mallory", "credentials": [{"type": "password", "credentialData": data, "secretData": secret}]}
         ]}))
@@ -262,10 +270,10 @@ async fn a_hash_that_is_too_costly_names_its_user() {
 }
 
 #[tokio::test]
-async fn the_report_tells_what_refuses_from_what_is_gone_without() {
-    let house = House::open().await;
+async fn import_report_separates_refusing_from_ignored_settings() {
+    let server = Fixture::open().await;
     let password = fixture(RICH)["users"][0]["credentials"].take();
-    let given = json!({
+    let representation = json!({
         "realm": "r", "passwordPolicy": "length(8) and passwordBlacklist(x.txt) and foo(3)",
         "eventsListeners": ["jboss-logging", "kafka"], "clientAuthenticationFlow": "strict",
         "authenticationFlows": [{"alias": "strict", "providerId": "client-flow", "topLevel": true,
@@ -276,7 +284,8 @@ async fn the_report_tells_what_refuses_from_what_is_gone_without() {
         "users": [{"username": "linked", "federationLink": "ldap", "credentials": password}]
     });
 
-    let (report, plain) = (house.import(given).await, house.import(json!({"realm": "plain"})).await);
+    let (report, plain) =
+        (server.import(representation).await, server.import(json!({"realm": "plain"})).await);
 
     let says = |lines: &[String], parts: &[&str]| {
         lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))
@@ -291,7 +300,7 @@ async fn the_report_tells_what_refuses_from_what_is_gone_without() {
 
 #[tokio::test]
 async fn import_report_says_what_happens_to_each_flow_step() {
-    let house = House::open().await;
+    let server = Fixture::open().await;
     let step = |id: &str, config: Option<&str>| json!({"authenticator": id, "requirement": "ALTERNATIVE", "authenticatorConfig": config});
     let steps = [
         step("auth-spnego", None),
@@ -300,7 +309,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
         step("webauthn-authenticator", None),
         step("user-session-limits", None),
     ];
-    let given = json!({
+    let representation = json!({
         "realm": "r", "browserFlow": "own",
         "authenticationFlows": [{"alias": "own", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps}],
         "authenticatorConfig": [
@@ -309,7 +318,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
         ],
     });
 
-    let report = house.import(given).await;
+    let report = server.import(representation).await;
 
     let ([redirector, webauthn], [spnego]) = (&report.unbuilt[..], &report.ignored[..]) else {
         panic!("{report}")

@@ -8,10 +8,18 @@ use std::{
     time::Duration,
 };
 
-use keyraft_core::{Core, jobs, jobs::Job, loops::Pulse, outbound::Outbound, seal};
+use keyraft_core::{
+    Core,
+    services::{
+        jobs::{self, Job},
+        outbound::Outbound,
+        supervised_tasks::TaskHeartbeat,
+    },
+    storage::seal,
+};
 use keyraft_crypto::password::Hasher;
 
-use crate::support::{Folder, Place, cluster, masters, store, within};
+use crate::support::{Folder, TestDatabase, cluster, masters, store, within};
 
 static HERE: AtomicU32 = AtomicU32::new(0);
 static THERE: AtomicU32 = AtomicU32::new(0);
@@ -21,12 +29,12 @@ fn count(counter: &'static AtomicU32) -> u32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
+async fn jobs_run_on_one_node_and_fail_over() {
     let folder = Folder::new();
-    let place = Place::File(folder.join("k.db"));
-    let shared = cluster(&folder.join("cluster"), &store(&place).await).await;
+    let database = TestDatabase::File(folder.join("k.db"));
+    let shared = cluster(&folder.join("cluster"), &store(&database).await).await;
     let open = async || {
-        let (store, keys) = seal::open_store(&place.settings(), &masters(), "node").await.expect("opens");
+        let (store, keys) = seal::open_store(&database.settings(), &masters(), "node").await.expect("opens");
         let hasher = Hasher::with_threads(1).expect("starts");
         Core::new(store, shared.clone(), hasher, keys, Outbound::new(true).expect("is made"))
     };
@@ -52,9 +60,9 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
         }),
     };
 
-    let first = tokio::spawn(jobs::run(here.clone(), vec![at_here], Pulse::new("here")));
+    let first = tokio::spawn(jobs::run(here.clone(), vec![at_here], TaskHeartbeat::new("here")));
     within(Duration::from_secs(5), "the first node works", async || count(&HERE) > 5).await;
-    let second = tokio::spawn(jobs::run(there.clone(), vec![at_there], Pulse::new("there")));
+    let second = tokio::spawn(jobs::run(there.clone(), vec![at_there], TaskHeartbeat::new("there")));
     tokio::time::sleep(Duration::from_secs(4)).await;
     assert_eq!(count(&THERE), 0, "while the first prolongs its lease");
 
@@ -66,7 +74,7 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
     assert_eq!(count(&HERE), done, "the first has stopped by itself");
 
     // Released while its task still runs, as during a shutdown.
-    jobs::give_back(&there).await;
+    jobs::release_lease(&there).await;
     tokio::time::timeout(Duration::from_secs(5), second).await.expect("its loop ends").expect("in order");
     assert!(shared.view().await.expect("views").lease("jobs").is_none(), "and has not taken it again");
     let third = open().await;
@@ -79,7 +87,7 @@ async fn one_node_does_the_jobs_and_another_takes_over_when_it_is_gone() {
             Box::pin(async { Ok(()) })
         }),
     };
-    let after = tokio::spawn(jobs::run(third, vec![again], Pulse::new("third")));
+    let after = tokio::spawn(jobs::run(third, vec![again], TaskHeartbeat::new("third")));
     within(Duration::from_secs(3), "a lease given back is free at once", async || count(&HERE) > done).await;
     after.abort();
     shared.shutdown().await.expect("stops");

@@ -1,6 +1,7 @@
 //! Calls every administrative operation with actors that lack its permission.
 
 mod clients;
+mod coverage;
 mod flows;
 mod groups;
 mod organizations;
@@ -12,13 +13,13 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Core, Error, RealmView,
-    actor::{Actor, AdminRole, Principal},
-    import,
+    admin::actor::{Actor, AdminRole, Principal},
+    transfer::import,
 };
 use keyraft_model::UnixMs;
 use serde_json::{Value, json};
 
-use crate::support::{Folder, Place, administrator, node};
+use crate::support::{Folder, TestDatabase, administrator, node};
 
 /// The realm `lab`, and the actors that must not be able to administer it.
 struct Lab {
@@ -35,7 +36,7 @@ impl Lab {
     /// Imports `lab` with these fields. Users have their name as their id: `alice`, `bob` and `viewer`.
     async fn with(mut representation: Value) -> Self {
         let folder = Folder::new();
-        let core = node(&Place::File(folder.join("k.db")), &folder.join("node"), None).await;
+        let core = node(&TestDatabase::File(folder.join("k.db")), &folder.join("node"), None).await;
         let user = |name: &str, roles: &[&str]| json!({"id": name, "username": name, "enabled": true, "clientRoles": {"realm-management": roles}});
         let names = AdminRole::ALL.map(AdminRole::name);
         let reading: Vec<_> = names
@@ -45,8 +46,8 @@ impl Lab {
         representation["realm"] = "lab".into();
         representation["users"] = json!([user("alice", &[]), user("bob", &[]), user("viewer", &reading)]);
         let other = json!({"realm": "other", "users": [user("owner", &["realm-admin"])]});
-        let first = keyraft_core::bootstrap::FirstAdmin::default();
-        keyraft_core::bootstrap::run(&core.store, &core.hasher, &first, UnixMs(0))
+        let first = keyraft_core::transfer::bootstrap::BootstrapAdmin::default();
+        keyraft_core::transfer::bootstrap::run(&core.store, &core.hasher, &first, UnixMs(0))
             .await
             .expect("creates master");
         for realm in [representation, other] {
@@ -60,8 +61,8 @@ impl Lab {
             ("a user without roles", administrator(&core, &realm, "bob").await),
             ("another realm's administrator", core.administrator(&owner, &realm).await.expect("resolves")),
             ("an actor for another realm", core.administrator(&owner, &other).await.expect("resolves")),
-            ("self-service of another user", Actor::user(&realm.realm.id, &"bob".into())),
-            ("a registrant in another realm", Actor::registrant(&other.realm.id)),
+            ("self-service of another user", Actor::user(&realm.id, &"bob".into())),
+            ("a registrant in another realm", Actor::registrant(&other.settings.id)),
         ];
         let viewer = administrator(&core, &realm, "viewer").await;
         assert!(
@@ -97,7 +98,7 @@ impl CoreError for Error {
     }
 }
 
-impl CoreError for keyraft_core::flows::FlowError {
+impl CoreError for keyraft_core::admin::flows::FlowError {
     fn into_core(self) -> Error {
         match self {
             Self::Core(error) => error,

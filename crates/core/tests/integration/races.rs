@@ -2,24 +2,26 @@
 
 use keyraft_core::{
     Core, Error,
-    actor::Actor,
-    client_scopes::ClientScopeInput,
-    groups::GroupInput,
-    input::Input,
-    mappers::{MapperInput, MapperOwner},
+    admin::{
+        actor::Actor,
+        client_scopes::ClientScopeInput,
+        groups::GroupInput,
+        input::Input,
+        mappers::{MapperInput, MapperOwner},
+    },
 };
-use keyraft_model::{Rest, User, UserId};
+use keyraft_model::{JsonObject, User, UserId};
 use serde_json::{Value, json};
 
-use crate::support::{Folder, Place, fill, node, stop, store};
+use crate::support::{Folder, TestDatabase, fill, node, stop, store};
 
 const ROUNDS: usize = 12;
 
-fn object(value: &Value) -> Rest {
+fn object(value: &Value) -> JsonObject {
     value.as_object().expect("an object").clone()
 }
 
-fn user_input(value: &Value) -> keyraft_core::users::UserInput {
+fn user_input(value: &Value) -> keyraft_core::admin::users::UserInput {
     serde_json::from_value(value.clone()).expect("a user")
 }
 
@@ -29,9 +31,9 @@ fn scope_input(value: &Value) -> ClientScopeInput {
 
 async fn each_database(test: impl AsyncFn(&Core)) {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        fill(&store(&place).await).await;
-        let core = node(&place, &folder.join(place.name()), None).await;
+    for database in TestDatabase::each(&folder) {
+        fill(&store(&database).await).await;
+        let core = node(&database, &folder.join(database.name()), None).await;
         test(&core).await;
         stop(core).await;
     }
@@ -43,7 +45,7 @@ async fn alice(core: &Core) -> User {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_switch_brings_no_old_address_back() {
+async fn concurrent_flag_update_does_not_restore_an_old_email_address() {
     each_database(async |core| {
         let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         let id = UserId::from("alice");
@@ -68,7 +70,7 @@ async fn a_switch_brings_no_old_address_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_keeps_what_he_did_not_type() {
+async fn own_profile_update_keeps_concurrently_changed_fields() {
     each_database(async |core| {
         let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         let id = UserId::from("alice");
@@ -76,14 +78,14 @@ async fn a_person_keeps_what_he_did_not_type() {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
             let (address, name) = (format!("alice{round}@lab.test"), format!("Alice {round}"));
             let renamed = user_input(&json!({"email": address, "lastName": "Liddell"}));
-            let owner = Actor::user(&realm.realm.id, &id);
+            let owner = Actor::user(&realm.id, &id);
             let typed = |stored: &keyraft_model::MultiAttributes| {
-                let mut given = stored.clone();
-                given.insert("firstName".into(), vec![name.clone()]);
+                let mut submitted = stored.clone();
+                submitted.insert("firstName".into(), vec![name.clone()]);
                 // Fill in the attributes that the profile requires, if they are still missing.
-                given.entry("email".into()).or_insert_with(|| vec![address.clone()]);
-                given.entry("lastName".into()).or_insert_with(|| vec!["Liddell".into()]);
-                given
+                submitted.entry("email".into()).or_insert_with(|| vec![address.clone()]);
+                submitted.entry("lastName".into()).or_insert_with(|| vec!["Liddell".into()]);
+                submitted
             };
 
             let (first, second) = tokio::join!(
@@ -101,7 +103,7 @@ async fn a_person_keeps_what_he_did_not_type() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_equal_mappers_one_is_added() {
+async fn concurrent_mappers_with_the_same_name_add_only_one() {
     each_database(async |core| {
         let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
@@ -109,9 +111,9 @@ async fn of_two_equal_mappers_one_is_added() {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         for owner in [MapperOwner::Scope(scope.id), MapperOwner::Client("shop".into())] {
             let mapper = || {
-                let given =
+                let submitted =
                     json!({"name": "m", "protocol": "openid-connect", "protocolMapper": "oidc-amr-mapper"});
-                [MapperInput::from_object(object(&given)).expect("reads")]
+                [MapperInput::from_object(object(&submitted)).expect("reads")]
             };
             let (one, other) = (mapper(), mapper());
 
@@ -131,7 +133,7 @@ async fn of_two_equal_mappers_one_is_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_description_undoes_no_new_name() {
+async fn concurrent_description_update_does_not_undo_a_rename() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
@@ -151,7 +153,7 @@ async fn a_description_undoes_no_new_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_groups_never_stand_in_each_other() {
+async fn concurrent_group_moves_never_create_a_cycle() {
     each_database(async |core| {
         let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
         for round in 0..ROUNDS {

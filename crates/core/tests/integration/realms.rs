@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 
 use keyraft_core::{
-    bootstrap::{self, FirstAdmin},
-    import::{self, IfThere, Outcome, Progress},
-    seal,
+    storage::seal,
+    transfer::{
+        bootstrap::{self, BootstrapAdmin},
+        import::{self, IfRealmExists, Outcome, Progress},
+    },
 };
 use keyraft_crypto::{Secret, password::Hasher, seal::MasterKeys};
-use keyraft_model::{RealmId, Rest, UnixMs};
+use keyraft_model::{JsonObject, RealmId, UnixMs};
 use keyraft_store::{
     Db, RealmParts, RolesOf, Settings, clients, credentials, realm_parts, realms, role_lists, roles, users,
 };
@@ -16,13 +18,13 @@ use serde_json::{Value, json};
 
 const NOW: UnixMs = UnixMs(1_800_000_000_000);
 
-struct House {
+struct Fixture {
     store: Db,
     hasher: Hasher,
     folder: PathBuf,
 }
 
-impl House {
+impl Fixture {
     async fn open() -> Self {
         let folder = std::env::temp_dir().join(format!("keyraft-core-{}", keyraft_crypto::random::uuid()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
@@ -32,7 +34,7 @@ impl House {
     }
 
     async fn bootstrap(&self) {
-        let first = FirstAdmin {
+        let first = BootstrapAdmin {
             username: "Admin".into(),
             password: Some(Secret::new("admin")),
             client_id: "temp-admin".into(),
@@ -42,9 +44,9 @@ impl House {
         assert!(!bootstrap::run(&self.store, &self.hasher, &first, NOW).await.expect("is there already"));
     }
 
-    async fn create(&self, given: Value) -> RealmId {
-        let given = given.as_object().expect("an object").clone();
-        import::create_realm(&self.store, &self.hasher, given, NOW).await.expect("is made").0
+    async fn create(&self, representation: Value) -> RealmId {
+        let representation = representation.as_object().expect("an object").clone();
+        import::create_realm(&self.store, &self.hasher, representation, NOW).await.expect("is made").0
     }
 
     async fn parts(&self, name: &str) -> RealmParts {
@@ -52,30 +54,30 @@ impl House {
     }
 }
 
-impl Drop for House {
+impl Drop for Fixture {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.folder);
     }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "reads better at its callers' `json!`")]
-fn object(value: Value) -> Rest {
+fn object(value: Value) -> JsonObject {
     value.as_object().expect("an object").clone()
 }
 
 #[tokio::test]
-async fn a_first_start_makes_master_with_a_temporary_administrator() {
-    let house = House::open().await;
-    house.bootstrap().await;
+async fn first_start_creates_master_with_a_temporary_administrator() {
+    let fixture = Fixture::open().await;
+    fixture.bootstrap().await;
 
-    let master = house.parts("master").await;
+    let master = fixture.parts("master").await;
     let id = &master.realm.id;
-    let admin = users::find_by_username(&house.store, id, "admin").await.expect("reads").expect("is there");
-    let held = role_lists::list(&house.store, id, RolesOf::User(&admin.value.id)).await.expect("reads");
-    let stored = credentials::list(&house.store, id, &admin.value.id).await.expect("reads");
+    let admin = users::find_by_username(&fixture.store, id, "admin").await.expect("reads").expect("is there");
+    let held = role_lists::list(&fixture.store, id, RolesOf::User(&admin.value.id)).await.expect("reads");
+    let stored = credentials::list(&fixture.store, id, &admin.value.id).await.expect("reads");
     let client =
-        clients::find_by_client_id(&house.store, id, "temp-admin").await.expect("reads").expect("is there");
-    let account = users::find_service_account(&house.store, id, &client.value.id).await.expect("reads");
+        clients::find_by_client_id(&fixture.store, id, "temp-admin").await.expect("reads").expect("is there");
+    let account = users::find_service_account(&fixture.store, id, &client.value.id).await.expect("reads");
 
     assert_eq!(admin.value.attribute("is_temporary_admin"), Some("true"));
     assert_eq!((held.len(), stored.len()), (2, 1));
@@ -89,15 +91,15 @@ async fn a_first_start_makes_master_with_a_temporary_administrator() {
 }
 
 #[tokio::test]
-async fn a_realm_has_a_client_in_master_whose_roles_the_administrators_hold() {
-    let house = House::open().await;
-    house.bootstrap().await;
+async fn new_realm_gets_a_management_client_whose_roles_admin_includes() {
+    let fixture = Fixture::open().await;
+    fixture.bootstrap().await;
 
-    let id = house.create(json!({"realm": "Demo", "enabled": true})).await;
+    let id = fixture.create(json!({"realm": "Demo", "enabled": true})).await;
 
-    let (demo, master) = (house.parts("Demo").await, house.parts("master").await);
+    let (demo, master) = (fixture.parts("Demo").await, fixture.parts("master").await);
     let client =
-        clients::find_by_client_id(&house.store, &master.realm.id, "Demo-realm").await.expect("reads");
+        clients::find_by_client_id(&fixture.store, &master.realm.id, "Demo-realm").await.expect("reads");
     let client = client.expect("is there").value;
     let admin = master.roles.iter().find(|role| role.name == "admin").expect("is there");
     let of_client: Vec<_> =
@@ -107,32 +109,35 @@ async fn a_realm_has_a_client_in_master_whose_roles_the_administrators_hold() {
     assert!(of_client.iter().all(|role| admin.composites.contains(&role.id)));
     assert!(client.default_client_scopes.is_empty() && client.protocol.is_none());
     let default =
-        roles::find(&house.store, &id, &demo.realm.default_role).await.expect("reads").expect("is there");
+        roles::find(&fixture.store, &id, &demo.realm.default_role).await.expect("reads").expect("is there");
     assert_eq!((default.value.name.as_str(), default.value.composites.len()), ("default-roles-demo", 4));
 }
 
 #[tokio::test]
 async fn a_taken_name_is_a_conflict_and_changes_nothing() {
-    let house = House::open().await;
-    house.bootstrap().await;
-    house.create(json!({"realm": "demo"})).await;
+    let fixture = Fixture::open().await;
+    fixture.bootstrap().await;
+    fixture.create(json!({"realm": "demo"})).await;
 
     let again =
-        import::create_realm(&house.store, &house.hasher, object(json!({"realm": "demo"})), NOW).await;
+        import::create_realm(&fixture.store, &fixture.hasher, object(json!({"realm": "demo"})), NOW).await;
 
     assert!(matches!(again, Err(keyraft_core::Error::Conflict { what: "realm", .. })));
-    assert_eq!(realms::names(&house.store).await.expect("reads").len(), 2);
+    assert_eq!(realms::names(&fixture.store).await.expect("reads").len(), 2);
 }
 
 #[tokio::test]
-async fn of_two_first_starts_with_the_same_file_the_later_gives_way() {
-    let house = House::open().await;
-    let (store, hasher, progress) = (&house.store, &house.hasher, Progress::default());
+async fn concurrent_first_starts_import_the_same_file_once() {
+    let fixture = Fixture::open().await;
+    let (store, hasher, progress) = (&fixture.store, &fixture.hasher, Progress::default());
     let prepare = async || {
-        let given = vec![object(json!({"realm": "shop"}))];
-        let batch = import::Batch::prepare(store, hasher, given, IfThere::Skip, NOW, &progress).await;
+        let representation = vec![object(json!({"realm": "shop"}))];
+        let batch =
+            import::Batch::prepare(store, hasher, representation, IfRealmExists::Skip, NOW, &progress).await;
         let mut batch = batch.expect("fits");
-        bootstrap::ensure_master(&mut batch, store, hasher, &FirstAdmin::default(), NOW).await.expect("fits");
+        bootstrap::ensure_master(&mut batch, store, hasher, &BootstrapAdmin::default(), NOW)
+            .await
+            .expect("fits");
         batch
     };
     let (one, other) = (prepare().await, prepare().await);
@@ -145,17 +150,17 @@ async fn of_two_first_starts_with_the_same_file_the_later_gives_way() {
 }
 
 #[tokio::test]
-async fn an_import_is_all_or_nothing_and_says_where_it_failed() {
-    let house = House::open().await;
-    house.bootstrap().await;
+async fn import_is_atomic_and_names_the_failing_path() {
+    let fixture = Fixture::open().await;
+    fixture.bootstrap().await;
     let good = object(json!({"realm": "good"}));
     let bad = object(json!({"realm": "bad", "users": [{"username": "x", "clientRoles": {"nope": ["r"]}}]}));
 
     let refused = import::import(
-        &house.store,
-        &house.hasher,
+        &fixture.store,
+        &fixture.hasher,
         vec![good, bad],
-        IfThere::Skip,
+        IfRealmExists::Skip,
         NOW,
         &Progress::default(),
     )
@@ -163,37 +168,46 @@ async fn an_import_is_all_or_nothing_and_says_where_it_failed() {
 
     let text = refused.expect_err("is refused").to_string();
     assert!(text.contains("$.users[0].clientRoles.nope") && text.contains("nope"), "{text}");
-    assert_eq!(realms::names(&house.store).await.expect("reads").len(), 1);
+    assert_eq!(realms::names(&fixture.store).await.expect("reads").len(), 1);
 }
 
 #[tokio::test]
-async fn a_realm_that_is_there_is_skipped_or_replaced_whole() {
-    let house = House::open().await;
-    house.bootstrap().await;
-    let given = |title: &str| vec![object(json!({"realm": "demo", "id": "d", "displayName": title}))];
-    let import = async |title: &str, if_there| {
-        import::import(&house.store, &house.hasher, given(title), if_there, NOW, &Progress::default())
-            .await
-            .map(|reports| reports[0].outcome)
+async fn existing_realm_is_skipped_or_replaced_whole() {
+    let fixture = Fixture::open().await;
+    fixture.bootstrap().await;
+    let representation =
+        |title: &str| vec![object(json!({"realm": "demo", "id": "d", "displayName": title}))];
+    let import = async |title: &str, if_exists| {
+        import::import(
+            &fixture.store,
+            &fixture.hasher,
+            representation(title),
+            if_exists,
+            NOW,
+            &Progress::default(),
+        )
+        .await
+        .map(|reports| reports[0].outcome)
     };
 
-    assert_eq!(import("one", IfThere::Skip).await.expect("imports"), Outcome::Created);
-    assert_eq!(import("two", IfThere::Skip).await.expect("imports"), Outcome::Skipped);
-    assert!(import("two", IfThere::Refuse).await.is_err());
-    assert_eq!(import("three", IfThere::Replace).await.expect("imports"), Outcome::Replaced);
-    assert_eq!(house.parts("demo").await.realm.display_name.as_deref(), Some("three"));
+    assert_eq!(import("one", IfRealmExists::Skip).await.expect("imports"), Outcome::Created);
+    assert_eq!(import("two", IfRealmExists::Skip).await.expect("imports"), Outcome::Skipped);
+    assert!(import("two", IfRealmExists::Refuse).await.is_err());
+    assert_eq!(import("three", IfRealmExists::Replace).await.expect("imports"), Outcome::Replaced);
+    assert_eq!(fixture.parts("demo").await.realm.display_name.as_deref(), Some("three"));
 }
 
 #[tokio::test]
-async fn a_role_that_somebody_holds_is_made() {
-    let house = House::open().await;
-    let given = object(json!({"realm": "r", "users": [{"username": "x", "realmRoles": ["new"]}]}));
+async fn import_creates_a_mapped_but_undefined_role() {
+    let fixture = Fixture::open().await;
+    let representation = object(json!({"realm": "r", "users": [{"username": "x", "realmRoles": ["new"]}]}));
 
-    let (id, report) = import::create_realm(&house.store, &house.hasher, given, NOW).await.expect("is made");
+    let (id, report) =
+        import::create_realm(&fixture.store, &fixture.hasher, representation, NOW).await.expect("is made");
 
-    let user = users::find_by_username(&house.store, &id, "x").await.expect("reads").expect("is there");
-    let held = role_lists::list(&house.store, &id, RolesOf::User(&user.value.id)).await.expect("reads");
-    let role = roles::find(&house.store, &id, &held[0]).await.expect("reads").expect("is there");
+    let user = users::find_by_username(&fixture.store, &id, "x").await.expect("reads").expect("is there");
+    let held = role_lists::list(&fixture.store, &id, RolesOf::User(&user.value.id)).await.expect("reads");
+    let role = roles::find(&fixture.store, &id, &held[0]).await.expect("reads").expect("is there");
     assert_eq!(role.value.name, "new");
     assert_eq!(report.made.len(), 1);
 }

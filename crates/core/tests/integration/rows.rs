@@ -4,16 +4,16 @@ use std::{sync::Arc, time::Duration};
 
 use keyraft_cluster::{
     Cluster,
-    backing::{Backing, Whose},
+    backing::{Backing, SessionOwner},
     command::{AttachClient, Command, NewClientSession, NewCode, RedeemCode, Redemption, StartSession},
     handle,
     session::{Kind, Limits, Notes, UserSession},
 };
-use keyraft_core::{Core, database_backing::Rows, sessions::Started};
+use keyraft_core::{Core, auth::sessions::Started, storage::database_backing::DatabaseBacking};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
 use keyraft_store::{clients, sessions};
 
-use crate::support::{Folder, Place, fill, node, stop, store, within};
+use crate::support::{Folder, TestDatabase, fill, node, stop, store, within};
 
 const HOUR: i64 = 3_600_000;
 
@@ -25,7 +25,7 @@ fn limits() -> Limits {
     Limits { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR)) }
 }
 
-fn part(client: &str) -> NewClientSession {
+fn client_session(client: &str) -> NewClientSession {
     NewClientSession {
         client: client.into(),
         limits: Limits::default(),
@@ -62,7 +62,7 @@ fn new_session(user: &str, with: Option<NewCode>) -> StartSession {
         remember_me: false,
         ip_address: "192.0.2.1".into(),
         notes: Notes::new(),
-        client: Some(part("shop")),
+        client: Some(client_session("shop")),
         code: with,
         login: None,
     }
@@ -76,7 +76,7 @@ async fn sign_in(core: &Core, user: &str, with: Option<NewCode>) -> UserSession 
 }
 
 /// Retries an operation until the replicated state has capacity.
-async fn with_room<T>(mut ask: impl AsyncFnMut() -> Result<T, keyraft_core::Error>) -> T {
+async fn when_capacity_allows<T>(mut ask: impl AsyncFnMut() -> Result<T, keyraft_core::Error>) -> T {
     let began = std::time::Instant::now();
     loop {
         match ask().await {
@@ -109,21 +109,21 @@ async fn both(core: &Core) -> (Vec<UserSession>, Vec<UserSession>) {
     let mut memory: Vec<_> =
         view.sessions_of_realm(&lab(), Kind::Online).into_iter().map(Arc::unwrap_or_clone).collect();
     memory.sort_by(|a, b| a.sid.cmp(&b.sid));
-    let rows = Rows::new(core.store.clone());
+    let rows = DatabaseBacking::new(core.store.clone());
     let found =
-        rows.list(Whose::Realm(lab()), Kind::Online, view.now(), (None, 10_000)).await.expect("reads");
+        rows.list(SessionOwner::Realm(lab()), Kind::Online, view.now(), (None, 10_000)).await.expect("reads");
     let mut stored: Vec<_> = found.rows.iter().map(|found| found.row.session().expect("decodes")).collect();
     stored.sort_by(|a, b| a.sid.cmp(&b.sid));
     (memory, stored)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_disks_lost_and_the_sessions_are_back_but_no_code_is() {
+async fn sessions_but_not_codes_survive_the_loss_of_all_disks() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        fill(&store(&place).await).await;
-        let home = folder.join(place.name());
-        let core = node(&place, &home, None).await;
+    for database in TestDatabase::each(&folder) {
+        fill(&store(&database).await).await;
+        let home = folder.join(database.name());
+        let core = node(&database, &home, None).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         let kept = sign_in(&core, "alice", Some(code(1))).await;
         let ended = sign_in(&core, "alice", None).await;
@@ -135,7 +135,7 @@ async fn all_disks_lost_and_the_sessions_are_back_but_no_code_is() {
         stop(core).await;
         std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
 
-        let core = node(&place, &home, None).await;
+        let core = node(&database, &home, None).await;
         let find = async |sid: &str| core.sessions.find(&realm, sid, Kind::Online).await;
         within(Duration::from_secs(5), "the rows are asked", async || {
             find(&kept.sid).await.is_ok_and(|found| found.is_some())
@@ -143,9 +143,13 @@ async fn all_disks_lost_and_the_sessions_are_back_but_no_code_is() {
         .await;
 
         let back = find(&kept.sid).await.expect("reads").expect("is back");
-        assert_eq!((&back.user, back.started), (&kept.user, kept.started), "{}", place.name());
-        assert!(find(&ended.sid).await.expect("reads").is_none(), "{}: signed out", place.name());
-        assert!(find(&fenced.sid).await.expect("reads").is_none(), "{}: signed out by a fence", place.name());
+        assert_eq!((&back.user, back.started), (&kept.user, kept.started), "{}", database.name());
+        assert!(find(&ended.sid).await.expect("reads").is_none(), "{}: signed out", database.name());
+        assert!(
+            find(&fenced.sid).await.expect("reads").is_none(),
+            "{}: signed out by a fence",
+            database.name()
+        );
         assert!(matches!(redeem(&core, &kept.sid, 1).await, Redemption::Unknown), "a used code");
         assert!(core.sessions.view().await.expect("views").epoch_began().is_some());
         // Changes in the new epoch overwrite the old rows.
@@ -160,12 +164,12 @@ async fn all_disks_lost_and_the_sessions_are_back_but_no_code_is() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_stored_end_of_a_session_never_moves_into_the_past() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        let beside = store(&place).await;
+    for database in TestDatabase::each(&folder) {
+        let beside = store(&database).await;
         fill(&beside).await;
         let blog = Client { id: "blog".into(), client_id: "blog".into(), enabled: true, ..Client::default() };
         beside.write(async |tx| clients::insert(&tx, &lab(), &blog).await).await.expect("inserts");
-        let core = node(&place, &folder.join(place.name()), None).await;
+        let core = node(&database, &folder.join(database.name()), None).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         let session = sign_in(&core, "alice", None).await;
         let mut ends = vec![stored_end(&core, &session.sid).await];
@@ -174,7 +178,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
             sid: session.sid.clone(),
             realm: lab(),
             user: "alice".into(),
-            client: part("blog"),
+            client: client_session("blog"),
             code: None,
             login: None,
             notes: Notes::new(),
@@ -194,7 +198,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
         let now = core.sessions.view().await.expect("views").now();
         for (step, end) in ends.iter().enumerate() {
             // A row may lag behind memory by half the idle timeout; the realm's shortest is 0.5 h.
-            assert!(end.0 > now.0, "{}, step {step}: {ends:?} at {now:?}", place.name());
+            assert!(end.0 > now.0, "{}, step {step}: {ends:?} at {now:?}", database.name());
         }
         stop(core).await;
     }
@@ -207,12 +211,12 @@ async fn stored_end(core: &Core, sid: &str) -> UnixMs {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_waits_for_a_database_that_is_away_and_it_has_all_when_it_is_back() {
+async fn sessions_work_during_a_database_outage_and_are_flushed_afterwards() {
     let folder = Folder::new();
-    let Some(place) = Place::server(&folder) else { return };
-    let Place::Server(server) = &place else { return };
-    fill(&store(&place).await).await;
-    let core = node(&place, &folder.join("node"), None).await;
+    let Some(database) = TestDatabase::server(&folder) else { return };
+    let TestDatabase::Server(server) = &database else { return };
+    fill(&store(&database).await).await;
+    let core = node(&database, &folder.join("node"), None).await;
     let early = sign_in(&core, "alice", None).await;
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
 
@@ -241,17 +245,17 @@ async fn nothing_waits_for_a_database_that_is_away_and_it_has_all_when_it_is_bac
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_older_copy_of_the_database_is_noticed_and_written_again() {
+async fn restored_older_database_is_detected_and_rewritten() {
     let folder = Folder::new();
-    let place = Place::File(folder.join("k.db"));
+    let database = TestDatabase::File(folder.join("k.db"));
     let home = folder.join("node");
-    fill(&store(&place).await).await;
-    let core = node(&place, &home, None).await;
+    fill(&store(&database).await).await;
+    let core = node(&database, &home, None).await;
     let old = sign_in(&core, "alice", None).await;
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
     stop(core).await;
     std::fs::copy(folder.join("k.db"), folder.join("backup.db")).expect("is saved");
-    let core = node(&place, &home, None).await;
+    let core = node(&database, &home, None).await;
     let new = sign_in(&core, "bob", None).await;
     core.sessions.end(&old.sid, Kind::Online).await.expect("ends");
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
@@ -261,7 +265,7 @@ async fn an_older_copy_of_the_database_is_noticed_and_written_again() {
         let _ = std::fs::remove_file(folder.join(name));
     }
     std::fs::copy(folder.join("backup.db"), folder.join("k.db")).expect("is put back");
-    let core = node(&place, &home, None).await;
+    let core = node(&database, &home, None).await;
 
     within(Duration::from_secs(15), "the rows are as they were", async || {
         let ended = sessions::find(&core.store, &old.sid, false).await.expect("reads");
@@ -276,11 +280,11 @@ async fn an_older_copy_of_the_database_is_noticed_and_written_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_that_the_database_refuses_holds_up_no_other() {
+async fn row_that_the_database_rejects_blocks_no_other() {
     let folder = Folder::new();
-    let place = Place::File(folder.join("k.db"));
-    fill(&store(&place).await).await;
-    let core = node(&place, &folder.join("node"), None).await;
+    let database = TestDatabase::File(folder.join("k.db"));
+    fill(&store(&database).await).await;
+    let core = node(&database, &folder.join("node"), None).await;
     // No database accepts a NUL. Try it in a session, an ended session and a fence.
     sign_in(&core, "a\0", None).await;
     let ended = sign_in(&core, "b\0", None).await;
@@ -305,18 +309,18 @@ async fn a_row_that_the_database_refuses_holds_up_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_only_the_database_knows_is_not_denied_while_it_is_away() {
+async fn session_only_in_the_database_is_unavailable_not_missing_during_an_outage() {
     let folder = Folder::new();
-    let Some(place) = Place::server(&folder) else { return };
-    let Place::Server(server) = &place else { return };
-    fill(&store(&place).await).await;
+    let Some(database) = TestDatabase::server(&folder) else { return };
+    let TestDatabase::Server(server) = &database else { return };
+    fill(&store(&database).await).await;
     let home = folder.join("node");
-    let core = node(&place, &home, None).await;
+    let core = node(&database, &home, None).await;
     let session = sign_in(&core, "alice", None).await;
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
     stop(core).await;
     std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
-    let core = node(&place, &home, None).await;
+    let core = node(&database, &home, None).await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
 
     server.stop();
@@ -337,17 +341,17 @@ async fn what_only_the_database_knows_is_not_denied_while_it_is_away() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sessions_that_memory_has_no_room_for_wait_in_their_rows_and_no_marker_goes() {
+async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
     const BOUND: u64 = 256 << 10;
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        let beside = store(&place).await;
+    for database in TestDatabase::each(&folder) {
+        let beside = store(&database).await;
         fill(&beside).await;
-        let home = folder.join(place.name());
+        let home = folder.join(database.name());
         let mut settings = keyraft_cluster::Settings::new(home.join("cluster"));
-        settings.backing = Some(Arc::new(Rows::new(beside)));
+        settings.backing = Some(Arc::new(DatabaseBacking::new(beside)));
         settings.max_state_bytes = BOUND;
-        let core = node(&place, &home, Some(Cluster::open(settings).await.expect("opens"))).await;
+        let core = node(&database, &home, Some(Cluster::open(settings).await.expect("opens"))).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         let early = sign_in(&core, "alice", Some(code(1))).await;
         assert!(matches!(redeem(&core, &early.sid, 1).await, Redemption::Redeemed { .. }));
@@ -356,18 +360,18 @@ async fn sessions_that_memory_has_no_room_for_wait_in_their_rows_and_no_marker_g
         let mut sids = vec![early.sid.clone()];
         for number in 0..600 {
             let user = format!("user-{number}");
-            match with_room(async || core.sessions.start(new_session(&user, None)).await).await {
+            match when_capacity_allows(async || core.sessions.start(new_session(&user, None)).await).await {
                 Started::Started { session, .. } => sids.push(session.sid),
                 other => panic!("{other:?}"),
             }
-            assert!(core.cluster.metrics().bytes < BOUND, "{}: no more than may be", place.name());
+            assert!(core.cluster.metrics().bytes < BOUND, "{}: no more than may be", database.name());
         }
 
         let view = core.sessions.view().await.expect("views");
         let evicted: Vec<_> = sids.iter().filter(|sid| view.session(sid, Kind::Online).is_none()).collect();
-        assert!(evicted.contains(&&early.sid), "{}: {} of {}", place.name(), evicted.len(), sids.len());
+        assert!(evicted.contains(&&early.sid), "{}: {} of {}", database.name(), evicted.len(), sids.len());
         let find = async |sid: &String| core.sessions.find(&realm, sid, Kind::Online).await;
-        if let Place::Server(server) = &place {
+        if let TestDatabase::Server(server) = &database {
             server.stop();
             let found = find(&early.sid).await;
             assert!(matches!(found, Err(keyraft_core::Error::Unavailable(_))), "{found:?}");
@@ -375,21 +379,25 @@ async fn sessions_that_memory_has_no_room_for_wait_in_their_rows_and_no_marker_g
             within(Duration::from_secs(10), "it is back", async || find(&early.sid).await.is_ok()).await;
         }
         for sid in &sids {
-            assert!(with_room(async || find(sid).await).await.is_some(), "{}: {sid} is lost", place.name());
+            assert!(
+                when_capacity_allows(async || find(sid).await).await.is_some(),
+                "{}: {sid} is lost",
+                database.name()
+            );
         }
         let again = redeem(&core, &early.sid, 1).await;
-        assert!(matches!(again, Redemption::Reused { .. }), "{}: {again:?}", place.name());
+        assert!(matches!(again, Redemption::Reused { .. }), "{}: {again:?}", database.name());
         stop(core).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn counts_are_right_while_some_sessions_are_in_rows_alone() {
+async fn session_counts_include_sessions_only_in_the_database() {
     let folder = Folder::new();
-    for place in Place::each(&folder) {
-        fill(&store(&place).await).await;
-        let home = folder.join(place.name());
-        let core = node(&place, &home, None).await;
+    for database in TestDatabase::each(&folder) {
+        fill(&store(&database).await).await;
+        let home = folder.join(database.name());
+        let core = node(&database, &home, None).await;
         let mut sids = Vec::new();
         for number in 0..12 {
             sids.push(sign_in(&core, &format!("user-{}", number % 5), None).await.sid);
@@ -400,7 +408,7 @@ async fn counts_are_right_while_some_sessions_are_in_rows_alone() {
         stop(core).await;
         std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
 
-        let core = node(&place, &home, None).await;
+        let core = node(&database, &home, None).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         let shop = "shop".into();
         let count = async || core.sessions.count_of_client(&lab(), &shop, Kind::Online).await;
@@ -419,9 +427,9 @@ async fn counts_are_right_while_some_sessions_are_in_rows_alone() {
         }
         sign_in(&core, "user-0", None).await;
 
-        assert_eq!(count().await.expect("counts"), 10, "{}", place.name());
+        assert_eq!(count().await.expect("counts"), 10, "{}", database.name());
         let stats = core.sessions.client_session_stats(&lab()).await.expect("counts");
-        assert_eq!(stats, [("shop".into(), 10, 0)], "{}", place.name());
+        assert_eq!(stats, [("shop".into(), 10, 0)], "{}", database.name());
         stop(core).await;
     }
 }

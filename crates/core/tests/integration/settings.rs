@@ -6,19 +6,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use keyraft_core::{
-    protection,
+use keyraft_core::realm::{
     required_actions::Action,
     settings::{
         Provider, Settings, client, mappers::MAPPERS, realm, registration_policies::POLICIES,
         required_actions::ACTIONS, validators::VALIDATORS,
     },
     support::Support,
+    token_protection,
 };
 use keyraft_model::Client;
 use serde_json::{Value, json};
 
-use crate::exports::House;
+use crate::exports::Fixture;
 
 const KEYCLOAK_PROVIDERS: &str = include_str!("../../../../tests/fixtures/keycloak-providers.json");
 const KEYCLOAK_SETTINGS: &str = include_str!("../../../../tests/fixtures/keycloak-settings.json");
@@ -26,8 +26,8 @@ const KEYCLOAK_SETTINGS: &str = include_str!("../../../../tests/fixtures/keycloa
 /// Each registry with its name in the fixture and the source that runs it, below `crates/`.
 const PROVIDERS: [(&str, &[Provider], &[&str]); 4] = [
     ("validators", VALIDATORS, &["core/src/user_profile"]),
-    ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/mappers/pairwise.rs"]),
-    ("requiredActions", ACTIONS, &["core/src/required_actions.rs", "login/src"]),
+    ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/admin/mappers/pairwise.rs"]),
+    ("requiredActions", ACTIONS, &["core/src/realm/required_actions.rs", "login/src"]),
     ("clientRegistrationPolicies", POLICIES, &["admin/src/registration"]),
 ];
 const SETTINGS: [(&str, &[Settings]); 3] = [
@@ -79,7 +79,7 @@ fn settings_registries_agree_with_the_code_that_refuses() {
     }
     let all = client::ATTRIBUTES.iter().flat_map(|group| group.names);
     let attributes = all.map(|name| ((*name).to_owned(), "true".to_owned())).collect();
-    for (_, name) in protection::unbuilt(&Client { attributes, ..Client::default() }) {
+    for (_, name) in token_protection::unbuilt(&Client { attributes, ..Client::default() }) {
         let support = Settings::find(client::ATTRIBUTES, name).map(|group| group.support);
         assert_eq!(support, Some(Support::Refuses), "{name}");
     }
@@ -90,7 +90,7 @@ fn settings_registries_agree_with_the_code_that_refuses() {
 fn source(path: &Path) -> String {
     let name = path.to_string_lossy().into_owned();
     let name = name.rsplit("/../").next().unwrap_or_default();
-    let is_registry = name.starts_with("core/src/settings/") && !name.ends_with("aliases.rs");
+    let is_registry = name.starts_with("core/src/realm/settings/") && !name.ends_with("aliases.rs");
     if is_registry || ["tests", "fixture", "import/report"].iter().any(|part| name.contains(part)) {
         return String::new();
     }
@@ -157,7 +157,7 @@ fn remove_ids(value: &mut Value) {
 
 #[tokio::test]
 async fn settings_of_stock_realms_are_not_reported() {
-    let house = House::open().await;
+    let fixture = Fixture::open().await;
     for (name, export) in [
         ("former-master", include_str!("../../../../tests/fixtures/fresh-master-export.json")),
         ("demo", include_str!("../../../../tests/fixtures/fresh-demo-export.json")),
@@ -167,7 +167,7 @@ async fn settings_of_stock_realms_are_not_reported() {
         // The recorded keys and credentials are placeholders too.
         (realm["realm"], realm["users"], realm["components"]) = (json!(name), json!([]), json!({}));
 
-        let report = house.import(realm).await;
+        let report = fixture.import(realm).await;
 
         assert!(report.unbuilt.is_empty() && report.ignored.is_empty() && report.kept.is_empty(), "{report}");
     }
@@ -194,7 +194,7 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
                            "oidc.ciba.grant.enabled": "false"}}]
     });
 
-    let report = House::open().await.import(realm).await;
+    let report = Fixture::open().await.import(realm).await;
 
     let refused = ["client.secret.rotated", "acme-policy", "acme-iban"];
     let ignored = [

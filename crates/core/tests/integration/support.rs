@@ -11,14 +11,14 @@ use std::{
 use keyraft_cluster::Cluster;
 use keyraft_core::{
     Core, RealmView,
-    actor::{Actor, Principal},
-    changes,
-    copies::Copies,
-    database_backing::Rows,
-    jobs,
-    loops::Pulse,
-    outbound::Outbound,
-    seal::{self, Opened},
+    admin::actor::{Actor, Principal},
+    services::{jobs, outbound::Outbound, supervised_tasks::TaskHeartbeat},
+    storage::{
+        changes,
+        database_backing::DatabaseBacking,
+        disk_cache::DiskCache,
+        seal::{self, Opened},
+    },
 };
 use keyraft_crypto::{password::Hasher, seal::MasterKeys};
 use keyraft_model::{Client, Realm, Role, User};
@@ -46,25 +46,25 @@ impl Drop for Folder {
 }
 
 /// A test's database.
-pub(crate) enum Place {
+pub(crate) enum TestDatabase {
     File(PathBuf),
     Server(Postgres),
 }
 
-impl Place {
+impl TestDatabase {
     /// Returns a SQLite file, and a PostgreSQL server if it is installed.
     pub(crate) fn each(folder: &Folder) -> Vec<Self> {
-        let mut places = vec![Self::File(folder.join("k.db"))];
+        let mut databases = vec![Self::File(folder.join("k.db"))];
         match Postgres::start(folder.join("pg")) {
-            Some(server) => places.push(Self::Server(server)),
+            Some(server) => databases.push(Self::Server(server)),
             None => eprintln!("skipped on PostgreSQL: its programs are not installed"),
         }
-        places
+        databases
     }
 
     /// Returns a PostgreSQL server if it is installed.
     pub(crate) fn server(folder: &Folder) -> Option<Self> {
-        Self::each(folder).into_iter().find(|place| matches!(place, Self::Server(_)))
+        Self::each(folder).into_iter().find(|database| matches!(database, Self::Server(_)))
     }
 
     pub(crate) fn name(&self) -> &'static str {
@@ -91,30 +91,38 @@ pub(crate) fn masters() -> MasterKeys {
 }
 
 /// Opens a separate database handle, like that of a CLI command beside the server.
-pub(crate) async fn store(place: &Place) -> Db {
-    seal::open_store(&place.settings(), &masters(), "beside").await.expect("opens").0
+pub(crate) async fn store(database: &TestDatabase) -> Db {
+    seal::open_store(&database.settings(), &masters(), "beside").await.expect("opens").0
 }
 
 /// Opens a node's replicated maps in a folder, backed by that store.
 pub(crate) async fn cluster(folder: &Path, store: &Db) -> Cluster {
     let mut settings = keyraft_cluster::Settings::new(folder);
-    settings.backing = Some(Arc::new(Rows::new(store.clone())));
+    settings.backing = Some(Arc::new(DatabaseBacking::new(store.clone())));
     Cluster::open(settings).await.expect("opens")
 }
 
 /// Opens a node with its disk cache in `folder`, even if the database is unavailable.
-pub(crate) async fn node(place: &Place, folder: &Path, shared: Option<Cluster>) -> Core {
+pub(crate) async fn node(database: &TestDatabase, folder: &Path, shared: Option<Cluster>) -> Core {
     let kept = folder.join("data.keys");
-    let opened = seal::open_store_or_kept(&place.settings(), &masters(), "node", &kept).await.expect("opens");
-    let Opened { store, keys, is_away } = opened;
+    let opened =
+        seal::open_store_or_saved_keys(&database.settings(), &masters(), "node", &kept).await.expect("opens");
+    let Opened { store, keys, is_unavailable } = opened;
     let cluster = match shared {
         Some(cluster) => cluster,
         None => cluster(&folder.join("cluster"), &store).await,
     };
-    let copies = Copies::open(&folder.join("copies"), &keys);
+    let disk_cache = DiskCache::open(&folder.join("copies"), &keys);
     let hasher = Hasher::with_threads(1).expect("starts");
-    let core = Core::with_copies(store, cluster, hasher, keys, Outbound::new(true).expect("is made"), copies);
-    if is_away {
+    let core = Core::with_disk_cache(
+        store,
+        cluster,
+        hasher,
+        keys,
+        Outbound::new(true).expect("is made"),
+        disk_cache,
+    );
+    if is_unavailable {
         let store = core.store.clone();
         tokio::spawn(async move {
             while seal::catch_up(&store, "node").await.is_err() {
@@ -122,8 +130,8 @@ pub(crate) async fn node(place: &Place, folder: &Path, shared: Option<Cluster>) 
             }
         });
     }
-    tokio::spawn(changes::follow(core.clone(), Pulse::new("changes")));
-    tokio::spawn(jobs::run(core.clone(), jobs::own(), Pulse::new("jobs")));
+    tokio::spawn(changes::follow(core.clone(), TaskHeartbeat::new("changes")));
+    tokio::spawn(jobs::run(core.clone(), jobs::own(), TaskHeartbeat::new("jobs")));
     core
 }
 
@@ -137,7 +145,7 @@ pub(crate) async fn stop(core: Core) {
 pub(crate) async fn fill(store: &Db) {
     let realm = Realm {
         id: "lab".into(),
-        realm: "lab".into(),
+        name: "lab".into(),
         enabled: true,
         sso_session_idle_timeout: 1_800,
         sso_session_max_lifespan: 36_000,
@@ -171,7 +179,7 @@ pub(crate) async fn audited_administrator(core: &Core) -> Actor {
     let user = User { id: "admin".into(), username: "admin".into(), enabled: true, ..User::default() };
     let written = core.store.write(async |tx| {
         let mut found = realms::find(&tx, id).await?.expect("exists");
-        found.value.rest.insert("adminEventsEnabled".into(), true.into());
+        found.value.extra.insert("adminEventsEnabled".into(), true.into());
         realms::update(&tx, &found.value, found.ver).await?;
         clients::insert(&tx, id, &client).await?;
         users::insert(&tx, id, &user, true).await?;
@@ -192,9 +200,13 @@ pub(crate) async fn audited_administrator(core: &Core) -> Actor {
 }
 
 /// Waits up to `limit` for a condition, and returns the time that it took.
-pub(crate) async fn within(limit: Duration, what: &str, mut is_so: impl AsyncFnMut() -> bool) -> Duration {
+pub(crate) async fn within(
+    limit: Duration,
+    what: &str,
+    mut condition: impl AsyncFnMut() -> bool,
+) -> Duration {
     let began = Instant::now();
-    while !is_so().await {
+    while !condition().await {
         assert!(began.elapsed() < limit, "not within {limit:?}: {what}");
         tokio::time::sleep(Duration::from_millis(25)).await;
     }
@@ -205,7 +217,7 @@ pub(crate) async fn within(limit: Duration, what: &str, mut is_so: impl AsyncFnM
 pub(crate) struct Postgres {
     folder: PathBuf,
     programs: PathBuf,
-    as_whom: Vec<&'static str>,
+    run_as: Vec<&'static str>,
 }
 
 impl Postgres {
@@ -214,7 +226,7 @@ impl Postgres {
         std::fs::create_dir_all(&folder).expect("is made");
         let is_root =
             std::fs::metadata("/proc/self").is_ok_and(|me| std::os::unix::fs::MetadataExt::uid(&me) == 0);
-        let as_whom = if is_root {
+        let run_as = if is_root {
             let parents = folder.parent().expect("is in a folder").display().to_string();
             let open = Command::new("chmod").args(["755", &parents]).status();
             assert!(open.is_ok_and(|status| status.success()));
@@ -224,7 +236,7 @@ impl Postgres {
         } else {
             vec!["env"]
         };
-        let server = Self { folder, programs, as_whom };
+        let server = Self { folder, programs, run_as };
         let data = server.data();
         server
             .run("initdb", &["-D", &data, "-U", "keyraft", "-A", "trust", "-E", "UTF8", "--locale=C", "-N"]);
@@ -253,7 +265,7 @@ impl Postgres {
     }
 
     fn run(&self, program: &str, arguments: &[&str]) {
-        let [first, rest @ ..] = &self.as_whom[..] else { panic!("somebody runs it") };
+        let [first, rest @ ..] = &self.run_as[..] else { panic!("somebody runs it") };
         let status = Command::new(first)
             .args(rest)
             .arg(self.programs.join(program))
@@ -270,7 +282,7 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        let [first, rest @ ..] = &self.as_whom[..] else { return };
+        let [first, rest @ ..] = &self.run_as[..] else { return };
         let _ = Command::new(first)
             .args(rest)
             .arg(self.programs.join("pg_ctl"))

@@ -40,8 +40,8 @@ impl<'a> HeaderFields<'a> {
 /// # Errors
 /// `ClaimsNotSerialisable`; `SigningFailed`.
 pub fn sign(key: &SigningKey, header: HeaderFields<'_>, claims: &impl Serialize) -> Result<String, Error> {
-    let members = Members { alg: key.algorithm(), kid: header.kid.unwrap_or(key.kid()), header };
-    let mut json = Vec::with_capacity(USUAL_BYTES);
+    let members = SignedHeader { alg: key.algorithm(), kid: header.kid.unwrap_or(key.kid()), header };
+    let mut json = Vec::with_capacity(TYPICAL_BYTES);
     serde_json::to_writer(&mut json, &members).map_err(Error::ClaimsNotSerialisable)?;
     let end = json.len();
     serde_json::to_writer(&mut json, claims).map_err(Error::ClaimsNotSerialisable)?;
@@ -56,19 +56,19 @@ pub fn sign(key: &SigningKey, header: HeaderFields<'_>, claims: &impl Serialize)
 }
 
 /// A buffer size that fits the header and the claims of most tokens.
-const USUAL_BYTES: usize = 2_048;
+const TYPICAL_BYTES: usize = 2_048;
 
 /// The encoded length of a 4096-bit RSA signature, plus the separators.
 const MAX_SIGNATURE_CHARS: usize = 700;
 
 /// The header that is signed.
-struct Members<'a> {
+struct SignedHeader<'a> {
     alg: Algorithm,
     kid: &'a str,
     header: HeaderFields<'a>,
 }
 
-impl Serialize for Members<'_> {
+impl Serialize for SignedHeader<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("alg", self.alg.as_str())?;

@@ -54,7 +54,7 @@ fn every_algorithm_verifies_and_rejects_a_changed_payload() {
 }
 
 #[test]
-fn a_signed_token_verifies_and_gives_its_claims() {
+fn signed_token_verifies_and_returns_its_claims() {
     let key = key();
     let extra = [("x", json!(1))];
     let token =
@@ -71,7 +71,7 @@ fn a_signed_token_verifies_and_gives_its_claims() {
 }
 
 #[test]
-fn the_header_never_chooses_the_algorithm() {
+fn header_cannot_choose_the_algorithm() {
     let (ec, hmac) = (key(), hmac_key(Algorithm::HS256));
     let keys = [ec.verifying_key(), hmac.verifying_key()];
     let by_hmac = sign(&hmac, HeaderFields::default(), &json!({})).unwrap();
@@ -85,7 +85,7 @@ fn the_header_never_chooses_the_algorithm() {
 }
 
 #[test]
-fn a_public_key_is_no_shared_secret() {
+fn public_key_is_not_accepted_as_hmac_secret() {
     let rsa = KeyMaterial::generate_rsa(crate::keys::RsaBits::B2048, "demo", 0).unwrap();
     let public = rsa.signing_key(Algorithm::RS256).unwrap().verifying_key().clone();
     let spki = public.public_key().unwrap().to_spki();
@@ -98,7 +98,7 @@ fn a_public_key_is_no_shared_secret() {
 }
 
 #[test]
-fn a_jwk_bound_to_one_algorithm_verifies_no_other() {
+fn jwk_with_alg_verifies_only_that_algorithm() {
     let rsa = KeyMaterial::generate_rsa(crate::keys::RsaBits::B2048, "demo", 0).unwrap();
     let (rs, ps) = (rsa.signing_key(Algorithm::RS256).unwrap(), rsa.signing_key(Algorithm::PS256).unwrap());
     let token = sign(&ps, HeaderFields::default(), &json!({})).unwrap();
@@ -111,7 +111,7 @@ fn a_jwk_bound_to_one_algorithm_verifies_no_other() {
 }
 
 #[test]
-fn a_changed_token_is_refused() {
+fn modified_token_is_rejected() {
     let key = key();
     let token = sign(&key, HeaderFields::typ("JWT"), &json!({"sub": "alice"})).unwrap();
     let (signed, signature) = token.rsplit_once('.').unwrap();
@@ -124,7 +124,7 @@ fn a_changed_token_is_refused() {
 }
 
 #[test]
-fn a_token_does_not_bring_its_own_key() {
+fn key_embedded_in_the_header_is_ignored() {
     let (ours, theirs) = (key(), key());
     let jwk = serde_json::to_string(&theirs.jwk().unwrap()).unwrap();
     let header = format!(r#"{{"alg":"ES256","jwk":{jwk},"jku":"https://mallory.example/jwks"}}"#);
@@ -135,7 +135,7 @@ fn a_token_does_not_bring_its_own_key() {
 }
 
 #[test]
-fn critical_extensions_and_duplicate_members_are_refused() {
+fn critical_extensions_and_duplicate_fields_are_rejected() {
     let key = key();
     for header in
         [r#"{"alg":"ES256","crit":["exp"]}"#, r#"{"alg":"ES256","crit":[]}"#, r#"{"alg":"ES256","b64":true}"#]
@@ -162,7 +162,7 @@ fn critical_extensions_and_duplicate_members_are_refused() {
 }
 
 #[test]
-fn malformed_and_oversized_tokens_are_refused() {
+fn malformed_and_oversized_tokens_are_rejected() {
     let key = key();
     let good = raw(&key, r#"{"alg":"ES256"}"#, "{}");
     for bad in
@@ -175,7 +175,7 @@ fn malformed_and_oversized_tokens_are_refused() {
 }
 
 #[test]
-fn the_kid_narrows_the_candidates() {
+fn kid_narrows_the_candidate_keys() {
     let (first, second) = (key(), key());
     let keys = [first.verifying_key(), second.verifying_key()];
     let named = |kid| sign(&second, HeaderFields { kid, ..HeaderFields::default() }, &json!({})).unwrap();
@@ -187,7 +187,7 @@ fn the_kid_narrows_the_candidates() {
 }
 
 #[test]
-fn a_jwk_set_gives_the_keys_it_can_and_skips_the_rest() {
+fn jwk_set_parsing_skips_unusable_keys() {
     let key = key();
     let set = json!({"keys": [
         key.jwk().unwrap(),
@@ -216,7 +216,7 @@ fn half_hashes_match_openid_connect_core_appendix_a() {
 }
 
 #[test]
-fn the_hs256_token_of_rfc_7515_appendix_a_1_verifies() {
+fn hs256_verifies_rfc_7515_appendix_a_1() {
     let token = "eyJ0eXAiOiJKV1QiLA0KICJhbGciOiJIUzI1NiJ9.eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNvbS9pc19yb290Ijp0cnVlfQ.dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk";
     let secret = encoding::from_base64url(
         "AyM1SysPpbyDfgZld3umj1qzKObwVMkoqQ-EstJQLr_T-1qS0gZH75aKtMN3Yj0iPS4hcgUuTwjAzZr1Z9CAow",

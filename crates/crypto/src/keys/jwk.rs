@@ -22,12 +22,12 @@ pub struct Jwk {
     #[serde(rename = "x5t#S256", skip_serializing_if = "Option::is_none")]
     pub x5t_s256: Option<String>,
     #[serde(flatten)]
-    numbers: Numbers,
+    numbers: KeyParameters,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-enum Numbers {
+enum KeyParameters {
     Rsa { n: String, e: String },
     Ec { crv: &'static str, x: String, y: String },
     Okp { crv: &'static str, x: String },
@@ -44,13 +44,15 @@ impl Jwk {
     ) -> Self {
         let (kty, numbers) = match key {
             PublicKey::Rsa { n, e } => {
-                ("RSA", Numbers::Rsa { n: encoding::base64url(n), e: encoding::base64url(e) })
+                ("RSA", KeyParameters::Rsa { n: encoding::base64url(n), e: encoding::base64url(e) })
             }
             PublicKey::Ec { curve, x, y } => {
                 let (x, y) = (encoding::base64url(x), encoding::base64url(y));
-                ("EC", Numbers::Ec { crv: curve.as_str(), x, y })
+                ("EC", KeyParameters::Ec { crv: curve.as_str(), x, y })
             }
-            PublicKey::Ed25519 { x } => ("OKP", Numbers::Okp { crv: "Ed25519", x: encoding::base64url(x) }),
+            PublicKey::Ed25519 { x } => {
+                ("OKP", KeyParameters::Okp { crv: "Ed25519", x: encoding::base64url(x) })
+            }
         };
         Self {
             kid: kid.to_owned(),

@@ -164,7 +164,7 @@ impl KeyMaterial {
         let pkcs1 = Zeroizing::new(der::inside_pkcs8(der).unwrap_or(der).to_vec());
         let pair = rsa_pair(&pkcs1)?;
         let public = PublicKey::from_pkcs1(pair.public_key().as_ref())?;
-        if !public.has_sound_size() {
+        if !public.has_acceptable_size() {
             return Err(Error::KeyUnusable("an RSA key has 2048 to 8192 bits"));
         }
         let kid = kid.unwrap_or_else(|| public.keycloak_kid());
@@ -200,7 +200,7 @@ impl KeyMaterial {
 
     /// Returns the certificate's expiry time in Unix seconds; `None` without a valid certificate.
     pub fn certificate_end(&self) -> Option<i64> {
-        der::end_of_certificate(self.certificate.as_deref()?).ok()
+        der::certificate_not_after(self.certificate.as_deref()?).ok()
     }
 
     /// Returns the public key; `None` for a secret.

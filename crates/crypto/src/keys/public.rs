@@ -78,7 +78,10 @@ impl PublicKey {
             text(name).and_then(encoding::from_base64url).ok_or(Error::KeyUnusable("JWK lacks a number"))
         };
         match (text("kty"), text("crv")) {
-            (Some("RSA"), _) => Ok(Self::Rsa { n: bare(&number("n")?), e: bare(&number("e")?) }),
+            (Some("RSA"), _) => Ok(Self::Rsa {
+                n: without_leading_zeros(&number("n")?),
+                e: without_leading_zeros(&number("e")?),
+            }),
             (Some("EC"), Some(curve)) => {
                 let curve: Curve = curve.parse()?;
                 let (x, y) = (number("x")?, number("y")?);
@@ -95,7 +98,7 @@ impl PublicKey {
     /// Reads a PKCS#1 `RSAPublicKey`.
     pub(crate) fn from_pkcs1(pkcs1: &[u8]) -> Result<Self, Error> {
         let (_, key) = RSAPublicKey::from_der(pkcs1).map_err(|_| der::BROKEN)?;
-        Ok(Self::Rsa { n: bare(key.modulus), e: bare(key.exponent) })
+        Ok(Self::Rsa { n: without_leading_zeros(key.modulus), e: without_leading_zeros(key.exponent) })
     }
 
     /// Reads an uncompressed SEC 1 point.
@@ -118,7 +121,7 @@ impl PublicKey {
     ///
     /// The library checks neither when parsing. A short key allows forgery, and an external key with a huge modulus or
     /// exponent makes every verification slow.
-    pub(super) fn has_sound_size(&self) -> bool {
+    pub(super) fn has_acceptable_size(&self) -> bool {
         match self {
             Self::Rsa { n, e } => {
                 let bits = n.first().map_or(0, |top| n.len() * 8 - top.leading_zeros() as usize);
@@ -171,6 +174,6 @@ impl PublicKey {
 }
 
 /// Strips leading zeros from big-endian bytes.
-fn bare(number: &[u8]) -> Vec<u8> {
+fn without_leading_zeros(number: &[u8]) -> Vec<u8> {
     number.iter().copied().skip_while(|byte| *byte == 0).collect()
 }

@@ -21,7 +21,7 @@ fn exported(key: &KeyMaterial) -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn keycloaks_components_give_its_kids_and_its_jwks_to_the_letter() {
+fn keycloak_components_yield_identical_kids_and_jwks() {
     for entry in keycloak()["keys"].as_array().unwrap() {
         let key = material(entry);
 
@@ -40,7 +40,7 @@ fn keycloaks_components_give_its_kids_and_its_jwks_to_the_letter() {
 }
 
 #[test]
-fn tokens_of_keycloak_verify_with_its_keys_private_and_public() {
+fn keycloak_tokens_verify_with_private_and_public_keys() {
     let keycloak = keycloak();
     for (alg, token) in object(&keycloak["tokens"]) {
         let (algorithm, token) = (alg.parse::<Algorithm>().unwrap(), token.as_str().unwrap());
@@ -57,7 +57,7 @@ fn tokens_of_keycloak_verify_with_its_keys_private_and_public() {
 }
 
 #[test]
-fn components_are_written_as_they_were_read() {
+fn components_round_trip() {
     for entry in keycloak()["keys"].as_array().unwrap() {
         let written = exported(&material(entry));
 
@@ -70,7 +70,7 @@ fn components_are_written_as_they_were_read() {
 }
 
 #[test]
-fn generated_keys_sign_and_survive_their_component() {
+fn generated_keys_sign_and_round_trip_through_components() {
     let ec = |curve: Curve| (KeyMaterial::generate_ec(curve).unwrap(), curve.algorithm());
     let rsa = KeyMaterial::generate_rsa(RsaBits::B2048, "demo", 1_800_000_000).unwrap();
     let secret = KeyMaterial::generate_secret(128);
@@ -104,7 +104,7 @@ fn generated_keys_sign_and_survive_their_component() {
 }
 
 #[test]
-fn a_certificate_names_the_realm_and_holds_the_key() {
+fn certificate_contains_the_realm_name_and_the_key() {
     let key = KeyMaterial::generate_rsa(RsaBits::B2048, "demo", 1_800_000_000).unwrap();
     let certificate = key.certificate().unwrap();
 
@@ -116,7 +116,7 @@ fn a_certificate_names_the_realm_and_holds_the_key() {
 }
 
 #[test]
-fn private_keys_come_as_pkcs8_and_pem_too() {
+fn private_keys_are_accepted_as_pkcs8_and_pem() {
     let keycloak = keycloak();
     let rsa = keycloak["keys"].as_array().unwrap().iter().find(|e| e["jwk"]["alg"] == "RS256").unwrap();
     let pkcs1 = rsa["config"]["privateKey"].as_str().unwrap();
@@ -138,7 +138,7 @@ fn private_keys_come_as_pkcs8_and_pem_too() {
 }
 
 #[test]
-fn an_empty_component_holds_no_key_and_a_broken_one_is_an_error() {
+fn empty_component_has_no_key_and_malformed_component_fails() {
     assert!(KeyMaterial::from_component(|_| None).unwrap().is_none());
     for name in ["privateKey", "ecdsaPrivateKey", "eddsaPrivateKey", "secret"] {
         let read = KeyMaterial::from_component(|wanted| (wanted == name).then_some("**********"));
@@ -147,7 +147,7 @@ fn an_empty_component_holds_no_key_and_a_broken_one_is_an_error() {
 }
 
 #[test]
-fn a_key_refuses_algorithms_of_other_kinds() {
+fn key_rejects_algorithms_of_other_key_types() {
     let (ec, ed) = (KeyMaterial::generate_ec(Curve::P256).unwrap(), KeyMaterial::generate_ed25519().unwrap());
     let secret = KeyMaterial::generate_secret(64);
 
@@ -160,7 +160,7 @@ fn a_key_refuses_algorithms_of_other_kinds() {
 }
 
 #[test]
-fn public_jwks_from_outside_are_checked() {
+fn external_jwks_are_validated() {
     let good = json!({"kty": "EC", "crv": "P-256",
         "x": "MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4", "y": "4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM"});
     let with = |name: &str, value: Value| {
@@ -183,7 +183,7 @@ fn public_jwks_from_outside_are_checked() {
 }
 
 #[test]
-fn the_thumbprint_matches_rfc_7638_section_3_1() {
+fn thumbprint_matches_rfc_7638_section_3_1() {
     let jwk = json!({"kty": "RSA", "e": "AQAB", "n": "0vx7agoebGcQSuuPiLJXZptN9nndrQmbXEps2aiAFbWhM78LhWx4cbbfAAtVT86zwu1RK7aPFFxuhDR1L6tSoc_BJECPebWKRXjBZCiFV4n3oknjhMstn64tZ_2W-5JsGY4Hc5n9yBXArwl93lqt7_RN5w6Cf0h4QyQ5v-65YGjQR0_FDW2QvzqY368QQMicAtaSqzs8KJZgnYb9c7d0zgdAZHzu6qMQvRL5hajrn1n91CbOpbISD08qNLyrdkt-bFTWhAI4vMQFh6WeZu0fM4lFd2NcRwr3XPksINHaQ-G_xBniIqbw0Ls1jF44-csFCur-kEgU8awapJzKnqDKgw"});
 
     let key = PublicKey::from_jwk(object(&jwk)).unwrap();
@@ -192,7 +192,7 @@ fn the_thumbprint_matches_rfc_7638_section_3_1() {
 }
 
 #[test]
-fn algorithm_names_go_there_and_back_and_none_is_none() {
+fn algorithm_names_round_trip_and_none_is_rejected() {
     for algorithm in Algorithm::ALL {
         assert_eq!(algorithm.to_string().parse::<Algorithm>().unwrap(), algorithm);
         assert_eq!(serde_json::to_string(&algorithm).unwrap(), format!("\"{algorithm}\""));
@@ -203,7 +203,7 @@ fn algorithm_names_go_there_and_back_and_none_is_none() {
 }
 
 #[test]
-fn private_parts_never_print() {
+fn debug_output_omits_private_keys() {
     let key = KeyMaterial::generate_secret(32);
     let shown = format!("{key:?} {:?}", key.signing_key(Algorithm::HS256).unwrap());
 

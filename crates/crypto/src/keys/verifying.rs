@@ -159,14 +159,14 @@ impl VerifyingKey {
 
 impl Parsed {
     fn get(&self, key: &PublicKey, algorithm: Algorithm) -> Option<&ParsedPublicKey> {
-        let place = Algorithm::ASYMMETRIC.iter().position(|known| *known == algorithm)?;
-        self.0[place].get_or_init(|| parse(key, algorithm)).as_ref()
+        let index = Algorithm::ASYMMETRIC.iter().position(|known| *known == algorithm)?;
+        self.0[index].get_or_init(|| parse(key, algorithm)).as_ref()
     }
 }
 
 fn parse(key: &PublicKey, algorithm: Algorithm) -> Option<ParsedPublicKey> {
     match key {
-        PublicKey::Rsa { .. } if key.has_sound_size() => {
+        PublicKey::Rsa { .. } if key.has_acceptable_size() => {
             ParsedPublicKey::new(algorithm.rsa_parameters()?, key.raw()).ok()
         }
         PublicKey::Ec { curve, .. } if algorithm.curve() == Some(*curve) => {

@@ -19,7 +19,7 @@ const WHITENER: &[u8] = b"Mighty Aphrodite";
 /// The key protector, 1.3.6.1.4.1.42.2.17.1.1, with its `NULL`.
 const PROTECTOR: &[u8] = &[0x06, 10, 0x2b, 6, 1, 4, 1, 0x2a, 2, 0x11, 1, 1, 0x05, 0];
 
-pub(super) fn written(store: &Keystore<'_>) -> Vec<u8> {
+pub(super) fn encode(store: &Keystore<'_>) -> Vec<u8> {
     let count = store.trusted.len() + usize::from(store.own.is_some());
     let mut out = MAGIC.to_vec();
     out.extend(VERSION.to_be_bytes());

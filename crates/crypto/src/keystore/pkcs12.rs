@@ -39,7 +39,7 @@ const HMAC_SHA256: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 2, 9];
 const AES_256_CBC: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 1, 0x2a];
 const SHA256: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 1];
 
-pub(super) fn written(store: &Keystore<'_>) -> Result<Vec<u8>, Error> {
+pub(super) fn encode(store: &Keystore<'_>) -> Result<Vec<u8>, Error> {
     let mut bags = Vec::new();
     if let Some(own) = &store.own {
         let is_its = attribute(LOCAL_KEY_ID, &element(OCTET_STRING, &[b"1"]));

@@ -19,7 +19,7 @@ fn file(name: &str, bytes: &[u8]) -> String {
 }
 
 #[test]
-fn other_programs_read_what_is_written() {
+fn keystores_are_readable_by_openssl_and_keytool() {
     let made = KeyMaterial::generate_rsa(RsaBits::B2048, "shop", 1_800_000_000).expect("makes");
     let (pkcs1, certificate) = (made.private_der().expect("a key"), made.certificate().expect("one"));
     let (key_password, password) = (Secret::new("key password"), Secret::new("store password"));
@@ -50,8 +50,8 @@ fn other_programs_read_what_is_written() {
     }
     // A key can be read only with its own password.
     let request = |password| {
-        let asked = ["-certreq", "-alias", "shop", "-keystore", &jks, "-storetype", "JKS", "-storepass"];
-        run("keytool", &[&asked[..], &["store password", "-keypass", password]].concat())
+        let arguments = ["-certreq", "-alias", "shop", "-keystore", &jks, "-storetype", "JKS", "-storepass"];
+        run("keytool", &[&arguments[..], &["store password", "-keypass", password]].concat())
     };
     if let Some(said) = request("key password") {
         assert!(said.contains("BEGIN NEW CERTIFICATE REQUEST"), "{said}");
@@ -63,7 +63,7 @@ fn other_programs_read_what_is_written() {
 }
 
 #[test]
-fn a_keystore_shows_no_key() {
+fn keystore_does_not_expose_the_key() {
     let password = Secret::new("store password");
     let own = OwnKey { alias: "shop", pkcs1: b"secret", certificate: b"", password: &password };
 

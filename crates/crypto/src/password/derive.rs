@@ -12,7 +12,7 @@ use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Dige
 use crate::Error;
 
 /// Memory above this many KiB is freed after use.
-const KEPT_KIB: usize = 64 * 1024;
+const RETAINED_KIB: usize = 64 * 1024;
 
 /// Argon2's working memory, reused between the hashes of one thread. Fresh pages would make a hash a fifth slower.
 ///
@@ -30,13 +30,13 @@ impl Memory {
 
     /// Overwrites the data of the last password, and frees memory above the retained size.
     pub fn wipe(&mut self) {
-        self.0.truncate(KEPT_KIB);
-        self.0.shrink_to(KEPT_KIB);
+        self.0.truncate(RETAINED_KIB);
+        self.0.shrink_to(RETAINED_KIB);
         self.0.fill(Block::default());
     }
 
     /// Frees the memory, which must have been wiped.
-    pub fn give_back(&mut self) {
+    pub fn release(&mut self) {
         self.0 = Vec::new();
     }
 }
@@ -53,7 +53,7 @@ pub(super) fn derive(
     memory: &mut Memory,
 ) -> Result<(), Error> {
     match *parameters {
-        HashParameters::Argon2 { .. } if usual_argon2(parameters, password, salt, value) => {}
+        HashParameters::Argon2 { .. } if argon2_with_libsodium(parameters, password, salt, value) => {}
         HashParameters::Argon2 {
             variant, version, memory_kib, iterations, parallelism, hash_length, ..
         } => {
@@ -76,7 +76,12 @@ pub(super) fn derive(
 
 /// Computes Keycloak's default (Argon2id 1.3, one lane, 16-byte salt) with libsodium, which takes two thirds of the
 /// time. Returns `false` for other parameters or if allocation fails.
-fn usual_argon2(parameters: &HashParameters, password: &[u8], salt: &[u8], value: &mut [u8]) -> bool {
+fn argon2_with_libsodium(
+    parameters: &HashParameters,
+    password: &[u8],
+    salt: &[u8],
+    value: &mut [u8],
+) -> bool {
     let HashParameters::Argon2 {
         variant: Argon2Variant::Id,
         version: Argon2Version::V13,
@@ -126,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_implementations_of_argon2_come_to_the_same() {
+    fn both_argon2_implementations_agree() {
         let passwords = ["", "x", "pässwörd-漢字-😀", &"long".repeat(300)];
         let costs = [(8, 1), (9, 2), (31, 3), (256, 1), (7_168, 5)];
         for (salt, (password, (memory_kib, iterations))) in
@@ -144,15 +149,15 @@ mod tests {
                 };
                 let (mut fast, mut slow) = (vec![0; hash_length], vec![0; hash_length]);
 
-                assert!(usual_argon2(&of(Argon2Variant::Id), password, &[salt; 16], &mut fast));
+                assert!(argon2_with_libsodium(&of(Argon2Variant::Id), password, &[salt; 16], &mut fast));
                 let params = Params::new(memory_kib, iterations, 1, Some(hash_length)).unwrap();
                 Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
                     .hash_password_into(password, &[salt; 16], &mut slow)
                     .unwrap();
 
                 assert_eq!(fast, slow, "{memory_kib} KiB, {iterations} passes, {hash_length} bytes");
-                assert!(!usual_argon2(&of(Argon2Variant::I), password, &[salt; 16], &mut fast));
-                assert!(!usual_argon2(&of(Argon2Variant::Id), password, &[salt; 8], &mut fast));
+                assert!(!argon2_with_libsodium(&of(Argon2Variant::I), password, &[salt; 16], &mut fast));
+                assert!(!argon2_with_libsodium(&of(Argon2Variant::Id), password, &[salt; 8], &mut fast));
             }
         }
     }

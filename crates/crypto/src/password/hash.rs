@@ -99,7 +99,8 @@ impl Hash {
     /// # Panics
     /// Never: plain fields always serialize.
     pub fn credential_data(&self) -> String {
-        serde_json::to_string(&CredentialData::of(&self.parameters)).expect("plain fields always serialize")
+        serde_json::to_string(&CredentialData::from_parameters(&self.parameters))
+            .expect("plain fields always serialize")
     }
 
     /// Returns Keycloak's `secretData`.
@@ -156,7 +157,7 @@ impl Hash {
 }
 
 impl CredentialData {
-    fn of(parameters: &HashParameters) -> Self {
+    fn from_parameters(parameters: &HashParameters) -> Self {
         let additional_parameters = match *parameters {
             HashParameters::Argon2 { variant, version, memory_kib, parallelism, hash_length, .. } => {
                 let variant = match variant {

@@ -22,14 +22,14 @@ use crate::secret::Secret;
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// An idle time and the action to take after it.
-type Chore = (Duration, fn(&mut Memory));
+type IdleAction = (Duration, fn(&mut Memory));
 
 /// The actions that a thread applies to its memory after being idle.
 ///
 /// Data derived from a password may remain briefly: on a busy node the next hash overwrites it first, and wiping
 /// between hashes would be wasted work. Later the memory is freed, which makes the next hash a fifth slower.
-const CHORES: [Chore; 2] =
-    [(Duration::from_millis(100), Memory::wipe), (Duration::from_secs(10), Memory::give_back)];
+const IDLE_ACTIONS: [IdleAction; 2] =
+    [(Duration::from_millis(100), Memory::wipe), (Duration::from_secs(10), Memory::release)];
 
 /// Hashes passwords on dedicated threads, one per available core. Clones share the threads, which stop when the last
 /// clone is dropped.
@@ -55,7 +55,7 @@ struct State {
     queue: Queue<Job>,
     costly: Queue<Job>,
     /// The number of threads that are running a job from `costly`.
-    at_costly: u32,
+    running_costly: u32,
     costs: Costs,
     stopped: bool,
 }
@@ -140,7 +140,7 @@ impl State {
         Self {
             queue: Queue::new(MAX_WAIT * threads),
             costly: Queue::new(MAX_WAIT * (threads - 1)),
-            at_costly: 0,
+            running_costly: 0,
             costs: Costs::default(),
             stopped: false,
         }
@@ -149,12 +149,12 @@ impl State {
     /// Takes the next job. Neither queue starves: costly jobs get one thread, and more only while nothing else is
     /// queued.
     fn pop(&mut self, threads: u32) -> Option<Job> {
-        let is_their_turn = self.at_costly == 0 || self.queue.waiting().is_zero();
+        let is_their_turn = self.running_costly == 0 || self.queue.waiting().is_zero();
         if is_their_turn
-            && self.at_costly + 1 < threads
+            && self.running_costly + 1 < threads
             && let Some(job) = self.costly.pop()
         {
-            self.at_costly += 1;
+            self.running_costly += 1;
             return Some(job);
         }
         self.queue.pop()
@@ -163,7 +163,7 @@ impl State {
 
 impl Shared {
     /// Whether a job goes to the costly queue. A single thread cannot be kept free, so then all jobs share one queue.
-    fn waits_apart(&self, job: &Job) -> bool {
+    fn uses_costly_queue(&self, job: &Job) -> bool {
         self.threads > 1 && job.hash.parameters().is_costly()
     }
 
@@ -173,16 +173,16 @@ impl Shared {
     }
 
     fn enqueue(&self, client: &str, job: Job) -> Result<(), Error> {
-        let turned_away = {
+        let rejected = {
             let mut state = self.lock();
             if state.stopped {
                 return Err(Error::HasherStopped);
             }
             let cost = state.costs.estimate(job.hash.parameters());
-            let queue = if self.waits_apart(&job) { &mut state.costly } else { &mut state.queue };
+            let queue = if self.uses_costly_queue(&job) { &mut state.costly } else { &mut state.queue };
             queue.push(client, job, cost)
         };
-        for job in turned_away {
+        for job in rejected {
             // The send fails only if the caller has cancelled.
             let _ = job.reply.send(Err(Error::Busy));
         }
@@ -194,10 +194,10 @@ impl Shared {
     fn work(&self) {
         let mut memory = Memory::default();
         while let Some(job) = self.next(&mut memory) {
-            let is_costly = self.waits_apart(&job);
+            let is_costly = self.uses_costly_queue(&job);
             self.run(job, &mut memory);
             if is_costly {
-                self.lock().at_costly -= 1;
+                self.lock().running_costly -= 1;
             }
         }
     }
@@ -210,14 +210,14 @@ impl Shared {
         // A panic in one hash must not cost the pool a thread; the caller sees the dropped reply channel.
         let derived = catch_unwind(AssertUnwindSafe(|| job.hash.derive(&job.password, memory)));
         let Ok(derived) = derived else { return };
-        self.lock().costs.learn(job.hash.parameters(), started.elapsed());
+        self.lock().costs.record(job.hash.parameters(), started.elapsed());
         let _ = job.reply.send(derived);
     }
 
     /// Waits for a job and runs the idle actions meanwhile. Returns `None` when the pool stops.
     fn next(&self, memory: &mut Memory) -> Option<Job> {
         let idle_since = Instant::now();
-        let mut chores = CHORES.iter().peekable();
+        let mut idle_actions = IDLE_ACTIONS.iter().peekable();
         let mut state = self.lock();
         loop {
             if state.stopped {
@@ -228,15 +228,15 @@ impl Shared {
             if let Some(job) = state.pop(self.threads) {
                 return Some(job);
             }
-            let Some((after, chore)) = chores.peek() else {
+            let Some((after, action)) = idle_actions.peek() else {
                 state = self.arrived.wait(state).unwrap_or_else(PoisonError::into_inner);
                 continue;
             };
             let left = after.saturating_sub(idle_since.elapsed());
             if left.is_zero() {
                 drop(state);
-                chore(memory);
-                chores.next();
+                action(memory);
+                idle_actions.next();
                 state = self.lock();
             } else {
                 let waited = self.arrived.wait_timeout(state, left);
@@ -274,12 +274,12 @@ impl Costs {
 
     fn estimate(&self, parameters: &HashParameters) -> Duration {
         // The estimate before the first measurement: within 50% for every algorithm on a core of 2026.
-        const USUAL_NANOS: f64 = 300.0;
-        let nanos = self.0.get(&Self::kind(parameters)).copied().unwrap_or(USUAL_NANOS);
+        const DEFAULT_NANOS: f64 = 300.0;
+        let nanos = self.0.get(&Self::kind(parameters)).copied().unwrap_or(DEFAULT_NANOS);
         Duration::from_nanos(1).mul_f64((nanos * as_float(parameters.work())).max(1.0))
     }
 
-    fn learn(&mut self, parameters: &HashParameters, took: Duration) {
+    fn record(&mut self, parameters: &HashParameters, took: Duration) {
         let measured = took.as_secs_f64() * 1e9 / as_float(parameters.work().max(1));
         self.0
             .entry(Self::kind(parameters))
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn costly_hashes_leave_one_of_several_threads() {
+    fn costly_hashes_leave_one_thread_free() {
         for (threads, at_once) in [(2, 1), (4, 3)] {
             let shared = Shared { threads, state: Mutex::new(State::new(threads)), arrived: Condvar::new() };
             for _ in 0..100 {
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_costly_hash_is_made_after_one_that_was_given_up() {
+    async fn costly_hash_runs_after_a_cancelled_one() {
         for threads in [1, 2] {
             let hasher = Hasher::with_threads(threads).unwrap();
             hasher.0.0.enqueue("a", abandoned(COSTLY)).unwrap();

@@ -34,16 +34,16 @@ impl<J> Queue<J> {
     /// When the queue is full, a client with less queued work evicts the newest jobs of a client with more, so that one
     /// IP address cannot keep everyone else from signing in. An empty queue accepts any job.
     pub(super) fn push(&mut self, client: &str, job: J, cost: Duration) -> Vec<J> {
-        let mut turned_away = Vec::new();
+        let mut rejected = Vec::new();
         let own = self.clients.get(client).map_or(Duration::ZERO, |client| client.waiting) + cost;
         while !self.turns.is_empty() && self.waiting + cost > self.limit {
             let greediest = self.clients.iter().max_by_key(|(_, client)| client.waiting);
             let greediest = greediest.filter(|(name, greedy)| *name != client && greedy.waiting > own);
             let Some(name) = greediest.map(|(name, _)| name.clone()) else {
-                turned_away.push(job);
-                return turned_away;
+                rejected.push(job);
+                return rejected;
             };
-            turned_away.extend(self.take(&name, VecDeque::pop_back));
+            rejected.extend(self.take(&name, VecDeque::pop_back));
         }
         self.waiting += cost;
         let entry = self.clients.entry(client.to_owned()).or_insert_with(|| {
@@ -52,7 +52,7 @@ impl<J> Queue<J> {
         });
         entry.waiting += cost;
         entry.jobs.push_back((job, cost));
-        turned_away
+        rejected
     }
 
     /// Takes the oldest job of the next client in turn.
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_take_turns_whoever_came_first() {
+    fn clients_are_served_round_robin() {
         let mut queue = queue(10);
         for (client, job) in [("a", "a1"), ("a", "a2"), ("a", "a3"), ("b", "b1"), ("c", "c1"), ("b", "b2")] {
             assert!(queue.push(client, job, COST).is_empty());
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_queue_turns_the_greedy_client_away() {
+    fn full_queue_rejects_the_client_with_most_work() {
         let mut queue = queue(3);
         for job in ["a1", "a2", "a3"] {
             queue.push("a", job, COST);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_queue_takes_any_job_and_a_drained_one_has_room_again() {
+    fn empty_queue_accepts_any_job_and_draining_frees_capacity() {
         let mut queue = queue(1);
 
         assert!(queue.push("a", "huge", COST * 50).is_empty());

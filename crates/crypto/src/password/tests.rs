@@ -2,7 +2,7 @@ use super::*;
 use crate::{Error, Secret};
 
 /// Hashes of [`PASSWORD`] that Keycloak 26.7.3 generated: `credentialData`, `secretData`.
-const OF_KEYCLOAK: [(&str, &str); 5] = [
+const KEYCLOAK_HASHES: [(&str, &str); 5] = [
     (
         r#"{"hashIterations":5,"algorithm":"argon2","additionalParameters":{"hashLength":["32"],"memory":["7168"],"type":["id"],"version":["1.3"],"parallelism":["1"]}}"#,
         r#"{"value":"3tWizVTrr+3eGQqsCB42Qoo/XgYh2lql15GAEEeZSfQ=","salt":"ao4PIfHkEdxF07mMqbiuzA==","additionalParameters":{}}"#,
@@ -44,9 +44,9 @@ fn argon2(variant: &str, version: &str, memory: &str, iterations: i64, lanes: &s
 }
 
 #[test]
-fn hashes_of_keycloak_are_verified_and_written_to_the_letter() {
+fn keycloak_hashes_verify_and_round_trip_exactly() {
     let mut memory = Memory::default();
-    for (credential, secret) in OF_KEYCLOAK {
+    for (credential, secret) in KEYCLOAK_HASHES {
         let hash = Hash::from_keycloak(credential, secret).unwrap();
 
         assert!(hash.verify(&PASSWORD.into(), &mut memory).unwrap(), "{credential}");
@@ -56,7 +56,7 @@ fn hashes_of_keycloak_are_verified_and_written_to_the_letter() {
 }
 
 #[test]
-fn every_kind_of_argon2_matches_the_reference_implementation() {
+fn argon2_variants_match_the_reference_implementation() {
     // "password" with salt "somesalt", m=256 KiB, t=2: the reference implementation's test.c.
     for (variant, version, lanes, value) in [
         ("i", "1.0", "1", "fd4dd83d762c49bdeaf57c47bdcd0c2f1babf863fdeb490df63ede9975fccf06"),
@@ -88,7 +88,7 @@ fn reused_memory_gives_the_same_hash() {
     Hash::create(larger, &"other".into(), &mut memory).unwrap();
 
     assert!(hash.verify(&"swordfish".into(), &mut memory).unwrap());
-    for given_back in [Memory::wipe, Memory::give_back] {
+    for given_back in [Memory::wipe, Memory::release] {
         given_back(&mut memory);
         assert!(hash.verify(&"swordfish".into(), &mut memory).unwrap());
     }
@@ -96,8 +96,8 @@ fn reused_memory_gives_the_same_hash() {
 }
 
 #[test]
-fn a_hash_that_costs_too_much_names_the_limit() {
-    let secret = OF_KEYCLOAK[0].1;
+fn too_costly_hash_error_names_the_limit() {
+    let secret = KEYCLOAK_HASHES[0].1;
     for (credential, parameter, limit) in [
         (argon2("id", "1.3", "262145", 1, "1"), "Argon2 memory KiB", 262_144),
         (argon2("id", "1.3", "7168", 21, "1"), "Argon2 iterations", 20),
@@ -117,8 +117,8 @@ fn a_hash_that_costs_too_much_names_the_limit() {
 }
 
 #[test]
-fn malformed_hashes_are_errors_that_name_the_member() {
-    let good = OF_KEYCLOAK[0];
+fn malformed_hash_error_names_the_field() {
+    let good = KEYCLOAK_HASHES[0];
     for (credential, secret, member) in [
         ("{}", good.1, "credentialData"),
         (good.0, "{}", "secretData"),
@@ -137,9 +137,9 @@ fn malformed_hashes_are_errors_that_name_the_member() {
 }
 
 #[test]
-fn a_policy_names_its_parameters_and_old_hashes_want_rehashing() {
+fn policy_selects_parameters_and_outdated_hashes_need_rehash() {
     let default = HashParameters::from_policy(None, None).unwrap();
-    let stored = Hash::from_keycloak(OF_KEYCLOAK[0].0, OF_KEYCLOAK[0].1).unwrap();
+    let stored = Hash::from_keycloak(KEYCLOAK_HASHES[0].0, KEYCLOAK_HASHES[0].1).unwrap();
 
     assert_eq!(stored.parameters(), &default);
     assert!(!stored.needs_rehash(&default));
@@ -147,12 +147,12 @@ fn a_policy_names_its_parameters_and_old_hashes_want_rehashing() {
     let sha512 = HashParameters::from_policy(Some("pbkdf2-sha512"), Some(-1)).unwrap();
     assert_eq!((sha512.iterations(), sha512.hash_length()), (210_000, 64));
     let sha256 = HashParameters::from_policy(Some("pbkdf2-sha256"), Some(1_000)).unwrap();
-    assert!(!Hash::from_keycloak(OF_KEYCLOAK[2].0, OF_KEYCLOAK[2].1).unwrap().needs_rehash(&sha256));
+    assert!(!Hash::from_keycloak(KEYCLOAK_HASHES[2].0, KEYCLOAK_HASHES[2].1).unwrap().needs_rehash(&sha256));
     assert!(HashParameters::from_policy(Some("pbkdf2"), Some(5_000_001)).is_err());
 }
 
 #[test]
-fn a_decoy_is_the_same_for_one_name_and_of_every_kind_over_many() {
+fn decoy_is_stable_per_name_and_covers_every_algorithm() {
     let kinds = [QUICK, HashParameters::pbkdf2(Pbkdf2Digest::Sha1), HashParameters::default()];
     let drawn = |key: &[u8], name: &str| *decoy(key, name, &kinds).parameters();
 
@@ -170,7 +170,7 @@ fn a_decoy_is_the_same_for_one_name_and_of_every_kind_over_many() {
 }
 
 #[test]
-fn a_hash_with_an_unusual_salt_is_made_anew_and_has_decoys_like_it() {
+fn nondefault_salt_length_needs_rehash_and_has_matching_decoys() {
     // From the reference implementation's test.c, as above. Such a salt uses the other implementation, with different
     // timing.
     let value = "9dfeb910e80bad0311fee20f9c0e2b12c17987b4cac90c2ef54d5b3021c68bfe";
@@ -180,7 +180,7 @@ fn a_hash_with_an_unusual_salt_is_made_anew_and_has_decoys_like_it() {
         crate::encoding::base64(b"somesalt")
     );
     let stored = Hash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), &secret).unwrap();
-    let same_cost = Hash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), OF_KEYCLOAK[0].1).unwrap();
+    let same_cost = Hash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), KEYCLOAK_HASHES[0].1).unwrap();
 
     let decoy = decoy(b"key", "nobody", &[*stored.parameters()]);
 
@@ -190,7 +190,7 @@ fn a_hash_with_an_unusual_salt_is_made_anew_and_has_decoys_like_it() {
 }
 
 #[tokio::test]
-async fn the_hasher_hashes_and_verifies() {
+async fn hasher_hashes_and_verifies() {
     let hasher = Hasher::with_threads(2).unwrap();
 
     let hash = hasher.hash("192.0.2.1", QUICK, Secret::new("swordfish")).await.unwrap();
@@ -201,7 +201,7 @@ async fn the_hasher_hashes_and_verifies() {
 }
 
 #[tokio::test]
-async fn the_hasher_turns_away_what_would_wait_too_long() {
+async fn hasher_rejects_jobs_that_would_wait_too_long() {
     let hasher = Hasher::with_threads(1).unwrap();
     let costly = HashParameters::Argon2 {
         variant: Argon2Variant::Id,
@@ -222,12 +222,12 @@ async fn the_hasher_turns_away_what_would_wait_too_long() {
     let lone = ask("192.0.2.2", QUICK).await.unwrap();
     let busy = {
         let mut busy = 0;
-        for asked in crowd {
+        for task in crowd {
             // Most jobs are rejected immediately; there is no need to wait for the few that are queued.
-            if asked.is_finished() {
-                busy += usize::from(matches!(asked.await.unwrap(), Err(Error::Busy)));
+            if task.is_finished() {
+                busy += usize::from(matches!(task.await.unwrap(), Err(Error::Busy)));
             } else {
-                asked.abort();
+                task.abort();
             }
         }
         busy

@@ -28,13 +28,13 @@ mod users;
 mod validation;
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_core::{
-    contents::MASTER,
-    image::Representation,
+use keyraft_core::transfer::{
     import::{
         files::{self, Placeholders},
         preview::Preview,
     },
+    realm_data::Representation,
+    realm_defaults::MASTER,
 };
 use keyraft_crypto::{Secret, password::Hasher};
 
@@ -45,7 +45,7 @@ use self::{
     server::{Login, Server},
 };
 use super::bootstrap_admin::read;
-use crate::cli::{Apply, complain, say};
+use crate::cli::{Apply, print_error, print_line};
 
 /// A realm that has passed validation.
 struct Checked {
@@ -112,7 +112,7 @@ async fn apply_all(server: &mut Server, realms: Vec<Representation>, options: &A
     let mut result = Ok(());
     for checked in &all {
         if all.len() > 1 && !checked.plan.is_empty() {
-            say(&format!("realm {}:", checked.desired.name()));
+            print_line(&format!("realm {}:", checked.desired.name()));
         }
         if options.dry_run {
             done.include(&checked.plan);
@@ -124,7 +124,7 @@ async fn apply_all(server: &mut Server, realms: Vec<Representation>, options: &A
             break;
         }
     }
-    say(&done.summary(options.dry_run));
+    print_line(&done.summary(options.dry_run));
     result
 }
 
@@ -160,7 +160,7 @@ async fn apply(server: &mut Server, checked: &Checked, prunes: bool, done: &mut 
     let mut remaining = Plan::default();
     Pass::new(server, realm, Mode::Compare, prunes, &mut remaining).run().await?;
     if !remaining.is_empty() {
-        complain(&format!(
+        print_error(&format!(
             "warning: the server did not keep these values:\n{}",
             remaining.lines().join("\n")
         ));
@@ -170,11 +170,11 @@ async fn apply(server: &mut Server, checked: &Checked, prunes: bool, done: &mut 
 
 fn warn(checked: &Checked) {
     for warning in checked.desired.warnings.iter().chain(checked.plan.warnings()) {
-        complain(&format!("warning: {warning}"));
+        print_error(&format!("warning: {warning}"));
     }
     let report = &checked.preview.report;
     for placeholder in &report.literals {
-        complain(&format!("warning: {placeholder} was not substituted"));
+        print_error(&format!("warning: {placeholder} was not substituted"));
     }
     if !checked.plan.is_empty() {
         for (title, lines) in [
@@ -183,7 +183,7 @@ fn warn(checked: &Checked) {
             ("without effect on Keyraft", &report.ignored),
         ] {
             for line in lines {
-                complain(&format!("{title}: {line}"));
+                print_error(&format!("{title}: {line}"));
             }
         }
     }

@@ -4,34 +4,44 @@
 //! come from an environment variable or the terminal, never from the command line, which every process can read.
 
 use anyhow::{Context as _, bail};
-use keyraft_core::bootstrap::{self, FirstAdmin};
+use keyraft_core::transfer::bootstrap::{self, BootstrapAdmin};
 use keyraft_crypto::Secret;
 
 use super::offline;
 use crate::{
-    cli::{BootstrapVerb, NewService, NewUser, say},
+    cli::{BootstrapCommand, NewService, NewUser, print_line},
     config::weakness,
 };
 
 /// Keycloak's default username and client ID.
-const NAME: &str = "temp-admin";
+const DEFAULT_NAME: &str = "temp-admin";
 
 /// Runs `keyraft bootstrap-admin …`.
-pub(super) fn run(verb: BootstrapVerb) -> anyhow::Result<()> {
+pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
     let (settings, first, done) = match verb {
-        BootstrapVerb::User(NewUser { username, username_env, password_env, no_prompt, settings }) => {
+        BootstrapCommand::User(NewUser { username, username_env, password_env, no_prompt, settings }) => {
             let name = name(username, username_env)?;
             let password = secret("password", &name, password_env, no_prompt)?;
             let done = format!("Created the admin user {name} in the master realm.");
-            (settings, FirstAdmin { username: name, password: Some(password), ..FirstAdmin::default() }, done)
+            (
+                settings,
+                BootstrapAdmin { username: name, password: Some(password), ..BootstrapAdmin::default() },
+                done,
+            )
         }
-        BootstrapVerb::Service(NewService { client_id, client_id_env, secret_env, no_prompt, settings }) => {
+        BootstrapCommand::Service(NewService {
+            client_id,
+            client_id_env,
+            secret_env,
+            no_prompt,
+            settings,
+        }) => {
             let id = name(client_id, client_id_env)?;
             let secret = secret("client secret", &id, secret_env, no_prompt)?;
             let done = format!("Created the admin service account {id} in the master realm.");
             (
                 settings,
-                FirstAdmin { client_id: id, client_secret: Some(secret), ..FirstAdmin::default() },
+                BootstrapAdmin { client_id: id, client_secret: Some(secret), ..BootstrapAdmin::default() },
                 done,
             )
         }
@@ -39,7 +49,7 @@ pub(super) fn run(verb: BootstrapVerb) -> anyhow::Result<()> {
     let config = offline::load(settings)?;
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
-        offline::make_master(&store, &hasher, &FirstAdmin::default()).await?;
+        offline::ensure_master(&store, &hasher, &BootstrapAdmin::default()).await?;
         let added = async {
             super::repair::unlock_master(&store).await?;
             anyhow::Ok(bootstrap::add_admin(&store, &hasher, &first, offline::now()).await?)
@@ -48,16 +58,16 @@ pub(super) fn run(verb: BootstrapVerb) -> anyhow::Result<()> {
         store.close().await;
         added.context("failed to create the admin")
     })?;
-    say(&done);
+    print_line(&done);
     Ok(())
 }
 
-fn name(given: Option<String>, variable: Option<String>) -> anyhow::Result<String> {
-    match (given, variable) {
+fn name(provided: Option<String>, variable: Option<String>) -> anyhow::Result<String> {
+    match (provided, variable) {
         (Some(_), Some(_)) => bail!("the name is given twice"),
         (Some(name), None) => Ok(name),
         (None, Some(variable)) => read(&variable),
-        (None, None) => Ok(NAME.to_owned()),
+        (None, None) => Ok(DEFAULT_NAME.to_owned()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::config::warn;
 use crate::{
-    cli::{Settings, say},
+    cli::{Settings, print_line},
     config::{
         Config, Mode, Problems,
         sources::{Origin, fields},
@@ -20,18 +20,18 @@ pub(super) fn run(settings: Settings) -> anyhow::Result<()> {
     warn(&loaded.warnings);
     let origins = fields().map(|field| loaded.values.origin(&field.key()));
     let transient = origins.filter(|origin| !matches!(origin, Origin::File(..) | Origin::Default));
-    let mut given: Vec<_> =
+    let mut provided: Vec<_> =
         transient.map(|origin| origin.to_string()).filter(|name| !name.starts_with("KEYRAFT_")).collect();
-    given.extend(
+    provided.extend(
         loaded
             .config
             .disabled_features
             .iter()
             .map(|feature| format!("--feature-{}=disabled", feature.name())),
     );
-    if !given.is_empty() {
-        warn(&[format!("`build` stores no options; `start` needs these too: {}", given.join(", "))]);
+    if !provided.is_empty() {
+        warn(&[format!("`build` stores no options; `start` needs these too: {}", provided.join(", "))]);
     }
-    say("Keyraft has no build step.");
+    print_line("Keyraft has no build step.");
     Ok(())
 }

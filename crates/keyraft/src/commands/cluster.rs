@@ -7,58 +7,62 @@ use std::{fmt::Write as _, path::Path};
 
 use anyhow::{Context as _, bail};
 use keyraft_cluster::{Role, Status, offline};
-use keyraft_core::registry::ClusterRegistry;
+use keyraft_core::storage::registry::ClusterRegistry;
 
 use super::offline as settings_of;
 use crate::{
-    cli::{ClusterVerb, say},
+    cli::{ClusterCommand, print_line},
     config::Config,
-    control::{self, Answer, Question},
+    control::{self, ControlRequest, ControlResponse},
 };
 
 /// Runs `keyraft cluster …`.
-pub(super) fn run(verb: ClusterVerb) -> anyhow::Result<()> {
+pub(super) fn run(verb: ClusterCommand) -> anyhow::Result<()> {
     match verb {
-        ClusterVerb::Status { json, settings } => {
+        ClusterCommand::Status { json, settings } => {
             let config = settings_of::load(settings)?;
             super::runtime(&config)?.block_on(status(&config, json))
         }
-        ClusterVerb::Join { address, settings } => {
+        ClusterCommand::Join { address, settings } => {
             let config = settings_of::load(settings)?;
             match address {
-                Some(address) => {
-                    asked(&config, &Question::Join(address), "Added the address to the node's seeds.")
-                }
+                Some(address) => run_request(
+                    &config,
+                    &ControlRequest::Join(address),
+                    "Added the address to the node's seeds.",
+                ),
                 None => set_aside(&config),
             }
         }
-        ClusterVerb::Leave { settings } => {
+        ClusterCommand::Leave { settings } => {
             let done = "This node has left the cluster; stop it.";
-            asked(&settings_of::load(settings)?, &Question::Leave, done)
+            run_request(&settings_of::load(settings)?, &ControlRequest::Leave, done)
         }
-        ClusterVerb::Remove { name, settings } => {
+        ClusterCommand::Remove { name, settings } => {
             let done = format!("Removed {name} from the cluster.");
-            asked(&settings_of::load(settings)?, &Question::Remove(name), &done)
+            run_request(&settings_of::load(settings)?, &ControlRequest::Remove(name), &done)
         }
-        ClusterVerb::Transfer { to, settings } => {
-            asked(&settings_of::load(settings)?, &Question::Transfer(to), "Transferred leadership.")
-        }
-        ClusterVerb::Reform { settings } => {
+        ClusterCommand::Transfer { to, settings } => run_request(
+            &settings_of::load(settings)?,
+            &ControlRequest::Transfer(to),
+            "Transferred leadership.",
+        ),
+        ClusterCommand::Reform { settings } => {
             let done = "The waiting nodes will form a new cluster as soon as they can reach each other.";
-            asked(&settings_of::load(settings)?, &Question::Reform, done)
+            run_request(&settings_of::load(settings)?, &ControlRequest::Reform, done)
         }
-        ClusterVerb::Snapshot { settings } => {
-            asked(&settings_of::load(settings)?, &Question::Snapshot, "Wrote a snapshot.")
+        ClusterCommand::Snapshot { settings } => {
+            run_request(&settings_of::load(settings)?, &ControlRequest::Snapshot, "Wrote a snapshot.")
         }
-        ClusterVerb::Recover { from, settings } => {
+        ClusterCommand::Recover { from, settings } => {
             let config = settings_of::load(settings)?;
             super::runtime(&config)?.block_on(recover(&config, &from))
         }
-        ClusterVerb::Skip { entry, settings } => {
+        ClusterCommand::Skip { entry, settings } => {
             let folder = cluster_folder(&settings_of::load(settings)?);
             offline::skip(&folder, &entry)
                 .context("failed to mark the entry as skipped; is the node stopped?")?;
-            say(&format!(
+            print_line(&format!(
                 "The entry {entry} will be skipped at the next start. Do the same on every node, then start them."
             ));
             Ok(())
@@ -71,26 +75,28 @@ fn cluster_folder(config: &Config) -> std::path::PathBuf {
 }
 
 async fn status(config: &Config, json: bool) -> anyhow::Result<()> {
-    match control::ask(&config.general.data_dir, &Question::Status).await? {
-        Answer::Status { status, .. } if json => say(&serde_json::to_string_pretty(&status)?),
-        Answer::Status { status, unready } => say(&words(&status, unready.as_deref())),
-        Answer::Failed(why) => bail!(why),
-        Answer::Done => {}
+    match control::send(&config.general.data_dir, &ControlRequest::Status).await? {
+        ControlResponse::Status { status, .. } if json => print_line(&serde_json::to_string_pretty(&status)?),
+        ControlResponse::Status { status, unready } => {
+            print_line(&format_status(&status, unready.as_deref()));
+        }
+        ControlResponse::Failed(why) => bail!(why),
+        ControlResponse::Done => {}
     }
     Ok(())
 }
 
-fn asked(config: &Config, question: &Question, done: &str) -> anyhow::Result<()> {
-    let answer = super::runtime(config)?.block_on(control::ask(&config.general.data_dir, question))?;
-    match answer {
-        Answer::Failed(why) => bail!(why),
-        _ => say(done),
+fn run_request(config: &Config, request: &ControlRequest, done: &str) -> anyhow::Result<()> {
+    let response = super::runtime(config)?.block_on(control::send(&config.general.data_dir, request))?;
+    match response {
+        ControlResponse::Failed(why) => bail!(why),
+        _ => print_line(done),
     }
     Ok(())
 }
 
 /// Formats the status for a terminal: the summary first, then one line per node.
-fn words(status: &Status, unready: Option<&str>) -> String {
+fn format_status(status: &Status, unready: Option<&str>) -> String {
     let mut out = format!("{}\n", status.summary);
     if let Some(why) = unready {
         let _ = writeln!(out, "This node is not ready: {why}.");
@@ -123,11 +129,13 @@ fn set_aside(config: &Config) -> anyhow::Result<()> {
     let aside =
         offline::set_aside(&folder).context("failed to move the cluster data aside; is the node stopped?")?;
     match aside {
-        Some(place) => say(&format!(
+        Some(path) => print_line(&format!(
             "Moved this node's cluster data to {}. Its next start joins the cluster as a new member.",
-            place.display()
+            path.display()
         )),
-        None => say("This node has no cluster data. Its next start joins the cluster as a new member."),
+        None => {
+            print_line("This node has no cluster data. Its next start joins the cluster as a new member.");
+        }
     }
     Ok(())
 }
@@ -152,7 +160,7 @@ async fn recover(config: &Config, from: &str) -> anyhow::Result<()> {
     let recovered = offline::recover(folder, &survivor, &registry).await;
     store.close().await;
     let recovered = recovered.context("recovery failed; the data is unchanged")?;
-    say(&format!(
+    print_line(&format!(
         "Epoch {} begins with the data of {from} ({} entries). Start that node; every other node must run `keyraft cluster join` before it starts again, and joins as a new member.",
         recovered.epoch, recovered.entries
     ));
@@ -166,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_status_begins_with_the_sentence_that_matters() {
+    fn status_output_starts_with_the_summary() {
         let node = |name: &str, role, problem: Option<&str>| Node {
             name: name.to_owned(),
             address: format!("{name}:7900"),
@@ -186,7 +194,7 @@ mod tests {
             ..Status::default()
         };
 
-        let text = words(&status, None);
+        let text = format_status(&status, None);
 
         assert!(text.starts_with("2 of 3 nodes healthy. You can lose 0.\n"), "{text}");
         assert!(text.contains("k-2  voter    k-2:7900  does not answer"), "{text}");

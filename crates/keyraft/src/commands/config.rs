@@ -1,41 +1,41 @@
 //! `keyraft config check|show|reference`: inspects the configuration without starting the server.
 
 use crate::{
-    cli::{ConfigVerb, Look, complain, say},
+    cli::{ConfigCommand, InspectOptions, print_error, print_line},
     config::{Config, Mode, Problems, reference},
 };
 
 /// Runs `keyraft config …`.
-pub(super) fn run(verb: ConfigVerb) -> anyhow::Result<()> {
+pub(super) fn run(verb: ConfigCommand) -> anyhow::Result<()> {
     match verb {
-        ConfigVerb::Reference { markdown: true } => say(&reference::markdown()),
-        ConfigVerb::Reference { markdown: false } => say(&reference::reference()),
-        ConfigVerb::Check(look) => {
-            let (mode, command) = mode(&look);
-            let loaded = Config::load(mode, &look.settings.sources())?;
+        ConfigCommand::Reference { markdown: true } => print_line(&reference::markdown()),
+        ConfigCommand::Reference { markdown: false } => print_line(&reference::reference()),
+        ConfigCommand::Check(options) => {
+            let (mode, command) = mode(&options);
+            let loaded = Config::load(mode, &options.settings.sources())?;
             warn(&loaded.warnings);
-            say(&format!("`keyraft {command}` accepts these settings."));
+            print_line(&format!("`keyraft {command}` accepts these settings."));
         }
-        ConfigVerb::Show(look) => {
-            let (mode, _) = mode(&look);
-            let loaded = Config::read(mode, &look.settings.sources());
-            say(&reference::show(&loaded));
+        ConfigCommand::Show(options) => {
+            let (mode, _) = mode(&options);
+            let loaded = Config::read(mode, &options.settings.sources());
+            print_line(&reference::show(&loaded));
             warn(&loaded.warnings);
             if !loaded.problems.is_empty() {
-                complain(&format!("\n{}", Problems(loaded.problems)));
+                print_error(&format!("\n{}", Problems(loaded.problems)));
             }
         }
     }
     Ok(())
 }
 
-fn mode(look: &Look) -> (Mode, &'static str) {
-    if look.dev { (Mode::Dev, "start-dev") } else { (Mode::Production, "start") }
+fn mode(options: &InspectOptions) -> (Mode, &'static str) {
+    if options.dev { (Mode::Dev, "start-dev") } else { (Mode::Production, "start") }
 }
 
 /// Prints warnings on standard error.
 pub(super) fn warn(warnings: &[String]) {
     for warning in warnings {
-        complain(&format!("warning: {}", warning.escape_debug()));
+        print_error(&format!("warning: {}", warning.escape_debug()));
     }
 }

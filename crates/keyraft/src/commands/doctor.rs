@@ -9,31 +9,31 @@ mod finding;
 mod nodes;
 
 use anyhow::bail;
-use finding::{Finding, State};
+use finding::{Finding, Severity};
 
 use crate::{
-    cli::{Look, say},
+    cli::{InspectOptions, print_line},
     config::{Config, Mode, Problem},
 };
 
 /// Runs `keyraft doctor`.
-pub(super) fn run(look: Look) -> anyhow::Result<()> {
-    let mode = if look.dev { Mode::Dev } else { Mode::Production };
-    let sources = look.settings.sources();
+pub(super) fn run(options: InspectOptions) -> anyhow::Result<()> {
+    let mode = if options.dev { Mode::Dev } else { Mode::Production };
+    let sources = options.settings.sources();
     let mut findings = match Config::load(mode, &sources) {
-        Ok(_) => vec![Finding::well("settings", "`start` accepts them")],
-        Err(problems) => problems.0.into_iter().map(of_setting).collect(),
+        Ok(_) => vec![Finding::ok("settings", "`start` accepts them")],
+        Err(problems) => problems.0.into_iter().map(setting_finding).collect(),
     };
     let config = Config::read(mode, &sources).config;
-    findings.push(disk::look(&config.general.data_dir));
+    findings.push(disk::check(&config.general.data_dir));
     super::runtime(&config)?.block_on(async {
-        findings.extend(database::look(&config).await);
-        findings.extend(nodes::look(&config).await);
+        findings.extend(database::check(&config).await);
+        findings.extend(nodes::check(&config).await);
     });
     for finding in &findings {
-        say(&finding.to_string());
+        print_line(&finding.to_string());
     }
-    let wrong = findings.iter().filter(|finding| finding.state == State::Wrong).count();
+    let wrong = findings.iter().filter(|finding| finding.severity == Severity::Error).count();
     match wrong {
         0 => Ok(()),
         1 => bail!("found 1 problem"),
@@ -41,6 +41,6 @@ pub(super) fn run(look: Look) -> anyhow::Result<()> {
     }
 }
 
-fn of_setting(problem: Problem) -> Finding {
-    Finding::wrong("settings", format!("{}: {}", problem.setting, problem.what), problem.remedy)
+fn setting_finding(problem: Problem) -> Finding {
+    Finding::error("settings", format!("{}: {}", problem.setting, problem.message), problem.remedy)
 }

@@ -14,14 +14,14 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_core::import::{Progress, files};
+use keyraft_core::transfer::import::{Progress, files};
 use keyraft_store::{Db, realms, users};
 use output::Staged;
 use writer::Writer;
 
 use super::{import::terminal, offline};
 use crate::{
-    cli::{Export, Users, complain, say},
+    cli::{Export, Users, print_error, print_line},
     config::Target,
     dev,
     shutdown::Signals,
@@ -29,7 +29,7 @@ use crate::{
 
 /// Runs `keyraft export`.
 pub(super) fn run(options: Export) -> anyhow::Result<()> {
-    let place = Place::of(&options)?;
+    let destination = Destination::from_options(&options)?;
     let Export { settings, realm, users, users_per_file, .. } = options;
     let config = offline::load(settings)?;
     if let Ok(Target::Sqlite(file)) = config.database_target() {
@@ -40,7 +40,8 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
         super::runtime(&config)?.block_on(async {
             let (store, _) = offline::open(&config).await?;
             let mut signals = Signals::listen()?;
-            let writing = Box::pin(write(&store, &place, realm.as_deref(), users, users_per_file, progress));
+            let writing =
+                Box::pin(write(&store, &destination, realm.as_deref(), users, users_per_file, progress));
             // Dropping the export removes its partial files, which hold secrets.
             let written = tokio::select! {
                 written = writing => written,
@@ -53,10 +54,10 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let mut written = HashSet::new();
     for file in staged {
         let path = file.publish()?;
-        say(&path.display().to_string());
+        print_line(&path.display().to_string());
         written.insert(path);
     }
-    if let Place::Folder(folder) = &place {
+    if let Destination::Folder(folder) = &destination {
         remove_stale(folder, &names, &written)?;
         if realm.is_none() {
             warn_of_others(folder, &names);
@@ -68,7 +69,7 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
 /// Writes one realm or all from one snapshot, and returns their names and their unpublished files.
 async fn write(
     store: &Db,
-    place: &Place,
+    destination: &Destination,
     only: Option<&str>,
     layout: Option<Users>,
     per_file: usize,
@@ -93,14 +94,14 @@ async fn write(
         progress.begin_writing();
         let writer = |usual| Writer { tx: &tx, progress, users: layout.unwrap_or(usual) };
         let mut staged = Vec::new();
-        match place {
-            Place::File(path) => {
+        match destination {
+            Destination::File(path) => {
                 staged.push(
                     writer(Users::RealmFile).in_one_file(path, &names, only.is_none(), &is_spoiled).await?,
                 );
             }
-            Place::Folder(folder) => {
-                dev::make_folder(folder)?;
+            Destination::Folder(folder) => {
+                dev::create_private_folder(folder)?;
                 for name in &names {
                     staged.extend(writer(Users::DifferentFiles).in_folder(folder, name, per_file).await?);
                 }
@@ -113,13 +114,13 @@ async fn write(
 }
 
 /// The destination of an export.
-enum Place {
+enum Destination {
     File(PathBuf),
     Folder(PathBuf),
 }
 
-impl Place {
-    fn of(options: &Export) -> anyhow::Result<Self> {
+impl Destination {
+    fn from_options(options: &Export) -> anyhow::Result<Self> {
         ensure!(options.users_per_file > 0, "--users-per-file must be at least 1");
         match (&options.file, &options.dir) {
             (Some(_), None) if matches!(options.users, Some(Users::SameFile | Users::DifferentFiles)) => {
@@ -143,7 +144,7 @@ fn remove_stale(folder: &Path, realms: &[String], written: &HashSet<PathBuf>) ->
             && !written.contains(&path)
         {
             fs::remove_file(&path).with_context(failed)?;
-            complain(&format!("removed {}, which an earlier export left", path.display()));
+            print_error(&format!("removed {}, which an earlier export left", path.display()));
         }
     }
     Ok(())
@@ -155,7 +156,7 @@ fn warn_of_others(folder: &Path, realms: &[String]) {
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         let realm = path.file_name().and_then(|name| name.to_str()?.strip_suffix("-realm.json"));
         if realm.is_some_and(|realm| realms.iter().all(|name| name != realm)) {
-            complain(&format!(
+            print_error(&format!(
                 "warning: {} belongs to no realm in this database, but an import of the folder would read it",
                 path.display()
             ));

@@ -1,7 +1,7 @@
 //! `keyraft health`: exits with 0 if the server is ready and with 1 otherwise.
 
 use crate::{
-    cli::{Settings, say},
+    cli::{Settings, print_line},
     config::{Config, Mode},
     health,
 };
@@ -11,6 +11,6 @@ pub(super) fn run(settings: Settings) -> anyhow::Result<()> {
     let config = Config::read(Mode::Dev, &settings.sources()).config;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(health::check(&config.general.data_dir))?;
-    say("ready");
+    print_line("ready");
     Ok(())
 }

@@ -7,17 +7,20 @@ pub(super) mod terminal;
 
 use anyhow::{Context as _, ensure};
 use keyraft_core::{
-    Core, bootstrap,
-    import::{
-        Batch, IfThere, Imported, Progress,
-        files::{self, Placeholders, Source},
+    Core,
+    transfer::{
+        bootstrap,
+        import::{
+            Batch, IfRealmExists, Imported, Progress,
+            files::{self, Placeholders, Source},
+        },
     },
 };
 
 use super::offline;
 use crate::{
     assemble,
-    cli::{Import, say},
+    cli::{Import, print_line},
     config::{Config, Mode},
 };
 
@@ -26,16 +29,16 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     let Import { file, dir, overwrite, settings } = options;
     let path = file.or(dir).context("neither --file nor --dir")?;
     let config = offline::load(settings)?;
-    let if_there = if overwrite { IfThere::Replace } else { IfThere::Skip };
+    let if_exists = if overwrite { IfRealmExists::Replace } else { IfRealmExists::Skip };
     let first = assemble::first_admin(&config);
     let Imported { reports, has_first_admin } = terminal::with_progress(|progress| {
-        let given = files::open(&path, placeholders(&config).as_ref(), progress)?;
-        ensure!(!given.is_empty(), "there is no realm in {}", path.display());
+        let sources = files::open(&path, placeholders(&config).as_ref(), progress)?;
+        ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
         super::runtime(&config)?.block_on(async {
             let (store, hasher) = offline::open(&config).await?;
             let now = offline::now();
             let imported = Box::pin(async {
-                let mut batch = Batch::prepare(&store, &hasher, given, if_there, now, progress).await?;
+                let mut batch = Batch::prepare(&store, &hasher, sources, if_exists, now, progress).await?;
                 bootstrap::ensure_master(&mut batch, &store, &hasher, &first, now).await?;
                 batch.write(&store, progress).await
             });
@@ -45,10 +48,10 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
         })
     })?;
     for report in reports {
-        say(&report.to_string());
+        print_line(&report.to_string());
     }
-    if has_first_admin && first.is_nobody() {
-        say(assemble::NOBODY_GOVERNS);
+    if has_first_admin && first.is_empty() {
+        print_line(assemble::NO_ADMIN_HINT);
     }
     Ok(())
 }
@@ -68,17 +71,17 @@ pub(crate) async fn first_start(
     if config.mode == Mode::Dev {
         core.keep_masked_secrets();
     }
-    let mut given = if import { waiting(config)? } else { Vec::new() };
-    for source in &mut given {
+    let mut sources = if import { sources_to_import(config)? } else { Vec::new() };
+    for source in &mut sources {
         source.masked_secrets = core.masked_secrets();
     }
     let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));
-    if given.is_empty() {
+    if sources.is_empty() {
         return Ok(bootstrap::run(store, hasher, &first, now).await?);
     }
     let progress = Progress::default();
     let imported = Box::pin(async {
-        let mut batch = Batch::prepare(store, hasher, given, IfThere::Skip, now, &progress).await?;
+        let mut batch = Batch::prepare(store, hasher, sources, IfRealmExists::Skip, now, &progress).await?;
         bootstrap::ensure_master(&mut batch, store, hasher, &first, now).await?;
         batch.write(store, &progress).await
     });
@@ -89,7 +92,7 @@ pub(crate) async fn first_start(
     Ok(has_first_admin)
 }
 
-fn waiting(config: &Config) -> anyhow::Result<Vec<Source>> {
+fn sources_to_import(config: &Config) -> anyhow::Result<Vec<Source>> {
     let folder = config.general.import_folder();
     if folder.is_dir() {
         return Ok(files::open(&folder, placeholders(config).as_ref(), &Progress::default())?);

@@ -21,7 +21,7 @@ use anyhow::Context as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
-    cli::{Command, ConfigVerb},
+    cli::{Command, ConfigCommand},
     config::{Config, Mode},
 };
 
@@ -35,7 +35,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Start(options) => start::run(Mode::Production, options),
         Command::Health { settings } => health::run(settings),
         Command::Build { settings } => build::run(settings),
-        Command::ShowConfig { look, .. } => config::run(ConfigVerb::Show(look)),
+        Command::ShowConfig { look, .. } => config::run(ConfigCommand::Show(look)),
         Command::Config { verb } => config::run(verb),
         Command::BootstrapAdmin { verb } => bootstrap_admin::run(verb),
         Command::Db { verb } => db::run(verb),

@@ -1,13 +1,13 @@
 //! The settings, keys and clock of commands that work on the database without starting the server.
 
-use keyraft_core::bootstrap::FirstAdmin;
+use keyraft_core::transfer::bootstrap::BootstrapAdmin;
 use keyraft_crypto::password::Hasher;
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
 
 use crate::{
     assemble,
-    cli::{Settings, complain},
+    cli::{Settings, print_error},
     config::{Config, Mode, Problem, Problems},
     dev, telemetry,
 };
@@ -21,7 +21,7 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
     telemetry::start_logging(&loaded.config.log, None);
     loaded.config.use_blacklists_folder();
     for warning in &loaded.warnings {
-        complain(&format!("warning: {}", warning.escape_debug()));
+        print_error(&format!("warning: {}", warning.escape_debug()));
     }
     dev::use_temporary_folder(&mut loaded.config)?;
     let general = &mut loaded.config.general;
@@ -34,19 +34,23 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
 /// Opens the database with its secrets.
 pub(super) async fn open(config: &Config) -> anyhow::Result<(Db, Hasher)> {
     if config.general.master_key.is_empty() {
-        let what = format!("is not set, and {} contains none", config.general.data_dir.display());
+        let message = format!("is not set, and {} contains none", config.general.data_dir.display());
         let remedy = "Set KEYRAFT_MASTER_KEY or KEYRAFT_MASTER_KEY_FILE to the server's master key.";
-        return Err(Problems(vec![Problem::new("master_key", what, remedy)]).into());
+        return Err(Problems(vec![Problem::new("master_key", message, remedy)]).into());
     }
-    dev::make_folder(&config.general.data_dir)?;
+    dev::create_private_folder(&config.general.data_dir)?;
     let (store, _) = assemble::open_store(config).await?;
     Ok((store, Hasher::start()?))
 }
 
 /// Creates `master` and its initial admin if they are missing, so that a command can run on an empty database. Returns
 /// whether it created them.
-pub(super) async fn make_master(store: &Db, hasher: &Hasher, first: &FirstAdmin) -> anyhow::Result<bool> {
-    Ok(keyraft_core::bootstrap::run(store, hasher, first, now()).await?)
+pub(super) async fn ensure_master(
+    store: &Db,
+    hasher: &Hasher,
+    first: &BootstrapAdmin,
+) -> anyhow::Result<bool> {
+    Ok(keyraft_core::transfer::bootstrap::run(store, hasher, first, now()).await?)
 }
 
 /// Returns the wall-clock time.

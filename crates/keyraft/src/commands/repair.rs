@@ -1,14 +1,14 @@
 //! `keyraft repair`: runs Keycloak's migrations on realms that were imported without them.
 
 use anyhow::Context as _;
-use keyraft_core::{
-    contents::MASTER,
+use keyraft_core::transfer::{
     import::repair::{self, Repair},
+    realm_defaults::MASTER,
 };
 use keyraft_store::{Db, realms};
 
 use super::offline;
-use crate::cli::{RepairRealms, say};
+use crate::cli::{RepairRealms, print_line};
 
 /// Runs `keyraft repair`.
 pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
@@ -22,7 +22,7 @@ pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
                 None => realms::names(&store).await?.into_iter().map(|(_, name)| name).collect(),
             };
             for name in names {
-                one(&store, &name, Repair { from, dry_run }).await?;
+                repair_realm(&store, &name, Repair { from, dry_run }).await?;
             }
             Ok(())
         };
@@ -35,7 +35,7 @@ pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
 /// Repairs `master` if no administrator could use the admin API otherwise.
 pub(super) async fn unlock_master(store: &Db) -> anyhow::Result<()> {
     if repair::locks_administrators_out(store).await? {
-        Box::pin(one(store, MASTER, Repair::default())).await?;
+        Box::pin(repair_realm(store, MASTER, Repair::default())).await?;
     }
     Ok(())
 }
@@ -54,7 +54,7 @@ pub(crate) async fn warn_of_lockout(store: &Db) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn one(store: &Db, name: &str, repair: Repair) -> anyhow::Result<()> {
+async fn repair_realm(store: &Db, name: &str, repair: Repair) -> anyhow::Result<()> {
     let changes = repair::realm(store, name, repair, offline::now()).await;
     let changes = changes.with_context(|| format!("failed to repair the realm {name:?}"))?;
     let outcome = match (changes.is_empty(), repair.dry_run) {
@@ -62,9 +62,9 @@ async fn one(store: &Db, name: &str, repair: Repair) -> anyhow::Result<()> {
         (false, true) => "would be migrated",
         (false, false) => "migrated",
     };
-    say(&format!("realm {name:?}: {outcome}"));
+    print_line(&format!("realm {name:?}: {outcome}"));
     for change in changes {
-        say(&format!("  {change}"));
+        print_line(&format!("  {change}"));
     }
     Ok(())
 }

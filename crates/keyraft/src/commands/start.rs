@@ -10,8 +10,8 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use axum::Router;
-use keyraft_cluster::Operators;
-use keyraft_core::loops::{Loops, Pulse};
+use keyraft_cluster::OperatorHandle;
+use keyraft_core::services::supervised_tasks::{SupervisedTasks, TaskHeartbeat};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     task::JoinHandle,
@@ -20,21 +20,21 @@ use tower::layer::layer_fn;
 
 use self::listeners::Listeners;
 use crate::{
-    assemble::{self, House},
-    cli::{Start, say},
+    assemble::{self, App},
+    cli::{Start, print_line},
     config::{Config, Endpoints, Mode},
     control,
-    dev::{self, FirstAdministrator},
+    dev::{self, AdminPassword},
     health::Published,
     listener::Listener,
     management,
     readiness::Readiness,
     shutdown::{Signals, Stop, on_signal},
-    telemetry::{self, Measured, Metrics, Traces},
+    telemetry::{self, HttpMetrics, Metrics, Traces},
 };
 
 /// The interval at which metric samples are aggregated into histogram buckets.
-const FOLD_EVERY: Duration = Duration::from_secs(5);
+const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// The maximum number of concurrent connections of probes and scrapers.
 const MANAGEMENT_CONNECTIONS: u32 = 64;
 
@@ -58,15 +58,15 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     // `keyraft health` reads from this folder, even when `dev-mem` moves the data.
     let data_dir = config.general.data_dir.clone();
     dev::use_temporary_folder(&mut config)?;
-    let administrator = match mode {
+    let admin_password = match mode {
         Mode::Dev => dev::prepare(&mut config)?,
-        Mode::Production => FirstAdministrator::AsConfigured,
+        Mode::Production => AdminPassword::AsConfigured,
     };
     // Requests can keep their threads busy indefinitely, above all with signatures, and a heartbeat queued behind them
     // would cause an election. Heartbeats do not queue behind probes and background work either.
     let (requests, cluster, node) = (super::runtime(&config)?, thread("cluster")?, thread("node")?);
     let threads = Threads { requests: requests.handle().clone(), cluster: cluster.handle().clone() };
-    node.block_on(serve(&config, &data_dir, administrator, options.import_realm, threads))
+    node.block_on(serve(&config, &data_dir, admin_password, options.import_realm, threads))
 }
 
 /// The runtimes for requests and for Raft; background work has its own.
@@ -84,16 +84,16 @@ fn thread(name: &str) -> anyhow::Result<Runtime> {
 async fn serve(
     config: &Config,
     data_dir: &Path,
-    administrator: FirstAdministrator,
+    admin_password: AdminPassword,
     import: bool,
     threads: Threads,
 ) -> anyhow::Result<()> {
     let began = std::time::Instant::now();
     let mut signals = Signals::listen().context("cannot listen for signals")?;
     let listeners = Listeners::bind(config).await?;
-    let loops = Loops::default();
+    let loops = SupervisedTasks::default();
     let metrics = Metrics::start(loops.clone()).context("cannot collect metrics")?;
-    let operators = Operators::default();
+    let operators = OperatorHandle::default();
     let is_clustered = config.cluster.is_on();
     if is_clustered {
         control::listen(&config.general.data_dir, operators.clone()).await?;
@@ -102,11 +102,11 @@ async fn serve(
     let (stop, closed) = (Stop::new(), Stop::new());
     loops.start("samples", {
         let metrics = metrics.clone();
-        move |pulse| fold(metrics.clone(), pulse)
+        move |pulse| run_metrics_upkeep(metrics.clone(), pulse)
     });
     loops.start("readiness", {
         let readiness = readiness.clone();
-        move |pulse| readiness.clone().tell(pulse)
+        move |pulse| readiness.clone().log_changes(pulse)
     });
     let management = listeners.management.as_ref().map(|(listener, _)| listener);
     let health_address = listeners.health.as_ref().or(management).map(Listener::address).transpose()?;
@@ -114,12 +114,12 @@ async fn serve(
     let monitors = monitoring.serve(config, listeners.management, listeners.health);
     for (name, certificate) in listeners.certificates {
         let stop = stop.clone();
-        loops.start(name, move |pulse| Arc::clone(&certificate).follow(stop.clone(), pulse));
+        loops.start(name, move |pulse| Arc::clone(&certificate).reload_on_change(stop.clone(), pulse));
     }
 
     let opening = assemble::open(config, import, operators, loops, threads.cluster);
-    let house = tokio::select! {
-        house = opening => house?,
+    let app = tokio::select! {
+        app = opening => app?,
         name = signals.next() => anyhow::bail!("received {name} while starting"),
     };
     // Only now is the data folder known not to belong to another process.
@@ -127,21 +127,21 @@ async fn serve(
         Some(address) => Some(Published::new(data_dir, address).await),
         None => None,
     };
-    tell(config, &listeners.main, &house, &administrator);
-    readiness.serving(house.probe());
+    announce(config, &listeners.main, &app, &admin_password);
+    readiness.serving(app.probe());
     tracing::info!("ready after {} ms", began.elapsed().as_millis());
     tokio::spawn({
-        let (readiness, step_down) = (readiness.clone(), house.step_down());
+        let (readiness, step_down) = (readiness.clone(), app.step_down());
         async move {
             readiness.stopped().await;
             step_down.await;
         }
     });
     tokio::spawn(on_signal(signals, readiness, config.http.shutdown_delay, stop.clone()));
-    let router = house.router();
+    let router = app.router();
     let router = if config.tracing.enabled { telemetry::with_server_spans(router) } else { router };
-    let router = monitoring.add_to(router, config).layer(layer_fn(Measured::new));
-    let patience = config.http.shutdown_timeout;
+    let router = monitoring.add_to(router, config).layer(layer_fn(HttpMetrics::new));
+    let timeout = config.http.shutdown_timeout;
     let serving: Vec<_> = listeners
         .main
         .into_iter()
@@ -150,15 +150,15 @@ async fn serve(
                 router.clone(),
                 config.http.max_connections,
                 stop.clone(),
-                patience,
+                timeout,
             ))
         })
         .collect();
     for listener in serving {
         listener.await.context("a listener failed")?;
     }
-    house.close().await?;
-    closed.now();
+    app.close().await?;
+    closed.trigger();
     for monitor in monitors {
         monitor.await.context("the management port failed")?;
     }
@@ -209,33 +209,33 @@ impl Monitoring {
     }
 }
 
-async fn fold(metrics: Metrics, pulse: Pulse) {
-    let mut every = tokio::time::interval(FOLD_EVERY);
+async fn run_metrics_upkeep(metrics: Metrics, pulse: TaskHeartbeat) {
+    let mut every = tokio::time::interval(METRICS_UPKEEP_INTERVAL);
     loop {
         every.tick().await;
-        metrics.fold();
+        metrics.run_upkeep();
         pulse.tick();
     }
 }
 
 /// Logs the listening addresses and, for `start-dev`, prints the URL and the admin credentials.
-fn tell(config: &Config, doors: &[(Listener, &str)], house: &House, administrator: &FirstAdministrator) {
-    let mut places = Vec::new();
-    for (listener, scheme) in doors {
+fn announce(config: &Config, listeners: &[(Listener, &str)], app: &App, admin_password: &AdminPassword) {
+    let mut urls = Vec::new();
+    for (listener, scheme) in listeners {
         if let Ok(address) = listener.address() {
             tracing::info!("listening on {scheme}://{address}");
-            places.push(format!(
+            urls.push(format!(
                 "{scheme}://localhost:{}{}",
                 address.port(),
                 config.http.relative_path.as_str()
             ));
         }
     }
-    if house.made_administrator() && assemble::first_admin(config).is_nobody() {
-        tracing::warn!("{}", assemble::NOBODY_GOVERNS);
+    if app.created_admin() && assemble::first_admin(config).is_empty() {
+        tracing::warn!("{}", assemble::NO_ADMIN_HINT);
     }
     if config.mode == Mode::Dev {
-        let place = config.public_url().or_else(|| places.into_iter().next()).unwrap_or_default();
-        say(&dev::greeting(&place, house.made_administrator().then_some(administrator), config));
+        let url = config.public_url().or_else(|| urls.into_iter().next()).unwrap_or_default();
+        print_line(&dev::greeting(&url, app.created_admin().then_some(admin_password), config));
     }
 }

@@ -23,8 +23,9 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
 
 fn check_proxy(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
     if config.proxy.headers.is_some() && config.proxy.protocol_enabled {
-        let what = "is set together with proxy.headers: behind a TCP proxy, clients could forge the headers";
-        problems.push(Problem::new("proxy.protocol_enabled", what, "Keep the one that the proxy uses."));
+        let message =
+            "is set together with proxy.headers: behind a TCP proxy, clients could forge the headers";
+        problems.push(Problem::new("proxy.protocol_enabled", message, "Keep the one that the proxy uses."));
     }
     if !config.proxy.is_on() && !config.proxy.trusted_addresses.is_empty() {
         warnings.push(
@@ -122,9 +123,9 @@ fn check_https(config: &Config, problems: &mut Vec<Problem>) {
                 [("https.certificate_file", certificate), ("https.certificate_key_file", key)]
             {
                 if let Err(error) = std::fs::File::open(path) {
-                    let what = format!("{} cannot be read: {error}", path.display());
+                    let message = format!("{} cannot be read: {error}", path.display());
                     let remedy = "Specify a PEM file that exists and that this process can read.";
-                    problems.push(Problem::new(setting, what, remedy));
+                    problems.push(Problem::new(setting, message, remedy));
                 }
             }
         }
@@ -171,8 +172,8 @@ fn check_ports(config: &Config, problems: &mut Vec<Problem>) {
     }
     while let Some((setting, port)) = ports.pop() {
         if let Some((other, _)) = ports.iter().find(|(_, taken)| *taken == port && port != 0) {
-            let what = format!("is {port}, and so is {other}");
-            problems.push(Problem::new(setting, what, "Give each its own port."));
+            let message = format!("is {port}, and so is {other}");
+            problems.push(Problem::new(setting, message, "Give each its own port."));
         }
     }
     if config.http.max_connections == 0 {

@@ -6,8 +6,8 @@ use super::{Config, Target, problem::Problem};
 
 /// Collects the problems of the cluster settings.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
-    let mut note = |setting: &str, what: &str, remedy: &str| {
-        problems.push(Problem::new(format!("cluster.{setting}"), what, remedy));
+    let mut note = |setting: &str, message: &str, remedy: &str| {
+        problems.push(Problem::new(format!("cluster.{setting}"), message, remedy));
     };
     let cluster = &config.cluster;
     let Some(expect) = cluster.expect else {
@@ -21,10 +21,10 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
         return;
     };
     if !matches!(expect, 1 | 3 | 5) {
-        let what = format!("is {expect}: a cluster is formed by 1, 3 or 5 nodes");
+        let message = format!("is {expect}: a cluster is formed by 1, 3 or 5 nodes");
         note(
             "expect",
-            &what,
+            &message,
             "Set KEYRAFT_CLUSTER_EXPECT=3 for a cluster that tolerates the loss of one node.",
         );
     }
@@ -55,14 +55,15 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
         [("nodes", &cluster.nodes), ("advertise", &cluster.advertise.iter().cloned().collect())]
     {
         if let Some(bad) = addresses.iter().find(|address| !is_host_and_port(address)) {
-            let what = format!("contains {bad:?}, which is not host:port");
-            note(setting, &what, "Write keyraft-0.example.com:7900, 10.0.0.1:7900 or [2001:db8::1]:7900.");
+            let message = format!("contains {bad:?}, which is not host:port");
+            note(setting, &message, "Write keyraft-0.example.com:7900, 10.0.0.1:7900 or [2001:db8::1]:7900.");
         }
     }
     for (setting, name) in [("name", &cluster.name), ("node_name", &cluster.node())] {
         if !is_name(name) {
-            let what = format!("is {name:?}: a name has 1 to 63 lowercase letters, digits, dots and dashes");
-            note(setting, &what, "Choose another; it becomes part of the nodes' certificates.");
+            let message =
+                format!("is {name:?}: a name has 1 to 63 lowercase letters, digits, dots and dashes");
+            note(setting, &message, "Choose another; it becomes part of the nodes' certificates.");
         }
     }
     if cluster.port == 0 {
@@ -84,20 +85,20 @@ fn check_timings(config: &Config, note: &mut impl FnMut(&str, &str, &str)) {
         note("heartbeat", "is under 10 ms: heartbeats would overload the nodes", "Unset it to use 100ms.");
     }
     if cluster.election_min < cluster.heartbeat * 2 {
-        let what = format!("is under two heartbeats ({})", text(cluster.heartbeat * 2));
-        note("election_min", &what, "Set it to three heartbeats, or unset both.");
+        let message = format!("is under two heartbeats ({})", text(cluster.heartbeat * 2));
+        note("election_min", &message, "Set it to three heartbeats, or unset both.");
     }
     if cluster.election_max <= cluster.election_min {
-        let what = format!("is not more than cluster.election_min ({})", text(cluster.election_min));
+        let message = format!("is not more than cluster.election_min ({})", text(cluster.election_min));
         note(
             "election_max",
-            &what,
+            &message,
             "Set it to twice cluster.election_min, so that nodes do not start elections at the same time.",
         );
     }
     if cluster.lost < cluster.election_max {
-        let what = format!("is less than cluster.election_max ({})", text(cluster.election_max));
-        note("lost", &what, "Set it to three times that, or unset it to use 2s.");
+        let message = format!("is less than cluster.election_max ({})", text(cluster.election_max));
+        note("lost", &message, "Set it to three times that, or unset it to use 2s.");
     }
     if cluster.connect.is_zero() {
         note("connect", "is 0: no connection could be made", "Unset it to use 500ms.");

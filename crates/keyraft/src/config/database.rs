@@ -200,8 +200,8 @@ impl Database {
         match self.kind {
             Some(Kind::Temporary) if self.used_url().is_none() => Ok(resolved),
             Some(said) if said != kind => {
-                let what = format!("is {}, but the URL is for {}", said.text(), kind.text());
-                Err(Problem::new("db.kind", what, "Correct one of the two, or unset db.kind."))
+                let message = format!("is {}, but the URL is for {}", said.text(), kind.text());
+                Err(Problem::new("db.kind", message, "Correct one of the two, or unset db.kind."))
             }
             _ => Ok(resolved),
         }
@@ -231,7 +231,7 @@ impl Database {
 
     fn postgres(&self, text: &str) -> Result<Resolved, Problem> {
         let refused =
-            |what: String| Problem::new("db.url", what, "See `keyraft config reference` for examples.");
+            |message: String| Problem::new("db.url", message, "See `keyraft config reference` for examples.");
         let properties = self.properties.as_deref().unwrap_or("").trim_start_matches(['?', '&']);
         let mut text = text.trim().to_owned();
         if !properties.is_empty() {
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn keycloaks_settings_lead_to_the_same_database() {
+    fn keycloak_settings_resolve_to_the_same_database() {
         let url = url(&[
             ("KC_DB", "postgres"),
             ("KC_DB_URL", "jdbc:postgresql://db.example.com/keycloak?sslmode=require"),
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn keycloaks_parts_make_an_address() {
+    fn keycloak_url_parts_form_a_url() {
         let url = url(&[
             ("KC_DB_URL_HOST", "db"),
             ("KC_DB_URL_PROPERTIES", "?sslmode=disable"),
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_database_across_the_network_is_verified_unless_told_otherwise() {
+    fn remote_database_uses_verified_tls_by_default() {
         assert!(url(&[("KEYRAFT_DB_URL", "postgres://db.example.com/k")]).ends_with("sslmode=verify-full"));
         assert!(url(&[("KEYRAFT_DB_URL", "postgres://localhost/k")]).ends_with("sslmode=prefer"));
         assert!(url(&[("KEYRAFT_DB_URL", "postgres://db/k?sslmode=disable")]).ends_with("sslmode=disable"));
@@ -360,14 +360,14 @@ mod tests {
     }
 
     #[test]
-    fn a_url_without_a_database_is_refused_without_repeating_it() {
+    fn url_without_a_database_is_rejected_and_not_echoed() {
         let problem = resolve(&[("KC_DB_URL", "jdbc:postgresql://hunter2/")]).expect_err("no database");
 
-        assert_eq!(problem.what, "names no database");
+        assert_eq!(problem.message, "names no database");
     }
 
     #[test]
-    fn without_any_address_the_file_in_the_data_folder_serves() {
+    fn database_defaults_to_sqlite_in_the_data_folder() {
         match resolve(&[]).expect("resolves").target {
             Target::Sqlite(path) => assert_eq!(path, Path::new("data/keyraft.db")),
             Target::Postgres(_) => panic!("expected SQLite"),
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn what_contradicts_itself_is_refused() {
+    fn contradictory_database_settings_are_rejected() {
         assert!(resolve(&[("KC_DB", "dev-file"), ("KC_DB_URL", "jdbc:postgresql://db/k")]).is_err());
         assert!(resolve(&[("KC_DB", "dev-mem"), ("KC_DB_URL", "sqlite:kept.db")]).is_err());
         assert!(resolve(&[("KC_DB", "postgres"), ("KC_DB_URL", "jdbc:h2:mem:k")]).is_err());

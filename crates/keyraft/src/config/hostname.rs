@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bare_host_is_a_host_and_nothing_else() {
+    fn bare_host_name_rejects_ports_and_paths() {
         assert_eq!(PublicUrl::parse("SSO.example.com"), Some(PublicUrl::Host("sso.example.com".into())));
         assert!(matches!(PublicUrl::parse("https://sso.example.com:8443/auth"), Some(PublicUrl::Full(_))));
         assert_eq!(PublicUrl::parse("sso.example.com/auth"), None);

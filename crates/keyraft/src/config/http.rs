@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_relative_path_loses_its_last_slash_and_holds_no_tricks() {
+    fn relative_path_drops_the_trailing_slash_and_rejects_unsafe_segments() {
         assert_eq!(RelativePath::parse("/auth/").map(|path| path.0).as_deref(), Some("/auth"));
         assert_eq!(RelativePath::parse("/").map(|path| path.0).as_deref(), Some(""));
         assert_eq!(RelativePath::parse("auth").map(|path| path.0).as_deref(), Some("/auth"));

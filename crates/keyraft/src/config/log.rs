@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn log_levels_read_as_keycloak_writes_them() {
+    fn log_levels_parse_in_keycloak_syntax() {
         let levels = LogLevels::parse("WARN,org.keycloak.events:debug").expect("well-formed");
 
         assert_eq!(levels.root, LevelFilter::WARN);

@@ -30,7 +30,7 @@ mod unknown;
 
 use std::sync::Arc;
 
-use keyraft_core::outbound::Egress;
+use keyraft_core::services::outbound::Egress;
 use rustls::pki_types::CertificateDer;
 
 pub(crate) use self::{
@@ -234,7 +234,7 @@ impl Config {
     /// Makes password policies read their blacklists from the configured folder.
     pub(crate) fn use_blacklists_folder(&self) {
         let folder = self.password_policy.blacklists_folder(&self.general);
-        keyraft_core::policies::blacklist::set_folder(folder);
+        keyraft_core::realm::policies::blacklist::set_folder(folder);
     }
 
     /// Returns the database to connect to.

@@ -1,6 +1,6 @@
 //! Settings for the connections that the server opens.
 
-use keyraft_core::outbound::{Guard, MailProxy, Proxies, RecaptchaUrls};
+use keyraft_core::services::outbound::{Guard, MailProxy, Proxies, RecaptchaUrls};
 use keyraft_crypto::Secret;
 use url::Url;
 

@@ -8,7 +8,7 @@ pub(crate) struct Problem {
     /// The setting's key, such as `hostname.url`, or the name as it was written.
     pub setting: String,
     /// The description of the problem, including the value's source.
-    pub what: String,
+    pub message: String,
     /// The fix, as a sentence.
     pub remedy: String,
     /// Variables that resolve it, as lines of a Compose file.
@@ -19,10 +19,10 @@ impl Problem {
     /// Creates a problem.
     pub(crate) fn new(
         setting: impl Into<String>,
-        what: impl Into<String>,
+        message: impl Into<String>,
         remedy: impl Into<String>,
     ) -> Self {
-        Self { setting: setting.into(), what: what.into(), remedy: remedy.into(), lines: Vec::new() }
+        Self { setting: setting.into(), message: message.into(), remedy: remedy.into(), lines: Vec::new() }
     }
 
     /// Adds a line for the operator to copy.
@@ -41,9 +41,9 @@ impl fmt::Display for Problems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = self.0.len();
         write!(f, "the configuration has {count} problem{}:", if count == 1 { "" } else { "s" })?;
-        for Problem { setting, what, remedy, .. } in &self.0 {
+        for Problem { setting, message, remedy, .. } in &self.0 {
             // Prevents terminal escape injection: values are printed as they were provided.
-            let line = format!("\n\n  {setting}: {what}\n    {remedy}");
+            let line = format!("\n\n  {setting}: {message}\n    {remedy}");
             for c in line.chars() {
                 match c {
                     '\n' => f.write_str("\n")?,

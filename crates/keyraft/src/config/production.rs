@@ -30,10 +30,10 @@ const WELL_KNOWN: [&str; 14] = [
 /// Collects everything that is unsafe outside development.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
     if config.hostname.strict && config.hostname.url.is_none() {
-        let what = "is not set: any request could choose the issuer and the links in emails";
+        let message = "is not set: any request could choose the issuer and the links in emails";
         let remedy = "Set KEYRAFT_HOSTNAME (or KC_HOSTNAME, --hostname) to the public URL, such as https://sso.example.com.";
         let line = "KC_HOSTNAME: https://sso.example.com  # your public URL";
-        problems.push(Problem::new("hostname.url", what, remedy).with_line(line));
+        problems.push(Problem::new("hostname.url", message, remedy).with_line(line));
     }
     check_secrets(config, problems);
     warnings.extend(risks(config).map(str::to_owned));
@@ -82,17 +82,17 @@ fn risks(config: &Config) -> impl Iterator<Item = &'static str> {
 
 fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
     if config.general.master_key.is_empty() {
-        let what = "is not set: private keys and secrets would be stored unencrypted in the database";
+        let message = "is not set: private keys and secrets would be stored unencrypted in the database";
         let remedy = "Generate one with `openssl rand -base64 32`, keep it apart from the database, and set it as KEYRAFT_MASTER_KEY or in a file that KEYRAFT_MASTER_KEY_FILE names. Every node needs the same key.";
         let line = "KEYRAFT_MASTER_KEY: \"<output of openssl rand -base64 32>\"";
-        problems.push(Problem::new("master_key", what, remedy).with_line(line));
+        problems.push(Problem::new("master_key", message, remedy).with_line(line));
     }
     let (user, client) = (&config.bootstrap_admin.username, &config.bootstrap_admin.client_id);
-    let given = [
+    let provided = [
         ("bootstrap_admin.password", &config.bootstrap_admin.password, user),
         ("bootstrap_admin.client_secret", &config.bootstrap_admin.client_secret, client),
     ];
-    for (setting, secret, name) in given {
+    for (setting, secret, name) in provided {
         if let Some(why) = secret.as_ref().and_then(|secret| weakness(secret, name)) {
             let remedy = format!(
                 "Use at least {MIN_SECRET_CHARS} random characters, such as the output of `openssl rand -base64 18`."
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn guessable_passwords_are_found_and_random_ones_are_not() {
+    fn guessable_passwords_are_rejected_and_random_ones_accepted() {
         for weak in [
             "admin",
             "admin1234567",

@@ -53,7 +53,7 @@ impl Proxy {
     /// Returns the IP ranges of trusted proxies.
     pub(crate) fn trusted(&self, mode: Mode) -> Vec<IpRange> {
         match (self.trusted_addresses.as_slice(), mode) {
-            ([], Mode::Dev) => vec![IpRange::EVERYBODY],
+            ([], Mode::Dev) => vec![IpRange::ALL],
             ([], Mode::Production) => PRIVATE.iter().filter_map(|range| range.parse().ok()).collect(),
             (networks, _) => networks.iter().map(|network| network.range).collect(),
         }

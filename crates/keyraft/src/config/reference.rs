@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::{
     Loaded,
-    section::{Field, Shown, joined},
+    section::{EffectiveSetting, Field, joined},
     sections,
 };
 
@@ -68,7 +68,7 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<Shown>; 15] = [
+    let sections: [Vec<EffectiveSetting>; 15] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
@@ -86,7 +86,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.bootstrap_admin.show(values),
     ];
     let mut out = String::new();
-    for Shown { field, text, origin } in sections.into_iter().flatten() {
+    for EffectiveSetting { field, text, origin } in sections.into_iter().flatten() {
         let text = if text.is_empty() { "–".to_owned() } else { text.escape_debug().to_string() };
         let _ = writeln!(out, "{:32} {text}   ({origin})", field.key());
     }

@@ -94,15 +94,15 @@ pub(crate) fn read_field<T: Setting>(
     let Some(value) = values.get(&field.key()) else { return default() };
     T::parse(value.text.trim()).unwrap_or_else(|| {
         let shown = if field.secret { String::new() } else { format!("{:?} ", value.text) };
-        let what = format!("{shown}from {} cannot be read", value.origin);
-        problems.push(Problem::new(field.key(), what, format!("It expects {}.", T::EXPECTS)));
+        let message = format!("{shown}from {} cannot be read", value.origin);
+        problems.push(Problem::new(field.key(), message, format!("It expects {}.", T::EXPECTS)));
         default()
     })
 }
 
 /// One line of `keyraft config show`.
 #[derive(Debug)]
-pub(crate) struct Shown {
+pub(crate) struct EffectiveSetting {
     /// The setting.
     pub(crate) field: &'static Field,
     /// Its value; secrets are hidden.
@@ -169,11 +169,11 @@ macro_rules! section {
             pub(crate) fn show(
                 &self,
                 values: &$crate::config::sources::Values,
-            ) -> Vec<$crate::config::section::Shown> {
+            ) -> Vec<$crate::config::section::EffectiveSetting> {
                 let mut fields = Self::SECTION.fields.iter();
                 vec![$({
                     let field = fields.next().expect("the table is made of the same fields");
-                    $crate::config::section::Shown {
+                    $crate::config::section::EffectiveSetting {
                         field,
                         text: $crate::config::setting::Setting::text(&self.$field),
                         origin: values.origin(&field.key()),

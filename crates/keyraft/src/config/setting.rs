@@ -231,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_carry_their_unit_and_bare_numbers_are_seconds() {
+    fn durations_parse_units_and_default_to_seconds() {
         let read = |text| <Duration as Setting>::parse(text);
 
         assert_eq!(read("250ms"), Some(Duration::from_millis(250)));
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_with_credentials_or_a_query_is_no_base_address() {
+    fn base_url_rejects_credentials_and_queries() {
         let read = |text| <Url as Setting>::parse(text).is_some();
 
         assert!(read("https://sso.example.com/auth"));
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_takes_commas_and_lines_and_one_bad_part_spoils_it() {
+    fn list_splits_on_commas_and_newlines_and_fails_on_any_invalid_item() {
         assert_eq!(<Vec<Network>>::parse("10.0.0.0/8, 192.0.2.1").map(|list| list.len()), Some(2));
         assert!(<Vec<Network>>::parse("10.0.0.0/8, somewhere").is_none());
         assert_eq!(<Vec<Secret>>::parse("one\ntwo\n").map(|list| list.len()), Some(2));

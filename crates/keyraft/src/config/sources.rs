@@ -183,8 +183,8 @@ fn from_file(path: &Path, text: &str, values: &mut Values, problems: &mut Vec<Pr
         Ok(table) => table.into_inner(),
         Err(error) => {
             let line = error.span().map_or(1, |span| line_of(text, span.start));
-            let what = format!("line {line} is not TOML: {}", error.message());
-            return problems.push(Problem::new(name, what, "See https://toml.io for the format."));
+            let message = format!("line {line} is not TOML: {}", error.message());
+            return problems.push(Problem::new(name, message, "See https://toml.io for the format."));
         }
     };
     let file = File { path };
@@ -232,8 +232,8 @@ impl File<'_> {
             return problems.push(Problem::new(key, format!("{origin} is not a setting"), remedy));
         };
         let Some(text) = text_of(value) else {
-            let what = format!("{origin} is not a string, number, boolean or list of them");
-            return problems.push(Problem::new(key, what, format!("It expects {}.", field.expects)));
+            let message = format!("{origin} is not a string, number, boolean or list of them");
+            return problems.push(Problem::new(key, message, format!("It expects {}.", field.expects)));
         };
         if by_file && self.is_given_twice(field, &text, values, problems) {
             return;
@@ -253,8 +253,8 @@ impl File<'_> {
     ) -> bool {
         let twice = values.get(&field.key()).is_some() && !text.trim().is_empty();
         if twice {
-            let what = format!("is set both in {} and in a separate file", self.path.display());
-            problems.push(Problem::new(field.key(), what, "Keep one of the two."));
+            let message = format!("is set both in {} and in a separate file", self.path.display());
+            problems.push(Problem::new(field.key(), message, "Keep one of the two."));
         }
         twice
     }
@@ -283,8 +283,8 @@ fn from_environment(environment: &[(String, String)], values: &mut Values, probl
         let own = find(&field.variable());
         let by_file = if field.secret { find(&format!("{}_FILE", field.variable())) } else { None };
         if let (Some((own, _)), Some((file, _))) = (own, by_file) {
-            let what = format!("{own} and {file} are both set");
-            problems.push(Problem::new(field.key(), what, "Keep one of the two."));
+            let message = format!("{own} and {file} are both set");
+            problems.push(Problem::new(field.key(), message, "Keep one of the two."));
         } else if let Some((name, text)) = own {
             values.put(field, text.clone(), Origin::Environment(name.clone()));
         } else if let Some((name, path)) = by_file {
@@ -305,16 +305,16 @@ pub(super) fn secret_file(
 ) -> Option<String> {
     match read_text(Path::new(path.trim())) {
         Ok(text) if text.trim().is_empty() => {
-            let what = format!("the file that {origin} names is empty: {path}");
-            problems.push(Problem::new(key, what, "Put only the secret into it."));
+            let message = format!("the file that {origin} names is empty: {path}");
+            problems.push(Problem::new(key, message, "Put only the secret into it."));
             None
         }
         Ok(text) => Some(text.trim_end_matches(['\r', '\n']).to_owned()),
         Err(error) => {
-            let what = format!("the file that {origin} names cannot be read: {path}: {error}");
+            let message = format!("the file that {origin} names cannot be read: {path}: {error}");
             problems.push(Problem::new(
                 key,
-                what,
+                message,
                 "Specify a file that exists and that this process can read.",
             ));
             None

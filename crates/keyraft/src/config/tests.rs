@@ -33,7 +33,7 @@ impl Drop for File {
 }
 
 #[test]
-fn a_flag_beats_the_environment_which_beats_the_file_which_beats_the_default() {
+fn precedence_is_flag_then_environment_then_file_then_default() {
     let file = File::new("precedence", "[http]\nport = 1001\n");
     let port = |flags: &[(&str, &str)], env: &[(&str, &str)], file: Option<&File>| {
         let file = file.map(|file| file.0.clone());
@@ -55,7 +55,7 @@ fn a_flag_beats_the_environment_which_beats_the_file_which_beats_the_default() {
 }
 
 #[test]
-fn an_empty_variable_is_no_value() {
+fn empty_variable_counts_as_unset() {
     let loaded = Config::read(Mode::Dev, &environment(&[("KC_HOSTNAME", ""), ("KC_HTTP_PORT", " ")]));
 
     assert_eq!(loaded.problems, []);
@@ -63,12 +63,12 @@ fn an_empty_variable_is_no_value() {
 }
 
 #[test]
-fn an_unknown_key_in_the_file_names_its_line_and_the_nearest_key() {
+fn unknown_file_key_reports_its_line_and_the_nearest_key() {
     let file = File::new("unknown", "\n[http]\nprot = 1\n[htpp]\nport = 2\n");
     let loaded = Config::read(Mode::Dev, &Sources { file: Some(file.0.clone()), ..Sources::default() });
 
     let said: Vec<String> =
-        loaded.problems.iter().map(|p| format!("{} {} {}", p.setting, p.what, p.remedy)).collect();
+        loaded.problems.iter().map(|p| format!("{} {} {}", p.setting, p.message, p.remedy)).collect();
     assert_eq!(said.len(), 2, "{said:?}");
     assert!(
         said.iter().any(|s| s.contains("http.prot") && s.contains(":3") && s.contains("mean http.port?")),
@@ -81,17 +81,17 @@ fn an_unknown_key_in_the_file_names_its_line_and_the_nearest_key() {
 }
 
 #[test]
-fn a_value_that_cannot_be_read_says_where_it_stands_and_what_is_expected() {
+fn invalid_value_reports_its_origin_and_the_expected_format() {
     let loaded = Config::read(Mode::Dev, &environment(&[("KC_HTTP_PORT", "eighty")]));
 
     let problem = &loaded.problems[0];
     assert_eq!(problem.setting, "http.port");
-    assert!(problem.what.contains("KC_HTTP_PORT") && problem.what.contains("eighty"));
+    assert!(problem.message.contains("KC_HTTP_PORT") && problem.message.contains("eighty"));
     assert!(problem.remedy.contains("0 to 65535"));
 }
 
 #[test]
-fn a_secret_may_lie_in_a_file_of_its_own_but_not_in_two_places() {
+fn secret_can_come_from_a_file_but_not_from_two_sources() {
     let secret = File::new("secret", "s3cret-from-a-file\n");
     let path = secret.0.display().to_string();
     let password = |list: &[(&str, &str)]| {
@@ -109,11 +109,11 @@ fn a_secret_may_lie_in_a_file_of_its_own_but_not_in_two_places() {
 }
 
 #[test]
-fn every_default_can_be_read_in_both_modes() {
+fn every_default_parses_in_both_modes() {
     for mode in [Mode::Dev, Mode::Production] {
         let loaded = Config::read(mode, &Sources::default());
         let unreadable: Vec<_> =
-            loaded.problems.iter().filter(|p| p.what.contains("cannot be read")).collect();
+            loaded.problems.iter().filter(|p| p.message.contains("cannot be read")).collect();
         assert!(unreadable.is_empty(), "{unreadable:?}");
     }
 }
@@ -153,7 +153,7 @@ fn start_dev_needs_no_setting() {
 }
 
 #[test]
-fn start_without_settings_names_all_that_is_missing_at_once() {
+fn start_without_settings_reports_all_missing_ones() {
     let Problems(problems) = Config::load(Mode::Production, &Sources::default()).expect_err("unsafe");
 
     let settings: Vec<&str> = problems.iter().map(|problem| problem.setting.as_str()).collect();
@@ -173,14 +173,14 @@ const SAFE: [(&str, &str); 5] = [
 ];
 
 #[test]
-fn start_takes_a_safe_set_up() {
+fn start_accepts_a_safe_configuration() {
     let loaded = Config::load(Mode::Production, &environment(&SAFE));
 
     assert!(loaded.is_ok(), "{:?}", loaded.err());
 }
 
 #[test]
-fn start_refuses_each_unsafe_change_of_a_safe_set_up() {
+fn start_rejects_each_unsafe_change_to_a_safe_configuration() {
     let changes: [(&str, &str, &str); 13] = [
         ("KC_HOSTNAME", "", "hostname.url"),
         ("KC_PROXY_PROTOCOL_ENABLED", "true", "proxy.protocol_enabled"),
@@ -228,7 +228,7 @@ fn start_warns_of_each_protection_that_is_switched_off_explicitly() {
 }
 
 #[test]
-fn a_refused_start_lists_every_line_to_add() {
+fn rejected_start_lists_every_line_to_add() {
     let compose = [("KC_DB_URL_HOST", "postgres"), ("KC_HOSTNAME", "sso.test"), ("KC_HTTP_ENABLED", "true")];
 
     let message = Config::load(Mode::Production, &environment(&compose)).expect_err("no key").to_string();
@@ -247,7 +247,7 @@ const CLUSTERED: [(&str, &str); 4] = [
 ];
 
 #[test]
-fn each_mistake_in_the_settings_of_a_cluster_is_named_with_its_remedy() {
+fn invalid_cluster_settings_are_reported_with_remedies() {
     let changes: [(&str, &str, &str); 16] = [
         ("KEYRAFT_CLUSTER_EXPECT", "2", "cluster.expect"),
         ("KEYRAFT_CLUSTER_EXPECT", "", "cluster.nodes"),
@@ -278,7 +278,7 @@ fn each_mistake_in_the_settings_of_a_cluster_is_named_with_its_remedy() {
 }
 
 #[test]
-fn a_node_is_reached_where_it_listens_or_by_its_host_name() {
+fn advertised_address_defaults_to_the_listen_address_or_host_name() {
     let advertised =
         |list: &[(&str, &str)]| Config::read(Mode::Dev, &environment(list)).config.cluster.advertised();
 
@@ -290,7 +290,7 @@ fn a_node_is_reached_where_it_listens_or_by_its_host_name() {
 }
 
 #[test]
-fn plain_http_on_this_machine_alone_is_no_danger() {
+fn plain_http_on_loopback_causes_no_warning() {
     let mut list: Vec<(&str, &str)> =
         SAFE.iter().copied().filter(|(name, _)| !name.contains("PROXY")).collect();
     list[0] = ("KC_HOSTNAME", "http://localhost:8080");
@@ -300,7 +300,7 @@ fn plain_http_on_this_machine_alone_is_no_danger() {
 }
 
 #[test]
-fn a_bare_host_name_gets_the_scheme_and_port_that_answer() {
+fn bare_host_name_gets_the_listener_scheme_and_port() {
     let url = |list: &[(&str, &str)]| Config::read(Mode::Dev, &environment(list)).config.public_url();
     let host = ("KC_HOSTNAME", "sso.example.com");
 
@@ -314,14 +314,14 @@ fn a_bare_host_name_gets_the_scheme_and_port_that_answer() {
 }
 
 #[test]
-fn names_follow_the_request_by_default_only_in_development() {
+fn urls_follow_the_request_by_default_only_in_dev_mode() {
     let list = [("KC_HOSTNAME", "sso.example.com"), ("KC_PROXY_HEADERS", "xforwarded")];
     let names = |mode| Config::read(mode, &environment(&list)).config.names();
 
     let (dev, production) = (names(Mode::Dev), names(Mode::Production));
 
     assert_eq!((dev.frontend, dev.host.as_deref()), (None, Some("sso.example.com")));
-    assert_eq!(dev.trusted, [keyraft_web::hostname::IpRange::EVERYBODY]);
+    assert_eq!(dev.trusted, [keyraft_web::hostname::IpRange::ALL]);
     let fixed = production.frontend.map(|url| url.to_string());
     assert_eq!((fixed.as_deref(), production.host), (Some("https://sso.example.com/"), None));
     let is_trusted = |ip: &str| production.trusted.iter().any(|range| range.contains(ip.parse().unwrap()));
@@ -332,7 +332,7 @@ fn names_follow_the_request_by_default_only_in_development() {
 }
 
 #[test]
-fn a_host_name_that_must_be_set_is_missed_in_every_mode() {
+fn strict_hostname_requires_a_url_in_every_mode() {
     let strict = ("KC_HOSTNAME_STRICT", "true");
     let problems = |list: &[(&str, &str)]| Config::read(Mode::Dev, &environment(list)).problems.len();
 
@@ -341,7 +341,7 @@ fn a_host_name_that_must_be_set_is_missed_in_every_mode() {
 }
 
 #[test]
-fn nothing_secret_is_shown() {
+fn config_show_hides_secrets() {
     let list = [
         ("KC_DB_URL", "jdbc:postgresql://kc:hunter2@db/k"),
         ("KC_DB_PASSWORD", "hunter2"),
@@ -369,7 +369,7 @@ fn control_characters_in_values_do_not_reach_the_terminal() {
 }
 
 #[test]
-fn the_reference_names_every_setting() {
+fn reference_lists_every_setting() {
     let (text, table) = (reference::reference(), reference::markdown());
 
     for field in fields() {

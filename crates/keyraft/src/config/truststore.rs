@@ -61,7 +61,7 @@ impl Truststore {
         let unreadable = std::mem::take(&mut trusted.problems);
         trusted
             .ignored
-            .extend(unreadable.iter().map(|problem| Ignored::new(&problem.setting, &problem.what)));
+            .extend(unreadable.iter().map(|problem| Ignored::new(&problem.setting, &problem.message)));
         for path in &self.paths {
             trusted.add(path, 0);
         }

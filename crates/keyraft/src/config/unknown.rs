@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_variable_names_the_nearest_known_one() {
+    fn unknown_variable_suggests_the_nearest_known_one() {
         let problems = check("KEYRAFT_HTP_PORT", "8080");
 
         assert_eq!(problems.len(), 1);
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kubernetes_injects_for_a_service_is_no_setting() {
+    fn kubernetes_service_link_variables_are_ignored() {
         for (name, text) in [
             ("KEYRAFT_PORT", "tcp://10.0.0.7:8080"),
             ("KEYRAFT_HTTP_PORT", "tcp://10.0.0.7:8080"),

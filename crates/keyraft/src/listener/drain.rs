@@ -15,9 +15,9 @@ use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use tokio::runtime::Handle;
 
 /// The maximum number of bytes to discard: the size of the largest import.
-const MOST: usize = 64 << 20;
+const MAX_BYTES: usize = 64 << 20;
 /// The maximum time to spend draining.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request body that is drained on drop, so that a handler may stop reading at any point.
 #[derive(Debug)]
@@ -55,16 +55,16 @@ impl Drop for Drained {
     fn drop(&mut self) {
         let Some(body) = self.body.take().filter(|body| !body.is_end_stream()) else { return };
         if let Ok(runtime) = Handle::try_current() {
-            runtime.spawn(tokio::time::timeout(PATIENCE, hear_out(body)));
+            runtime.spawn(tokio::time::timeout(TIMEOUT, discard_rest(body)));
         }
     }
 }
 
-async fn hear_out(mut body: Incoming) {
-    let mut heard = 0;
+async fn discard_rest(mut body: Incoming) {
+    let mut received = 0;
     while let Some(Ok(frame)) = body.frame().await {
-        heard += frame.data_ref().map_or(0, Bytes::len);
-        if heard > MOST {
+        received += frame.data_ref().map_or(0, Bytes::len);
+        if received > MAX_BYTES {
             break;
         }
     }

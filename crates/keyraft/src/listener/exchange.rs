@@ -46,7 +46,7 @@ impl Exchange {
 
 /// A request body with a minimum rate, which notifies the [`Exchange`] when it ends.
 #[derive(Debug)]
-pub(super) struct Paced<B> {
+pub(super) struct MinRateBody<B> {
     body: B,
     exchange: Exchange,
     /// The time for which the body may pause, or fall behind [`MIN_RATE`].
@@ -54,7 +54,7 @@ pub(super) struct Paced<B> {
     began: Instant,
     last_frame: Instant,
     received: usize,
-    patience: Option<Pin<Box<Sleep>>>,
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
 /// The error for a body that arrives too slowly.
@@ -62,14 +62,14 @@ pub(super) struct Paced<B> {
 #[error("the body took too long")]
 struct TooSlow;
 
-impl<B: Body<Data = Bytes> + Unpin> Paced<B> {
+impl<B: Body<Data = Bytes> + Unpin> MinRateBody<B> {
     /// Wraps the body of a request that has just started.
     pub(super) fn new(body: B, exchange: Exchange, timeout: Duration) -> Self {
         if body.is_end_stream() {
             exchange.settle();
         }
         let began = Instant::now();
-        Self { body, exchange, timeout, began, last_frame: began, received: 0, patience: None }
+        Self { body, exchange, timeout, began, last_frame: began, received: 0, timer: None }
     }
 
     fn deadline(&self) -> Instant {
@@ -80,15 +80,15 @@ impl<B: Body<Data = Bytes> + Unpin> Paced<B> {
     /// Returns ready once the body's deadline has passed.
     fn poll_too_slow(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let deadline = self.deadline();
-        let patience = self.patience.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
-        if patience.deadline() < deadline {
-            patience.as_mut().reset(deadline);
+        let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(deadline)));
+        if timer.deadline() < deadline {
+            timer.as_mut().reset(deadline);
         }
-        patience.as_mut().poll(cx)
+        timer.as_mut().poll(cx)
     }
 }
 
-impl<B> Body for Paced<B>
+impl<B> Body for MinRateBody<B>
 where
     B: Body<Data = Bytes, Error: Into<axum::BoxError>> + Unpin,
 {

@@ -46,13 +46,13 @@ pub(super) struct Lingering<S> {
 #[derive(Debug)]
 enum End {
     NotYet,
-    HearingOut(Box<HearingOut>),
+    Draining(Box<Draining>),
     Over,
 }
 
 /// The state of discarding the peer's remaining input.
 #[derive(Debug)]
-struct HearingOut {
+struct Draining {
     limits: Limits,
     began: Instant,
     silence: Pin<Box<Sleep>>,
@@ -66,7 +66,7 @@ impl<S> Lingering<S> {
     }
 }
 
-impl HearingOut {
+impl Draining {
     fn begin(limits: Limits) -> Self {
         let silence = Box::pin(tokio::time::sleep(limits.silence));
         Self { limits, began: Instant::now(), silence, bytes: 0 }
@@ -136,10 +136,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Lingering<S> {
                     this.end = if this.exchange.is_settled() {
                         End::Over
                     } else {
-                        End::HearingOut(Box::new(HearingOut::begin(this.limits)))
+                        End::Draining(Box::new(Draining::begin(this.limits)))
                     };
                 }
-                End::HearingOut(other) => {
+                End::Draining(other) => {
                     ready!(other.poll(Pin::new(&mut this.stream), cx));
                     this.end = End::Over;
                 }
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_ends_its_own_half_first_and_hears_the_other_out() {
+    async fn lingering_close_shuts_down_writing_then_drains_input() {
         let (mine, mut theirs) = duplex(64);
         let mut mine = unread(mine, LIMITS);
         let closing = tokio::spawn(async move {
@@ -173,16 +173,16 @@ mod tests {
             mine.shutdown().await
         });
 
-        let mut heard = String::new();
-        theirs.read_to_string(&mut heard).await.unwrap();
-        assert_eq!(heard, "413");
+        let mut received = String::new();
+        theirs.read_to_string(&mut received).await.unwrap();
+        assert_eq!(received, "413");
         theirs.write_all(&vec![0; 100_000]).await.unwrap();
         drop(theirs);
         closing.await.unwrap().unwrap();
     }
 
     #[tokio::test]
-    async fn it_waits_for_neither_silence_nor_dripping_nor_a_flood_for_long() {
+    async fn lingering_close_is_bounded_for_silent_slow_and_flooding_peers() {
         let (mine, _theirs) = duplex(64);
         let began = Instant::now();
         unread(mine, SHORT).shutdown().await.unwrap();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_waits_for_nothing_after_a_request_that_was_read() {
+    async fn lingering_close_is_skipped_after_a_fully_read_request() {
         let (mine, _theirs) = duplex(64);
         let began = Instant::now();
         Lingering::new(mine, Exchange::default()).shutdown().await.unwrap();

@@ -33,15 +33,15 @@ pub(super) fn describe() {
 
 /// A service that measures its inner route. Apply it to a router with `tower::layer::layer_fn`.
 #[derive(Clone)]
-pub(crate) struct Measured(Route);
+pub(crate) struct HttpMetrics(Route);
 
-impl Measured {
-    pub(crate) fn new(below: Route) -> Self {
-        Self(below)
+impl HttpMetrics {
+    pub(crate) fn new(inner: Route) -> Self {
+        Self(inner)
     }
 }
 
-impl Service<Request> for Measured {
+impl Service<Request> for HttpMetrics {
     type Response = Response;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Response, Infallible>>;
@@ -54,9 +54,9 @@ impl Service<Request> for Measured {
         let method = method_name(request.method());
         let uri = request.extensions().get::<MatchedPath>().cloned();
         let (active, began) = (Active::new(), Instant::now());
-        let below = self.0.call(request);
+        let inner = self.0.call(request);
         Box::pin(async move {
-            let response = below.await?;
+            let response = inner.await?;
             let uri = uri.as_ref().map_or("NOT_FOUND", MatchedPath::as_str);
             record(method, uri, response.status(), began);
             drop(active);
@@ -66,10 +66,10 @@ impl Service<Request> for Measured {
 }
 
 fn record(method: &'static str, uri: &str, status: StatusCode, began: Instant) {
-    type OfRoute = Vec<(&'static str, StatusCode, Histogram)>;
+    type RouteSeries = Vec<(&'static str, StatusCode, Histogram)>;
     thread_local! {
         /// The series that this thread has looked up. A lookup in the recorder allocates the labels and takes a lock.
-        static KNOWN: RefCell<HashMap<String, OfRoute, Hashing>> = RefCell::default();
+        static KNOWN: RefCell<HashMap<String, RouteSeries, Hashing>> = RefCell::default();
     }
     KNOWN.with_borrow_mut(|known| {
         let mut of_route = known.get(uri).into_iter().flatten();

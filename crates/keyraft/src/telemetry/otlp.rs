@@ -24,7 +24,7 @@ use hyper_util::{
     client::legacy::Client,
     rt::{TokioExecutor, TokioIo},
 };
-use keyraft_core::outbound::{Guard, UrlSource};
+use keyraft_core::services::outbound::{Guard, UrlSource};
 use opentelemetry_proto::{
     tonic::collector::trace::v1::ExportTraceServiceRequest,
     transform::{

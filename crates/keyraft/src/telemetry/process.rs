@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_read_from_the_kernels_text() {
+    fn process_metrics_are_parsed_from_proc() {
         assert_eq!(resident_kib("Name:\tkeyraft\nVmRSS:\t   51200 kB\n"), Some(51_200));
         let stat = "7 (key raft) x) S 1 7 7 0 -1 4194560 1 0 0 0 250 50 0 0 20 0 4 0 1 1 1";
         assert_eq!(cpu_ticks(stat), Some(300.0));

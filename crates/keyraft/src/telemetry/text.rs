@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn control_characters_of_a_caller_forge_no_line() {
+    fn control_characters_cannot_forge_a_log_line() {
         let lines = Lines::default();
         let writer = lines.clone();
         let layer = tracing_subscriber::fmt::layer()

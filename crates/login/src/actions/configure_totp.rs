@@ -14,19 +14,19 @@ use keyraft_crypto::{
 use keyraft_model::{Credential, CredentialId, DurationMs, EventType, Realm, action_id, credential_type};
 use keyraft_web::Fields;
 
-use super::{Done, end_others};
-use crate::{journey::Journey, view::Notice};
+use super::{ActionOutcome, end_others};
+use crate::{auth_context::AuthContext, view::Notice};
 
 /// The time for which a setup is remembered, so that submitting the form twice creates one credential.
-const REMEMBERED: DurationMs = DurationMs::from_secs(43_200);
+const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
 
 /// The maximum length of a device label.
 const MAX_LABEL: usize = 255;
 
 /// Returns the credential that this page offers, under the realm's OTP policy.
-pub(crate) fn offered(journey: &Journey, user: &UserRecord) -> Result<Otp, Error> {
-    let secret = journey.otp_secret(&user.user.id);
-    Otp::new(parameters(&journey.browser.realm.realm), secret)
+pub(crate) fn offered(cx: &AuthContext, user: &UserRecord) -> Result<Otp, Error> {
+    let secret = cx.otp_secret(&user.user.id);
+    Otp::new(parameters(&cx.browser.realm.settings), secret)
         .map_err(|error| Error::Invalid { field: "otpPolicy".into(), rule: error.to_string() })
 }
 
@@ -49,64 +49,68 @@ fn parameters(realm: &Realm) -> OtpParameters {
 }
 
 /// The details of its events.
-const TOLD: [(&str, &str); 2] =
+const EVENT_DETAILS: [(&str, &str); 2] =
     [("credential_type", credential_type::OTP), ("custom_required_action", action_id::CONFIGURE_TOTP)];
 
-pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
-    let wrong = |key: &str| Done::Again(Notice::Field("totp", key.into(), Vec::new()));
+pub(super) async fn submit(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
+    let wrong = |key: &str| ActionOutcome::Retry(Notice::Field("totp", key.into(), Vec::new()));
     let code: String =
         form.get("totp").unwrap_or_default().chars().filter(|letter| !letter.is_whitespace()).collect();
     if code.is_empty() {
         return Ok(wrong("missingTotpMessage"));
     }
-    let realm = Arc::clone(&journey.browser.realm);
-    let mut otp = offered(journey, user)?;
-    let window = u32::try_from(realm.realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
+    let realm = Arc::clone(&cx.browser.realm);
+    let mut otp = offered(cx, user)?;
+    let window = u32::try_from(realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
     let matched = match otp.parameters().sub_type {
-        OtpKind::Totp => otp.matched_step(&code, journey.now.secs().unsigned_abs(), window),
+        OtpKind::Totp => otp.matched_step(&code, cx.now.secs().unsigned_abs(), window),
         OtpKind::Hotp => otp.matched_counter(&code, window),
     };
     let Some(matched) = matched else {
-        journey.credential_event(EventType::UpdateTotp, Some("invalid_user_credentials"), &TOLD);
+        cx.credential_event(EventType::UpdateTotp, Some("invalid_user_credentials"), &EVENT_DETAILS);
         return Ok(wrong("invalidTotpMessage"));
     };
     if otp.parameters().sub_type == OtpKind::Hotp {
         otp.set_counter(matched + 1);
     }
     let label: String = form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
-    if !journey.take_link().await? {
-        return Ok(Done::Stale);
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
     }
-    let id = digest::sha256(format!("totp|{}", journey.login_id()).as_bytes());
+    let id = digest::sha256(format!("totp|{}", cx.login_id()).as_bytes());
     let owner = user.user.id.to_string();
-    let key = OnceKey { kind: OnceKind::CredentialAction, realm: realm.realm.id.clone(), owner, id };
-    if !journey.core().sessions.take_once(key, REMEMBERED).await? {
-        return Ok(Done::Yes);
+    let key = OnceKey { kind: OnceKind::CredentialAction, realm: realm.id.clone(), owner, id };
+    if !cx.core().sessions.take_once(key, REPLAY_WINDOW).await? {
+        return Ok(ActionOutcome::Completed);
     }
     let credential = Credential {
         id: CredentialId::random(),
         kind: credential_type::OTP.into(),
         user_label: Some(label).filter(|label| !label.is_empty()),
-        created_date: journey.now.0,
+        created_date: cx.now.0,
         secret_data: otp.secret_data(),
         credential_data: otp.credential_data(),
         ..Credential::default()
     };
     if otp.parameters().sub_type == OtpKind::Totp {
         // Prevents replay of the first OTP at login.
-        journey.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
+        cx.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
     }
-    journey.core().add_credential(&realm, &user.user.id, &credential).await?;
-    let replaced = journey.credentials.iter().flatten().filter(|held| held.kind == credential_type::OTP);
-    for old in replaced.filter(|_| journey.completion.replaces_otp) {
-        let owner = keyraft_core::actor::Actor::user(&realm.realm.id, &user.user.id);
-        journey.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
+    cx.core().add_credential(&realm, &user.user.id, &credential).await?;
+    let replaced = cx.credentials.iter().flatten().filter(|held| held.kind == credential_type::OTP);
+    for old in replaced.filter(|_| cx.completion.replaces_otp) {
+        let owner = keyraft_core::admin::actor::Actor::user(&realm.id, &user.user.id);
+        cx.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
     }
-    journey.credential_event(EventType::UpdateTotp, None, &TOLD);
+    cx.credential_event(EventType::UpdateTotp, None, &EVENT_DETAILS);
     if form.has("logout-sessions") {
-        end_others(journey, user).await?;
+        end_others(cx, user).await?;
     }
-    Ok(Done::Yes)
+    Ok(ActionOutcome::Completed)
 }
 
 /// Returns the `otpauth:` URI for the QR code, in Google's key URI format.
@@ -132,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_app_reads_issuer_name_and_policy() {
+    fn otpauth_uri_has_issuer_username_and_policy() {
         let realm = Realm {
             otp_policy_type: "totp".into(),
             otp_policy_digits: 8,
@@ -150,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_counter_begins_where_the_realm_says() {
+    fn hotp_counter_starts_at_the_realms_initial_value() {
         let realm = Realm {
             otp_policy_type: "hotp".into(),
             otp_policy_digits: 6,

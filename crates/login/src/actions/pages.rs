@@ -2,14 +2,17 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_core::{UserRecord, required_actions::Action, user_profile::Fault};
+use keyraft_core::{
+    UserRecord,
+    realm::{required_actions::Action, user_profile::Fault},
+};
 use keyraft_model::{MultiAttributes, user_attribute};
 use keyraft_web::{Messages, Page, layout};
 
 use crate::view::{Notice, client_name, error, frame, texts, unavailable};
 use crate::{
     actions,
-    journey::Journey,
+    auth_context::AuthContext,
     pages::{
         ConfigureTotpPage, ProfileField, TermsPage, UpdatePasswordPage, UpdateProfilePage, VerifyEmailPage,
         password_rules, qr_code,
@@ -17,24 +20,24 @@ use crate::{
 };
 
 /// Renders the page of a required action.
-pub(crate) fn page(journey: &Journey, action: Action, notice: &Notice) -> Response {
-    let Some(user) = &journey.user else {
-        return error(journey, StatusCode::BAD_REQUEST, "sessionNotActiveMessage");
+pub(crate) fn page(cx: &AuthContext, action: Action, notice: &Notice) -> Response {
+    let Some(user) = &cx.user else {
+        return error(cx, StatusCode::BAD_REQUEST, "sessionNotActiveMessage");
     };
     match action {
-        Action::UpdatePassword => update_password(journey, user, notice),
-        Action::UpdateProfile | Action::VerifyProfile => update_profile(journey, action, user, notice),
-        Action::VerifyEmail => verify_email(journey, user, notice),
-        Action::ConfigureTotp => configure_totp(journey, user, notice),
-        Action::Terms => terms(journey),
+        Action::UpdatePassword => update_password(cx, user, notice),
+        Action::UpdateProfile | Action::VerifyProfile => update_profile(cx, action, user, notice),
+        Action::VerifyEmail => verify_email(cx, user, notice),
+        Action::ConfigureTotp => configure_totp(cx, user, notice),
+        Action::Terms => terms(cx),
     }
 }
 
-fn verify_email(journey: &Journey, user: &UserRecord, notice: &Notice) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let url = journey.url("required-action", Some(Action::VerifyEmail.alias()), true);
+fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let url = cx.url("required-action", Some(Action::VerifyEmail.alias()), true);
     let said = match notice {
         Notice::Wait(secs) => Some(layout::Notice::new(
             layout::Tone::Warning,
@@ -48,26 +51,26 @@ fn verify_email(journey: &Journey, user: &UserRecord, notice: &Notice) -> Respon
         action: &url,
         email: user.user.email.as_deref().unwrap_or_default(),
         notice: said,
-        sent: journey.tab.mailed.as_ref().map(|mailed| mailed.at),
-        may_cancel: actions::is_cancellable(journey, Action::VerifyEmail, user),
+        sent: cx.auth_session.sent_email.as_ref().map(|sent_email| sent_email.at),
+        may_cancel: actions::is_cancellable(cx, Action::VerifyEmail, user),
     };
     Page::new(&page, &t).into_response()
 }
 
-fn configure_totp(journey: &Journey, user: &UserRecord, notice: &Notice) -> Response {
-    let t = texts(journey);
-    let otp = match actions::offered_otp(journey, user) {
+fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Response {
+    let t = texts(cx);
+    let otp = match actions::offered_otp(cx, user) {
         Ok(otp) => otp,
-        Err(error) => return unavailable(&journey.browser, &error),
+        Err(error) => return unavailable(&cx.browser, &error),
     };
-    let realm = journey.browser.realm.realm.title();
+    let realm = cx.browser.realm.title();
     let Some(picture) = qr_code(&actions::otp_uri(&otp, realm, &user.user.username), &t) else {
-        return error(journey, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError");
+        return error(cx, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError");
     };
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let url = journey.url("required-action", Some(Action::ConfigureTotp.alias()), true);
-    let may_cancel = actions::is_cancellable(journey, Action::ConfigureTotp, user);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let url = cx.url("required-action", Some(Action::ConfigureTotp.alias()), true);
+    let may_cancel = actions::is_cancellable(cx, Action::ConfigureTotp, user);
     let said = match notice {
         Notice::Field(_, key, _) => {
             let said = layout::Notice::new(layout::Tone::Error, t.get(key).into_owned());
@@ -84,7 +87,7 @@ fn configure_totp(journey: &Journey, user: &UserRecord, notice: &Notice) -> Resp
         picture,
         secret: otp.secret_value(),
         key: &grouped(otp.secret_base32().trim_end_matches('=')),
-        needs_label: journey.has_otp(),
+        needs_label: cx.has_otp(),
         may_cancel,
     };
     Page::new(&page, &t).into_response()
@@ -96,23 +99,23 @@ fn grouped(key: &str) -> String {
     letters.chunks(4).map(String::from_iter).collect::<Vec<_>>().join(" ")
 }
 
-fn terms(journey: &Journey) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let url = journey.url("required-action", Some(Action::Terms.alias()), true);
+fn terms(cx: &AuthContext) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let url = cx.url("required-action", Some(Action::Terms.alias()), true);
     Page::new(&TermsPage { t: &t, frame: &frame, action: &url }, &t).into_response()
 }
 
-fn update_password(journey: &Journey, user: &UserRecord, notice: &Notice) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let url = journey.url("required-action", Some(Action::UpdatePassword.alias()), true);
-    let policy = journey.browser.realm.realm.password_policy.as_deref().unwrap_or_default();
+fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let url = cx.url("required-action", Some(Action::UpdatePassword.alias()), true);
+    let policy = cx.browser.realm.password_policy.as_deref().unwrap_or_default();
     let (rules, min_length) = password_rules(&t, policy);
     let username = user.user.username.as_str();
-    let may_cancel = actions::is_cancellable(journey, Action::UpdatePassword, user);
+    let may_cancel = actions::is_cancellable(cx, Action::UpdatePassword, user);
     let said = match notice {
         Notice::Field(field, key, arguments) => {
             let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
@@ -125,7 +128,7 @@ fn update_password(journey: &Journey, user: &UserRecord, notice: &Notice) -> Res
             Some(layout::Notice::new(layout::Tone::Error, text).id(id))
         }
         // A voluntary change needs no "you must change your password" warning.
-        _ if may_cancel || journey.tab.link.is_some() => None,
+        _ if may_cancel || cx.auth_session.link.is_some() => None,
         _ => Some(layout::Notice::new(layout::Tone::Warning, t.get("updatePasswordMessage"))),
     };
     let page = UpdatePasswordPage {
@@ -142,20 +145,20 @@ fn update_password(journey: &Journey, user: &UserRecord, notice: &Notice) -> Res
     Page::new(&page, &t).into_response()
 }
 
-fn update_profile(journey: &Journey, action: Action, user: &UserRecord, notice: &Notice) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let url = journey.url("required-action", Some(action.alias()), true);
-    let is_name_fixed = !journey.browser.realm.realm.edit_username_allowed;
-    let values = keyraft_core::user_profile::values_of(&user.user);
+fn update_profile(cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let url = cx.url("required-action", Some(action.alias()), true);
+    let is_name_fixed = !cx.browser.realm.edit_username_allowed;
+    let values = keyraft_core::realm::user_profile::values_of(&user.user);
     let mut fields = if let Notice::Profile(given, faults) = notice {
-        profile_fields(journey, &t, given, faults, is_name_fixed)
+        profile_fields(cx, &t, given, faults, is_name_fixed)
     } else {
-        let faults = actions::profile_faults(journey, user);
-        profile_fields(journey, &t, &values, &faults, is_name_fixed)
+        let faults = actions::profile_faults(cx, user);
+        profile_fields(cx, &t, &values, &faults, is_name_fixed)
     };
-    if journey.browser.realm.profile().is_email_fixed(&values) {
+    if cx.browser.realm.profile().is_email_fixed(&values) {
         fields.retain(|field| field.name != "email");
     }
     let page = UpdateProfilePage {
@@ -164,23 +167,23 @@ fn update_profile(journey: &Journey, action: Action, user: &UserRecord, notice: 
         action: &url,
         notice: None,
         fields: &fields,
-        may_cancel: actions::is_cancellable(journey, action, user),
+        may_cancel: actions::is_cancellable(cx, action, user),
     };
     Page::new(&page, &t).into_response()
 }
 
 /// Returns the profile fields that the user may view. The username is included only if it is editable.
 pub(crate) fn profile_fields(
-    journey: &Journey,
+    cx: &AuthContext,
     t: &Messages,
     given: &MultiAttributes,
     faults: &[Fault],
     is_name_fixed: bool,
 ) -> Vec<ProfileField> {
-    use keyraft_core::user_profile::Editor;
-    let realm = &journey.browser.realm;
+    use keyraft_core::realm::user_profile::Editor;
+    let realm = &cx.browser.realm;
     let profile = realm.profile();
-    let scopes = journey.scope_names();
+    let scopes = cx.scope_names();
     let mut fields = Vec::new();
     for attribute in profile.attributes().filter(|attribute| profile.may_view(&attribute.name, Editor::User))
     {

@@ -4,29 +4,33 @@ use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventType, action_id, user_attribute};
 use keyraft_web::Fields;
 
-use super::Done;
-use crate::{journey::Journey, protocol::Refused, view::Notice};
+use super::ActionOutcome;
+use crate::{auth_context::AuthContext, protocol::AbortReason, view::Notice};
 
 /// The details of its events.
-const TOLD: [(&str, &str); 1] = [("custom_required_action", action_id::TERMS_AND_CONDITIONS)];
+const EVENT_DETAILS: [(&str, &str); 1] = [("custom_required_action", action_id::TERMS_AND_CONDITIONS)];
 
-pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
+pub(super) async fn submit(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
     if form.has("cancel") {
-        journey.event(EventType::CustomRequiredActionError, Some("rejected_by_user"), &TOLD);
-        return Ok(Done::Answered(Box::new(journey.tell(Refused::TermsDeclined).await)));
+        cx.event(EventType::CustomRequiredActionError, Some("rejected_by_user"), &EVENT_DETAILS);
+        return Ok(ActionOutcome::Respond(Box::new(cx.abort(AbortReason::TermsDeclined).await)));
     }
     if !form.has("accept") {
-        return Ok(Done::Again(Notice::Due));
+        return Ok(ActionOutcome::Retry(Notice::Due));
     }
-    if !journey.take_link().await? {
-        return Ok(Done::Stale);
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
     }
-    let realm = journey.browser.realm.clone();
-    let at = journey.now.secs().to_string();
+    let realm = cx.browser.realm.clone();
+    let at = cx.now.secs().to_string();
     let accept = |user: &mut keyraft_model::User| {
         user.attributes.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![at.clone()]);
     };
-    journey.core().change_user(&realm, &user.user.id, accept).await?;
-    journey.event(EventType::CustomRequiredAction, None, &TOLD);
-    Ok(Done::Yes)
+    cx.core().change_user(&realm, &user.user.id, accept).await?;
+    cx.event(EventType::CustomRequiredAction, None, &EVENT_DETAILS);
+    Ok(ActionOutcome::Completed)
 }

@@ -6,55 +6,63 @@ use keyraft_crypto::{Secret, digest};
 use keyraft_model::{DurationMs, EventType, action_id, credential_type};
 use keyraft_web::Fields;
 
-use super::{Done, end_others};
-use crate::{journey::Journey, view::Notice};
+use super::{ActionOutcome, end_others};
+use crate::{auth_context::AuthContext, view::Notice};
 
 /// The time for which a form is remembered, so that replaying it changes nothing.
-const REMEMBERED: DurationMs = DurationMs::from_secs(43_200);
+const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
 
 /// The details of its events.
-const TOLD: [(&str, &str); 2] =
+const EVENT_DETAILS: [(&str, &str); 2] =
     [("credential_type", credential_type::PASSWORD), ("custom_required_action", action_id::UPDATE_PASSWORD)];
 
-pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
+pub(super) async fn submit(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
     let new = form.get("password-new").unwrap_or_default();
     if new.trim().is_empty() {
-        journey.credential_event(EventType::UpdatePassword, Some("password_missing"), &TOLD);
-        return Ok(Done::Again(Notice::Field("password-new", "missingPasswordMessage".into(), Vec::new())));
+        cx.credential_event(EventType::UpdatePassword, Some("password_missing"), &EVENT_DETAILS);
+        return Ok(ActionOutcome::Retry(Notice::Field(
+            "password-new",
+            "missingPasswordMessage".into(),
+            Vec::new(),
+        )));
     }
     // Our page has no confirmation field, but if a script posts Keycloak's, it must match.
     if form.get("password-confirm").is_some_and(|again| again != new) {
-        journey.credential_event(EventType::UpdatePassword, Some("password_confirm_error"), &TOLD);
-        return Ok(Done::Again(Notice::Field(
+        cx.credential_event(EventType::UpdatePassword, Some("password_confirm_error"), &EVENT_DETAILS);
+        return Ok(ActionOutcome::Retry(Notice::Field(
             "password-confirm",
             "notMatchPasswordMessage".into(),
             Vec::new(),
         )));
     }
-    let realm = journey.browser.realm.clone();
-    let ip = journey.browser.origin.client_ip.to_string();
+    let realm = cx.browser.realm.clone();
+    let ip = cx.browser.origin.client_ip.to_string();
     let key = OnceKey {
         kind: OnceKind::CredentialAction,
-        realm: realm.realm.id.clone(),
+        realm: realm.id.clone(),
         owner: user.user.id.to_string(),
-        id: digest::sha256(format!("{}|{}", journey.login_id(), journey.session_code()).as_bytes()),
+        id: digest::sha256(format!("{}|{}", cx.login_id(), cx.session_code()).as_bytes()),
     };
     let password = Secret::new(new);
-    if let Err(violation) = journey.core().may_be_password(&realm, user, &password, &ip).await? {
+    if let Err(violation) = cx.core().validate_new_password(&realm, user, &password, &ip).await? {
         let arguments = violation.argument.map(|number| number.to_string()).into_iter().collect();
-        journey.credential_event(EventType::UpdatePassword, Some("password_rejected"), &TOLD);
-        return Ok(Done::Again(Notice::Field("password-new", violation.key.into(), arguments)));
+        cx.credential_event(EventType::UpdatePassword, Some("password_rejected"), &EVENT_DETAILS);
+        return Ok(ActionOutcome::Retry(Notice::Field("password-new", violation.key.into(), arguments)));
     }
-    if !journey.take_link().await? {
-        return Ok(Done::Stale);
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
     }
-    if !journey.core().sessions.take_once(key, REMEMBERED).await? {
-        return Ok(Done::Yes);
+    if !cx.core().sessions.take_once(key, REPLAY_WINDOW).await? {
+        return Ok(ActionOutcome::Completed);
     }
-    journey.core().set_password(&realm, &user.user.id, password, false, &ip).await?;
-    journey.credential_event(EventType::UpdatePassword, None, &TOLD);
+    cx.core().set_password(&realm, &user.user.id, password, false, &ip).await?;
+    cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
     if form.has("logout-sessions") {
-        end_others(journey, user).await?;
+        end_others(cx, user).await?;
     }
-    Ok(Done::Yes)
+    Ok(ActionOutcome::Completed)
 }

@@ -2,75 +2,74 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    user_profile::{self, Change, Editor, Fault, UserProfile},
+    realm::user_profile::{self, Change, Editor, Fault, UserProfile},
 };
 use keyraft_model::{EventType, MultiAttributes};
 use keyraft_web::Fields;
 
-use super::Done;
-use crate::{journey::Journey, view::Notice};
+use super::ActionOutcome;
+use crate::{auth_context::AuthContext, view::Notice};
 
 /// Returns the validation errors of a user's profile, from the user's point of view.
-pub(super) fn faults(journey: &Journey, user: &UserRecord) -> Vec<Fault> {
+pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
     let values = user_profile::values_of(&user.user);
-    check(journey, user, &values).err().unwrap_or_default()
+    check(cx, user, &values).err().unwrap_or_default()
 }
 
 fn check(
-    journey: &Journey,
+    cx: &AuthContext,
     user: &UserRecord,
     given: &MultiAttributes,
 ) -> Result<MultiAttributes, Vec<Fault>> {
-    let realm = &journey.browser.realm;
-    let scopes = journey.scope_names();
+    let realm = &cx.browser.realm;
+    let scopes = cx.scope_names();
     let stored = user_profile::values_of(&user.user);
     realm.profile().check(&Change {
         editor: Editor::User,
         stored: Some(&stored),
         submitted: given,
-        username_editable: realm.realm.edit_username_allowed,
-        email_as_username: realm.realm.registration_email_as_username,
+        username_editable: realm.edit_username_allowed,
+        email_as_username: realm.registration_email_as_username,
         scopes: &scopes,
     })
 }
 
-pub(super) async fn submit(journey: &mut Journey, user: &UserRecord, form: &Fields) -> Result<Done, Error> {
-    let realm = journey.browser.realm.clone();
-    let given = |stored: &MultiAttributes| typed(realm.profile(), stored, form);
+pub(super) async fn submit(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
+    let realm = cx.browser.realm.clone();
+    let given = |stored: &MultiAttributes| form_attributes(realm.profile(), stored, form);
     let shown = given(&user_profile::values_of(&user.user));
-    if let Err(faults) = check(journey, user, &shown) {
-        return Ok(Done::Again(Notice::Profile(shown, faults)));
+    if let Err(faults) = check(cx, user, &shown) {
+        return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
     }
-    if !journey.take_link().await? {
-        return Ok(Done::Stale);
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
     }
-    let scopes = journey.scope_names();
-    let owner = keyraft_core::actor::Actor::user(&realm.realm.id, &user.user.id);
-    let faults = match journey.core().update_own_profile(&owner, &realm, &user.user.id, &scopes, given).await
-    {
+    let scopes = cx.scope_names();
+    let owner = keyraft_core::admin::actor::Actor::user(&realm.id, &user.user.id);
+    let faults = match cx.core().update_own_profile(&owner, &realm, &user.user.id, &scopes, given).await {
         Ok(()) => {
             let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
             let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-            let told = [("context", ACTION), ("custom_required_action", ACTION)];
-            journey.event(
-                EventType::UpdateProfile,
-                None,
-                &told.into_iter().chain(changes).collect::<Vec<_>>(),
-            );
-            return Ok(Done::Yes);
+            let details = [("context", ACTION), ("custom_required_action", ACTION)];
+            cx.event(EventType::UpdateProfile, None, &details.into_iter().chain(changes).collect::<Vec<_>>());
+            return Ok(ActionOutcome::Completed);
         }
         Err(Error::Profile(faults)) => faults,
         Err(Error::Conflict { what: "username", .. }) => vec![taken("username", "usernameExistsMessage")],
         Err(Error::Conflict { .. }) => vec![taken("email", "emailExistsMessage")],
         Err(error) => return Err(error),
     };
-    Ok(Done::Again(Notice::Profile(shown, faults)))
+    Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)))
 }
 
 const ACTION: &str = "UPDATE_PROFILE";
 
 /// Merges the form into the stored attributes. Omitted attributes are kept, and fields outside the profile are ignored.
-fn typed(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
+fn form_attributes(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
     let mut given = stored.clone();
     for attribute in profile.attributes().filter(|attribute| attribute.may_edit(Editor::User)) {
         let values: Vec<String> = form

@@ -4,78 +4,78 @@
 //! the response, and every step that depends on the user runs only when the link is opened (`action_link.rs`).
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{Error, eligibility, federation, flows::providers::Authenticator};
+use keyraft_core::{Error, admin::flows::providers::Authenticator, auth::eligibility, realm::federation};
 use keyraft_model::{EventType, FlowId};
 use keyraft_web::{Fields, Page};
 
 use crate::{
-    auth_session::Door,
-    flow::{Flows, Prompt, Refusal, tree::Tree},
-    journey::Journey,
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    flow::{FlowFailure, Flows, Prompt, tree::Tree},
     mailing,
     pages::ResetPasswordPage,
     view::{self, Notice, StepForm},
 };
 
-pub(super) fn challenge(journey: &Journey, form: StepForm<'_>) -> Response {
+pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
     let page = ResetPasswordPage {
         t: form.t,
         frame: form.frame,
         action: form.action,
-        username: &view::name_to_fill(journey),
+        username: &view::name_to_fill(cx),
         notice: form.notice,
-        back: &journey.url("authenticate", None, false),
+        back: &cx.url("authenticate", None, false),
     };
     Page::new(&page, form.t).into_response()
 }
 
 pub(super) async fn verify(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     prompt: &Prompt,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
     let name = form.get("username").unwrap_or_default().trim().to_owned();
     if name.is_empty() {
-        journey.event(EventType::ResetPasswordError, Some("username_missing"), &[]);
-        return journey.page(prompt, Notice::NoUsername).await.map(Some);
+        cx.event(EventType::ResetPasswordError, Some("username_missing"), &[]);
+        return cx.page(prompt, Notice::NoUsername).await.map(Some);
     }
-    journey.prove(&prompt.execution, None, "").await?;
-    let email_step = match journey.step().await? {
-        Err(refusal @ (Refusal::NotBuilt(_) | Refusal::Broken(_))) => Err(refusal),
-        _ => email_step(journey),
+    cx.record_success(&prompt.execution, None, "").await?;
+    let email_step = match cx.step().await? {
+        Err(failure @ (FlowFailure::NotBuilt(_) | FlowFailure::Broken(_))) => Err(failure),
+        _ => email_step(cx),
     };
     match email_step {
-        Ok(execution) => send(journey, &name, &execution).await?,
-        Err(refusal) => return Ok(Some(journey.refuse(&refusal).await)),
+        Ok(execution) => send(cx, &name, &execution).await?,
+        Err(failure) => return Ok(Some(cx.refuse(&failure).await)),
     }
-    journey.enter_new_tab(Door::SignIn);
-    journey.tab.attempted = name;
-    journey.next_saying(Notice::MailSent).await.map(Some)
+    cx.enter_new_tab(FlowBinding::SignIn);
+    cx.auth_session.attempted = name;
+    cx.next_with_notice(Notice::MailSent).await.map(Some)
 }
 
-fn email_step(journey: &Journey) -> Result<FlowId, Refusal> {
-    let realm = &journey.browser.realm;
-    let tree = Tree::build(Flows::of(realm), &realm.realm.reset_credentials_flow)?;
+fn email_step(cx: &AuthContext) -> Result<FlowId, FlowFailure> {
+    let realm = &cx.browser.realm;
+    let tree = Tree::build(Flows::of(realm), &realm.reset_credentials_flow)?;
     let step = tree.steps_of(Authenticator::ResetEmail).next();
-    step.map(|step| step.id.clone()).ok_or(Refusal::NoWay)
+    step.map(|step| step.id.clone()).ok_or(FlowFailure::NoAlternativeSucceeded)
 }
 
 /// Emails the link after the response, if the user exists and has an email address.
-async fn send(journey: &mut Journey, name: &str, execution: &FlowId) -> Result<(), Error> {
-    journey.tab.attempted.clear();
-    if !journey.core().may_request_reset(&journey.browser.realm, journey.browser.origin.client_ip).await? {
+async fn send(cx: &mut AuthContext, name: &str, execution: &FlowId) -> Result<(), Error> {
+    cx.auth_session.attempted.clear();
+    if !cx.core().may_request_reset(&cx.browser.realm, cx.browser.origin.client_ip).await? {
         return Ok(());
     }
-    let found = journey.find_user(name).await?;
-    let found = found.filter(|user| eligibility::check_user(&journey.browser.realm, user).is_ok());
+    let found = cx.find_user(name).await?;
+    let found = found.filter(|user| eligibility::check_user(&cx.browser.realm, user).is_ok());
     let Some(user) = found.filter(|user| federation::may_reset_password(&user.user)) else {
-        journey.event(EventType::ResetPasswordError, Some("user_not_found"), &[("username", name)]);
+        cx.event(EventType::ResetPasswordError, Some("user_not_found"), &[("username", name)]);
         return Ok(());
     };
     let Some(address) = user.user.email.clone().filter(|address| !address.is_empty()) else {
-        journey.event(EventType::ResetPasswordError, Some("invalid_email"), &[("username", name)]);
+        cx.event(EventType::ResetPasswordError, Some("invalid_email"), &[("username", name)]);
         return Ok(());
     };
-    mailing::send_reset_later(journey, &user, address, execution.as_str());
+    mailing::send_reset_later(cx, &user, address, execution.as_str());
     Ok(())
 }

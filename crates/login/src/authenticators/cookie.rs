@@ -1,6 +1,6 @@
 //! `auth-cookie`: single sign-on with the browser's session.
 
-use keyraft_core::flows::providers::Authenticator;
+use keyraft_core::admin::flows::providers::Authenticator;
 
 use super::organization;
 use crate::flow::{Context, Outcome, levels};
@@ -16,7 +16,7 @@ pub(super) fn authenticate(context: &mut Context<'_>) -> Outcome {
     context.has_session = true;
     let level = levels::of_session(context.tree, &session.level_ages);
     context.levels.current = level;
-    context.levels.proven = context.levels.proven.max(level);
+    context.levels.verified = context.levels.verified.max(level);
     if context.facts.level > level {
         return Outcome::Attempted;
     }

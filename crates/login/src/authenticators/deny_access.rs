@@ -1,9 +1,9 @@
 //! `deny-access-authenticator`: ends the login, inside an alternative too.
 
-use keyraft_core::flows::providers::Config;
+use keyraft_core::admin::flows::providers::Config;
 
-use crate::flow::Refusal;
+use crate::flow::FlowFailure;
 
-pub(super) fn authenticate(config: Config<'_>) -> Refusal {
-    Refusal::Denied(config.filled("denyErrorMessage").map(str::to_owned))
+pub(super) fn authenticate(config: Config<'_>) -> FlowFailure {
+    FlowFailure::Denied(config.filled("denyErrorMessage").map(str::to_owned))
 }

@@ -3,9 +3,12 @@
 //! Keycloak asks for the username here and checks the membership at once. Keyraft leaves the username to the next
 //! alternative and checks when the flow has succeeded, so that only an authenticated user learns the result.
 
-use keyraft_core::{RealmView, UserRecord, flows::providers::Config, organizations};
+use keyraft_core::{
+    RealmView, UserRecord,
+    admin::{flows::providers::Config, organizations},
+};
 
-use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
 
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Outcome {
     context.completion.requires_membership |= requires_membership(context.config(node), context.facts.realm);
@@ -14,20 +17,20 @@ pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Outcome {
 
 pub(super) fn requires_membership(config: Config<'_>, realm: &RealmView) -> bool {
     config.flag("requiresUserMembership")
-        && organizations::are_on(realm)
+        && organizations::are_enabled(realm)
         && realm.organizations.iter().next().is_some()
 }
 
 /// Checks that the user is a member of every organization in `aliases`, and of at least one that is enabled.
 ///
 /// # Errors
-/// [`Refusal::NotMember`].
-pub fn check_membership(realm: &RealmView, user: &UserRecord, aliases: &[String]) -> Result<(), Refusal> {
+/// [`FlowFailure::NotMember`].
+pub fn check_membership(realm: &RealmView, user: &UserRecord, aliases: &[String]) -> Result<(), FlowFailure> {
     let mut own = realm.organizations.of_user(&user.user);
     own.retain(|organization| organization.enabled);
     if let Some(alias) = aliases.iter().find(|alias| !own.iter().any(|one| one.alias == **alias)) {
         let name = realm.organizations.find_by_alias(alias).map_or(alias, |one| &one.name);
-        return Err(Refusal::NotMember(Some(name.clone())));
+        return Err(FlowFailure::NotMember(Some(name.clone())));
     }
-    if own.is_empty() { Err(Refusal::NotMember(None)) } else { Ok(()) }
+    if own.is_empty() { Err(FlowFailure::NotMember(None)) } else { Ok(()) }
 }

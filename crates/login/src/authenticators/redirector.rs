@@ -1,6 +1,6 @@
 //! `identity-provider-redirector`: sends the user to the default identity provider.
 
-use keyraft_core::{brokers, flows::providers::Config};
+use keyraft_core::admin::{flows::providers::Config, identity_providers};
 
 use crate::flow::{Facts, Outcome};
 
@@ -9,7 +9,7 @@ use crate::flow::{Facts, Outcome};
 pub(super) fn authenticate(config: Config<'_>, facts: &Facts<'_>) -> Outcome {
     let Some(default) = config.filled("defaultProvider") else { return Outcome::Attempted };
     let alias = facts.idp_hint.unwrap_or(default);
-    match brokers::find_enabled(&facts.realm.realm, alias) {
+    match identity_providers::find_enabled(&facts.realm.settings, alias) {
         Some(_) => Outcome::Redirect(alias.to_owned()),
         None => Outcome::Attempted,
     }

@@ -5,34 +5,38 @@ mod parts;
 mod recaptcha;
 
 use axum::response::Response;
-use keyraft_core::{Error, registration::FirstPassword, required_actions::Action, user_profile::Fault};
+use keyraft_core::{
+    Error,
+    auth::registration::FirstPassword,
+    realm::{required_actions::Action, user_profile::Fault},
+};
 use keyraft_crypto::Secret;
 use keyraft_model::{EventType, MultiAttributes, credential_type, user_attribute};
 use keyraft_web::Fields;
 
 use crate::{
-    flow::{Context, Outcome, Prompt, Refusal},
-    journey::Journey,
+    auth_context::AuthContext,
+    flow::{Context, FlowFailure, Outcome, Prompt},
     view::Notice,
 };
 
 pub(crate) use self::parts::{Parts, Password};
-pub(super) fn authenticate(context: &Context<'_>) -> Result<Outcome, Refusal> {
-    if context.is_user_known { Err(Refusal::NoWay) } else { Ok(Outcome::Challenge) }
+pub(super) fn authenticate(context: &Context<'_>) -> Result<Outcome, FlowFailure> {
+    if context.is_user_known { Err(FlowFailure::NoAlternativeSucceeded) } else { Ok(Outcome::Challenge) }
 }
 
 pub(super) async fn verify(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     prompt: &Prompt,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    let (core, realm) = (journey.core().clone(), journey.browser.realm.clone());
+    let (core, realm) = (cx.core().clone(), cx.browser.realm.clone());
     let parts = Parts::of(&realm, &prompt.execution);
     if !parts.creates_user {
-        return Ok(Some(journey.refuse(&Refusal::NoWay).await));
+        return Ok(Some(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await));
     }
-    let given = typed(journey, form);
-    let ip = journey.browser.origin.client_ip.to_string();
+    let attributes = form_attributes(cx, form);
+    let ip = cx.browser.origin.client_ip.to_string();
     // Checked first and reported alone, so that a bot cannot probe for usernames.
     let token = form.get("g-recaptcha-response").unwrap_or_default();
     for recaptcha in &parts.recaptchas {
@@ -41,19 +45,19 @@ pub(super) async fn verify(
             Some(_) => "recaptchaFailed",
             None => "recaptchaNotConfigured",
         };
-        return again(journey, prompt, given, vec![fault("g-recaptcha-response", message)]).await;
+        return show_errors(cx, prompt, attributes, vec![fault("g-recaptcha-response", message)]).await;
     }
-    let scopes = journey.scope_names();
-    let checked = core.check_registration(&realm, &given, &scopes).await?;
+    let scopes = cx.scope_names();
+    let checked = core.check_registration(&realm, &attributes, &scopes).await?;
     let (mut values, mut faults) = match checked {
         Ok(values) => (values, Vec::new()),
-        Err(faults) => (given.clone(), faults),
+        Err(faults) => (attributes.clone(), faults),
     };
     let password = (parts.password == Password::OnForm).then(|| form.get("password").unwrap_or_default());
     if let Some(password) = password {
-        faults.extend(password_fault(journey, &values, form, password).await);
+        faults.extend(password_fault(cx, &values, form, password).await);
     }
-    if let Some(invited) = &journey.invited
+    if let Some(invited) = &cx.invited
         && !values
             .get(user_attribute::EMAIL)
             .and_then(|emails| emails.first())
@@ -63,12 +67,12 @@ pub(super) async fn verify(
     }
     if parts.asks_terms {
         if form.has("termsAccepted") {
-            values.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![journey.now.secs().to_string()]);
+            values.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![cx.now.secs().to_string()]);
         } else {
             faults.push(fault("termsAccepted", "termsAcceptanceRequired"));
         }
     }
-    let settings = &realm.realm;
+    let settings = &realm.settings;
     let is_known = |tag: &&str| settings.supported_locales.iter().flatten().any(|known| known == tag);
     if settings.internationalization_enabled
         && let Some(tag) = form.filled("locale").filter(is_known)
@@ -76,13 +80,13 @@ pub(super) async fn verify(
         values.insert(user_attribute::LOCALE.to_owned(), vec![tag.to_owned()]);
     }
     if !faults.is_empty() {
-        return again(journey, prompt, given, faults).await;
+        return show_errors(cx, prompt, attributes, faults).await;
     }
-    let invitation = journey.invited.as_ref().map(|invited| invited.invitation.clone());
+    let invitation = cx.invited.as_ref().map(|invited| invited.invitation.clone());
     if invitation.is_none() {
-        core.admit_registration(&realm, journey.browser.origin.client_ip).await?;
+        core.admit_registration(&realm, cx.browser.origin.client_ip).await?;
     }
-    let told = told(&given);
+    let details = event_details(&attributes);
     let first_password = match parts.password {
         Password::OnForm => FirstPassword::Given(Secret::new(password.unwrap_or_default())),
         Password::AfterVerification => FirstPassword::Later,
@@ -92,7 +96,7 @@ pub(super) async fn verify(
         Ok(user) => user,
         // The invitation was used or revoked while the user filled in the form.
         Err(Error::NotFound(_)) => {
-            journey.invited = None;
+            cx.invited = None;
             return Ok(None);
         }
         // A concurrent registration won, or this form was submitted twice.
@@ -101,38 +105,38 @@ pub(super) async fn verify(
                 "email" => fault("email", "emailExistsMessage"),
                 _ => fault("username", "usernameExistsMessage"),
             };
-            return again(journey, prompt, given, vec![taken]).await;
+            return show_errors(cx, prompt, attributes, vec![taken]).await;
         }
         Err(error) => return Err(error),
     };
     let user = core.user(&realm, &made.id).await?;
     if parts::verifies_email(&realm) && made.email.as_deref().is_some_and(|email| !email.is_empty()) {
-        journey.tab.owed.push(Action::VerifyEmail.alias().to_owned());
+        cx.auth_session.pending_actions.push(Action::VerifyEmail.alias().to_owned());
     }
-    journey.tab.attempted = made.username;
+    cx.auth_session.attempted = made.username;
     let kind = if password.is_some() { credential_type::PASSWORD } else { "" };
-    journey.prove(&prompt.execution, user.as_ref(), kind).await?;
-    journey.event(
+    cx.record_success(&prompt.execution, user.as_ref(), kind).await?;
+    cx.event(
         EventType::Register,
         None,
-        &told.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>(),
+        &details.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>(),
     );
     if let Some(invitation) = invitation {
-        journey.event(EventType::InviteOrg, None, &[("org_id", invitation.organization.as_str())]);
+        cx.event(EventType::InviteOrg, None, &[("org_id", invitation.organization.as_str())]);
     }
     Ok(None)
 }
 
 /// Returns the attributes in the form, ignoring fields outside the user profile.
-fn typed(journey: &Journey, form: &Fields) -> MultiAttributes {
-    use keyraft_core::user_profile::Editor;
-    let realm = &journey.browser.realm;
+fn form_attributes(cx: &AuthContext, form: &Fields) -> MultiAttributes {
+    use keyraft_core::realm::user_profile::Editor;
+    let realm = &cx.browser.realm;
     let profile = realm.profile();
     let editable = profile
         .attributes()
         .filter(|attribute| attribute.may_edit(Editor::User) || attribute.name == user_attribute::USERNAME)
         .filter(|attribute| {
-            !(attribute.name == user_attribute::USERNAME && realm.realm.registration_email_as_username)
+            !(attribute.name == user_attribute::USERNAME && realm.registration_email_as_username)
         });
     editable
         .map(|attribute| {
@@ -143,7 +147,7 @@ fn typed(journey: &Journey, form: &Fields) -> MultiAttributes {
 }
 
 async fn password_fault(
-    journey: &Journey,
+    cx: &AuthContext,
     values: &MultiAttributes,
     form: &Fields,
     password: &str,
@@ -152,18 +156,18 @@ async fn password_fault(
         return Some(fault("password", "missingPasswordMessage"));
     }
     // Our page has no confirmation field, but if a script posts Keycloak's, it must match.
-    if form.get("password-confirm").is_some_and(|again| again != password) {
+    if form.get("password-confirm").is_some_and(|show_errors| show_errors != password) {
         return Some(fault("password-confirm", "invalidPasswordConfirmMessage"));
     }
-    let realm = &journey.browser.realm;
-    let checked = journey.core().check_registration_password(realm, values, &Secret::new(password)).await;
+    let realm = &cx.browser.realm;
+    let checked = cx.core().check_registration_password(realm, values, &Secret::new(password)).await;
     let violation = checked.err()?;
     let params = violation.argument.map(|number| number.to_string().into()).into_iter().collect();
     Some(Fault { field: "password".into(), message: violation.key.into(), params })
 }
 
 /// Returns the details of a registration's events.
-fn told(given: &MultiAttributes) -> Vec<(&'static str, String)> {
+fn event_details(attributes: &MultiAttributes) -> Vec<(&'static str, String)> {
     let names = [
         ("username", "username"),
         ("email", "email"),
@@ -171,7 +175,7 @@ fn told(given: &MultiAttributes) -> Vec<(&'static str, String)> {
         ("lastName", "last_name"),
     ];
     let typed =
-        names.into_iter().filter_map(|(name, called)| Some((called, given.get(name)?.first()?.clone())));
+        names.into_iter().filter_map(|(name, called)| Some((called, attributes.get(name)?.first()?.clone())));
     typed.chain([("register_method", "form".to_owned())]).collect()
 }
 
@@ -179,10 +183,10 @@ fn fault(field: &str, message: &str) -> Fault {
     Fault { field: field.into(), message: message.into(), params: Vec::new() }
 }
 
-async fn again(
-    journey: &mut Journey,
+async fn show_errors(
+    cx: &mut AuthContext,
     prompt: &Prompt,
-    given: MultiAttributes,
+    attributes: MultiAttributes,
     faults: Vec<Fault>,
 ) -> Result<Option<Response>, Error> {
     let error = if faults.iter().any(|fault| fault.message == "emailExistsMessage") {
@@ -192,9 +196,9 @@ async fn again(
     } else {
         "invalid_registration"
     };
-    let told = told(&given);
-    let told: Vec<_> = told.iter().map(|(name, text)| (*name, text.as_str())).collect();
-    journey.event(EventType::RegisterError, Some(error), &told);
-    let notice = Notice::Profile(given, faults);
-    journey.page(prompt, notice).await.map(Some)
+    let details = event_details(&attributes);
+    let details: Vec<_> = details.iter().map(|(name, text)| (*name, text.as_str())).collect();
+    cx.event(EventType::RegisterError, Some(error), &details);
+    let notice = Notice::Profile(attributes, faults);
+    cx.page(prompt, notice).await.map(Some)
 }

@@ -1,10 +1,10 @@
 //! `reset-credential-email`: passed by opening the emailed link (`action_link.rs`). `choose_user.rs` sends it.
 
-use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
 
-pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, Refusal> {
+pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
     if !context.is_user_known {
-        return Err(Refusal::NoCredential);
+        return Err(FlowFailure::NoCredential);
     }
     // Here Keycloak sends the email and moves on, so its link works only in another browser and starts no session.
     context.completion.forces_login |= context.open_alternatives > 0;
@@ -15,7 +15,7 @@ pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Ou
         Some("only-federated") | None => {
             context.facts.user.is_some_and(|user| user.user.federation_link.is_some())
         }
-        Some(_) => return Err(Refusal::Broken(context.tree.nodes[node].name.to_owned())),
+        Some(_) => return Err(FlowFailure::Broken(context.tree.nodes[node].name.to_owned())),
     };
     Ok(Outcome::Challenge)
 }

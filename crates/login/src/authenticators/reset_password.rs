@@ -1,6 +1,6 @@
 //! `reset-password`: has the user choose a new password after the flow.
 
-use keyraft_core::required_actions::Action;
+use keyraft_core::realm::required_actions::Action;
 use keyraft_model::{Requirement, credential_type};
 
 use crate::flow::{Context, Outcome, tree::NodeId};

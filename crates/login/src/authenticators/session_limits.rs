@@ -9,7 +9,7 @@ use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Core, Error};
 use keyraft_model::{ClientUuid, Event, EventType, RealmId, UserId};
 
-use crate::flow::{Context, Outcome, Refusal, tree::NodeId};
+use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
 
 /// The configuration of one `user-session-limits` step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,9 +20,9 @@ pub struct SessionLimits {
     message: Option<String>,
 }
 
-pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, Refusal> {
+pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
     let config = context.config(node);
-    let broken = || Refusal::Broken(context.tree.nodes[node].name.to_owned());
+    let broken = || FlowFailure::Broken(context.tree.nodes[node].name.to_owned());
     let limit = |key| {
         let number = config.filled(key).map(str::parse::<i32>).transpose().map_err(|_| broken())?;
         Ok(number.and_then(|number| usize::try_from(number).ok()).filter(|limit| *limit > 0))
@@ -59,11 +59,11 @@ impl LimitedLogin<'_> {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn refusal(&self, core: &Core) -> Result<Option<Refusal>, Error> {
+    pub async fn denial(&self, core: &Core) -> Result<Option<FlowFailure>, Error> {
         let others = self.other_sessions(core, false, None).await?;
         let reached =
             self.limits.iter().find(|limits| !limits.ends_oldest && !self.excess(limits, &others).is_empty());
-        Ok(reached.map(|limits| Refusal::TooManySessions(limits.message.clone())))
+        Ok(reached.map(|limits| FlowFailure::TooManySessions(limits.message.clone())))
     }
 
     /// The sessions to end now that the session `sid` has started.

@@ -5,8 +5,8 @@ use keyraft_core::Error;
 use keyraft_web::{Fields, Page};
 
 use crate::{
+    auth_context::AuthContext,
     flow::{Context, Outcome, Prompt},
-    journey::Journey,
     pages::UsernamePage,
     view::{self, Notice, StepForm},
 };
@@ -15,14 +15,14 @@ pub(super) fn authenticate(context: &Context<'_>) -> Outcome {
     if context.is_user_known { Outcome::Success } else { Outcome::Challenge }
 }
 
-pub(super) fn challenge(journey: &Journey, form: StepForm<'_>) -> Response {
+pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
     let page = UsernamePage {
         t: form.t,
         frame: form.frame,
         action: form.action,
-        username: &view::name_to_fill(journey),
+        username: &view::name_to_fill(cx),
         notice: form.notice,
-        remember: view::remember(journey),
+        remember: view::remember(cx),
         register: form.register,
         has_other_way: form.has_other_way,
     };
@@ -30,24 +30,25 @@ pub(super) fn challenge(journey: &Journey, form: StepForm<'_>) -> Response {
 }
 
 pub(super) async fn verify(
-    journey: &mut Journey,
+    cx: &mut AuthContext,
     prompt: &Prompt,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    let typed = take_username(journey, form);
+    let typed = take_username(cx, form);
     if typed.is_empty() {
-        return journey.page(prompt, Notice::WrongUser).await.map(Some);
+        return cx.page(prompt, Notice::WrongUser).await.map(Some);
     }
     // An unknown username goes on to the next step like any other (CVE-2026-4633).
-    let user = journey.find_user(&typed).await?;
-    journey.prove(&prompt.execution, user.as_ref(), "").await?;
+    let user = cx.find_user(&typed).await?;
+    cx.record_success(&prompt.execution, user.as_ref(), "").await?;
     Ok(None)
 }
 
 /// Notes the typed username and the "remember me" box, and returns the username.
-pub(super) fn take_username(journey: &mut Journey, form: &Fields) -> String {
+pub(super) fn take_username(cx: &mut AuthContext, form: &Fields) -> String {
     let typed = form.get("username").unwrap_or_default().trim().to_owned();
-    journey.tab.attempted.clone_from(&typed);
-    journey.tab.remember_me = form.get("rememberMe").is_some_and(|value| value == "on" || value == "true");
+    cx.auth_session.attempted.clone_from(&typed);
+    cx.auth_session.remember_me =
+        form.get("rememberMe").is_some_and(|value| value == "on" || value == "true");
     typed
 }

@@ -1,6 +1,6 @@
 //! `conditional-level-of-authentication`: holds if its level is needed and the session does not have it.
 
-use keyraft_core::flows::providers::{Condition, Config};
+use keyraft_core::admin::flows::providers::{Condition, Config};
 
 use crate::flow::{Context, Status, levels::Level, tree::NodeId};
 
@@ -16,7 +16,7 @@ pub(super) fn holds(config: Config<'_>, context: &mut Context<'_>) -> bool {
         return true;
     }
     context.levels.current = Some(current.max(level.number));
-    context.levels.proven = context.levels.proven.max(Some(level.number));
+    context.levels.verified = context.levels.verified.max(Some(level.number));
     false
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn on_success(flow: NodeId, context: &mut Context<'_>) {
         let number = Level::of(context.config(id)).number;
         context.levels.current = Some(number);
         if context.has_verified_in(flow) {
-            context.levels.proven = context.levels.proven.max(Some(number));
+            context.levels.verified = context.levels.verified.max(Some(number));
             context.completion.new_levels.push(number);
         }
     }

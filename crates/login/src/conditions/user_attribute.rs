@@ -1,12 +1,12 @@
 //! `conditional-user-attribute`: holds if the user, or one of their groups, has an attribute value.
 
-use keyraft_core::{conditions::WantedAttribute, flows::providers::Config};
+use keyraft_core::{admin::flows::providers::Config, auth::conditions::WantedAttribute};
 
-use crate::flow::{Context, Refusal};
+use crate::flow::{Context, FlowFailure};
 
-pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, Refusal> {
+pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
     if !context.is_user_known {
-        return Err(Refusal::NoWay);
+        return Err(FlowFailure::NoAlternativeSucceeded);
     }
     let (Some(name), Some(value), Some(user)) =
         (config.get("attribute_name"), config.get("attribute_expected_value"), context.facts.user)
@@ -21,6 +21,6 @@ pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, R
     };
     // A pattern that cannot be compiled must not switch off the steps that it guards.
     let is_held = wanted.is_held_by(context.facts.realm, user);
-    let is_held = is_held.ok_or_else(|| Refusal::NotBuilt("conditional-user-attribute".to_owned()))?;
+    let is_held = is_held.ok_or_else(|| FlowFailure::NotBuilt("conditional-user-attribute".to_owned()))?;
     Ok(is_held != config.flag("not"))
 }

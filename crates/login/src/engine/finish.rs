@@ -11,20 +11,20 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     Error, UserRecord,
-    sessions::{self, Started},
+    auth::sessions::{self, Started},
 };
 use keyraft_model::{DurationMs, Event, EventType, UnixMs};
 use keyraft_web::device;
 
 use crate::{
+    auth_context::{AuthContext, facts},
     flow::levels,
     identity::{self, REMEMBER_ME},
-    journey::{Journey, facts},
-    protocol::{Finished, Grant, Granted, Refused, Told},
+    protocol::{AbortReason, EventDetails, Finished, Grant, Granted},
     second_factor, view,
 };
 
-impl Journey {
+impl AuthContext {
     /// Starts or joins the session and responds to the client.
     pub(super) async fn finish(&mut self, user: Arc<UserRecord>) -> Result<Response, Error> {
         let is_fresh = self.is_fresh();
@@ -43,12 +43,12 @@ impl Journey {
         }
         let realm = Arc::clone(&self.browser.realm);
         let sid = joined.as_ref().map_or_else(
-            || handle::new_sid(&realm.realm.id, &user.user.id),
+            || handle::new_sid(&realm.id, &user.user.id),
             |identity| identity.session.sid.clone(),
         );
         let grant = match self.protocol().grant(&self.browser, &self.request, &finished, &sid) {
             Ok(grant) => grant,
-            Err(why) => return Ok(self.tell(why).await),
+            Err(why) => return Ok(self.abort(why).await),
         };
         let (secret, device) = (grant.secret.clone(), grant.device);
         let step = if joined.is_some() {
@@ -60,7 +60,7 @@ impl Journey {
         let has_device = approved.is_some();
         let started = match approved {
             Some(started) => started,
-            None => self.take_step(step).await?,
+            None => self.apply_step(step).await?,
         };
         match started {
             Started::Started { session, now } => {
@@ -68,13 +68,13 @@ impl Journey {
                 self.sign_in(&session, &user.user.username, now).await?;
                 let granted = Granted { session: &session, secret: &secret, now, has_device };
                 let protocol = Arc::clone(self.protocol());
-                let (response, told) =
+                let (response, details) =
                     protocol.respond(&self.browser, &self.request, &finished, granted).await;
-                self.tell_of_login(&session, &user, told);
+                self.emit_login_event(&session, &user, details);
                 Ok(self.with_cookies(response))
             }
             Started::NoSession if joined.is_some() => self.without_session().await,
-            Started::LoginTaken => Ok(self.tell(Refused::Expired).await),
+            Started::LoginTaken => Ok(self.abort(AbortReason::Expired).await),
             Started::OtherUser | Started::NoSession => {
                 Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredCodeMessage")))
             }
@@ -96,18 +96,22 @@ impl Journey {
     }
 
     /// Emits the event of a successful login.
-    fn tell_of_login(&self, session: &UserSession, user: &UserRecord, carried: Told) {
-        let told = self.protocol().told(&self.request).into_iter().chain(carried);
+    fn emit_login_event(&self, session: &UserSession, user: &UserRecord, carried: EventDetails) {
+        let details = self.protocol().event_details(&self.request).into_iter().chain(carried);
         let asks = self.browser.client.client.consent_required || self.request.demands_consent;
         let consent = if asks { "consent_granted" } else { "no_consent_required" };
-        let name = if self.tab.attempted.is_empty() { &user.user.username } else { &self.tab.attempted };
+        let name = if self.auth_session.attempted.is_empty() {
+            &user.user.username
+        } else {
+            &self.auth_session.attempted
+        };
         let known =
             [("code_id", session.sid.clone()), ("consent", consent.to_owned()), ("username", name.clone())];
         let remembered = session.remember_me.then(|| ("remember_me", "true".to_owned()));
-        let details = told.chain(known).chain(remembered).map(|(name, text)| (name.to_owned(), text));
+        let details = details.chain(known).chain(remembered).map(|(name, text)| (name.to_owned(), text));
         self.core().events.emit(&Event {
             kind: EventType::Login.to_string(),
-            realm_id: self.browser.realm.realm.id.clone(),
+            realm_id: self.browser.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: Some(user.user.id.to_string()),
             session_id: Some(session.sid.clone()),
@@ -122,7 +126,7 @@ impl Journey {
     async fn without_session(&mut self) -> Result<Response, Error> {
         self.identity = None;
         identity::clear(&mut self.browser.cookies);
-        if self.tab.user.is_none() {
+        if self.auth_session.user.is_none() {
             (self.user, self.credentials) = (None, None);
         }
         Box::pin(self.next()).await
@@ -130,7 +134,7 @@ impl Journey {
 
     fn start(&self, sid: String, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
         let realm = &self.browser.realm;
-        let remember_me = self.tab.remember_me && realm.realm.remember_me;
+        let remember_me = self.auth_session.remember_me && realm.remember_me;
         let mut notes = grant.notes;
         let device = device::name(self.browser.origin.user_agent.as_ref());
         if !device.is_empty() {
@@ -138,10 +142,10 @@ impl Journey {
         }
         notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
         notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
-        notes.extend(second_factor::note(&self.tab.progress()));
+        notes.extend(second_factor::note(&self.auth_session.progress()));
         let start = StartSession {
             sid,
-            realm: realm.realm.id.clone(),
+            realm: realm.id.clone(),
             user: user.user.id.clone(),
             limits: sessions::new_limits(realm, Kind::Online, remember_me),
             remember_me,
@@ -159,11 +163,11 @@ impl Journey {
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
             notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
-            notes.extend(second_factor::note(&self.tab.progress()));
+            notes.extend(second_factor::note(&self.auth_session.progress()));
         }
         let attach = AttachClient {
             sid: sid.to_owned(),
-            realm: self.browser.realm.realm.id.clone(),
+            realm: self.browser.realm.id.clone(),
             user: user.user.id.clone(),
             client: grant.client,
             code: grant.code,
@@ -177,17 +181,17 @@ impl Journey {
     /// applied.
     async fn approve(&mut self, device: Option<Hash>, step: &SessionStep) -> Result<Option<Started>, Error> {
         let Some(user_code) = device else { return Ok(None) };
-        let sessions = &self.login.parts().core.sessions;
+        let sessions = &self.login.services().core.sessions;
         // The consent page has already settled the attempt; this command consumes no OTP.
         self.attempt.settle(sessions).await?;
-        let is_counted = self.is_fresh() && self.browser.realm.realm.brute_force_protected;
+        let is_counted = self.is_fresh() && self.browser.realm.brute_force_protected;
         Box::pin(sessions.approve_device(step.clone(), user_code, is_counted)).await
     }
 
     /// Applies the session step. Only authentication resets the failure count: single sign-on says nothing about
     /// concurrent password guessing.
-    async fn take_step(&mut self, step: SessionStep) -> Result<Started, Error> {
-        let sessions = &self.login.parts().core.sessions;
+    async fn apply_step(&mut self, step: SessionStep) -> Result<Started, Error> {
+        let sessions = &self.login.services().core.sessions;
         if self.is_fresh() {
             return sessions.sign_in(&self.browser.realm, step, &mut self.attempt).await;
         }
@@ -201,27 +205,32 @@ impl Journey {
 
     /// Returns the single-use marker of this login, which prevents replay of its form.
     fn taken(&self) -> LoginTaken {
-        let proven = if self.tab.proven_at == UnixMs::default() { self.now } else { self.tab.proven_at };
-        let secs = self.browser.realm.realm.access_code_lifespan_login.max(60);
-        LoginTaken { id: self.login_id(), proven, lifespan: DurationMs::from_secs(secs) }
+        let passed = if self.auth_session.started_at == UnixMs::default() {
+            self.now
+        } else {
+            self.auth_session.started_at
+        };
+        let secs = self.browser.realm.access_code_lifespan_login.max(60);
+        LoginTaken { id: self.login_id(), proven: passed, lifespan: DurationMs::from_secs(secs) }
     }
 
     /// Whether this login has already finished, or was invalidated by signing its user out everywhere.
     pub(crate) async fn is_over(&self) -> Result<bool, Error> {
-        let Some(user) = &self.tab.user else { return Ok(false) };
-        let (view, realm) = (self.core().sessions.view().await?, &self.browser.realm.realm.id);
+        let Some(user) = &self.auth_session.user else { return Ok(false) };
+        let (view, realm) = (self.core().sessions.view().await?, &self.browser.realm.id);
         Ok(view.is_login_taken(realm, user, &self.login_id())
-            || view.is_proof_void(realm, user, self.tab.proven_at))
+            || view.is_authentication_void(realm, user, self.auth_session.started_at))
     }
 
     async fn sign_in(&mut self, session: &UserSession, username: &str, now: UnixMs) -> Result<(), Error> {
         let realm = Arc::clone(&self.browser.realm);
-        let issuer = self.browser.origin.issuer(&realm.realm);
+        let issuer = self.browser.origin.issuer(&realm.settings);
         let signed = identity::sign(self.core(), &realm, &issuer, session, now).await?;
         identity::set(&realm, session, &signed, now, &mut self.browser.cookies);
-        self.forget_tab();
+        self.clear_auth_session();
         if session.remember_me {
-            let name = if self.tab.attempted.is_empty() { username } else { &self.tab.attempted };
+            let name =
+                if self.auth_session.attempted.is_empty() { username } else { &self.auth_session.attempted };
             identity::remember_name(name, &mut self.browser.cookies);
         } else if self.is_fresh() && self.browser.cookies.get(REMEMBER_ME).is_some() {
             self.browser.cookies.clear(REMEMBER_ME);
@@ -231,7 +240,7 @@ impl Journey {
 
     fn action_status(&self) -> Option<&'static str> {
         self.request.action.as_ref()?;
-        match self.tab.action_status.as_deref() {
+        match self.auth_session.action_status.as_deref() {
             Some("success") => Some("success"),
             Some("cancelled") => Some("cancelled"),
             _ => Some("error"),

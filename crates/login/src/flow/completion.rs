@@ -1,6 +1,6 @@
 //! The result of a flow that has succeeded.
 
-use keyraft_core::required_actions::Action;
+use keyraft_core::realm::required_actions::Action;
 
 use crate::authenticators::session_limits::SessionLimits;
 

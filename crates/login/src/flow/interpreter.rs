@@ -5,19 +5,19 @@
 //! continues, then the flows around it.
 
 use keyraft_core::{
-    flows::providers::{Authenticator, Config, Configured, Provider},
-    required_actions::Action,
+    admin::flows::providers::{Authenticator, Config, Configured, Provider},
+    realm::required_actions::Action,
 };
 use keyraft_model::{Requirement, credential_type};
 
 use super::{
-    Completion, Facts, Progress, Prompt, Refusal, Step,
+    Completion, Facts, FlowFailure, Progress, Prompt, Step,
     levels::LevelState,
     tree::{NodeId, ROOT, Tree},
 };
 use crate::{authenticators, conditions};
 
-/// The result of an authenticator, other than a [`Refusal`].
+/// The result of an authenticator, other than a [`FlowFailure`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// The step is passed.
@@ -47,12 +47,12 @@ enum Stop {
     /// This step needs the user, who may pick one of the listed steps instead.
     Challenge(NodeId, Vec<NodeId>),
     Redirect(String),
-    Refused(Refusal),
+    Failed(FlowFailure),
 }
 
-impl From<Refusal> for Stop {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal)
+impl From<FlowFailure> for Stop {
+    fn from(failure: FlowFailure) -> Self {
+        Self::Failed(failure)
     }
 }
 
@@ -85,10 +85,10 @@ pub(crate) struct Context<'a> {
     pub(super) verified: Vec<NodeId>,
     pub(super) unavailable: Vec<Unavailable>,
     /// The first missing credential, to name it if no alternative succeeds.
-    missing: Option<Refusal>,
+    missing: Option<FlowFailure>,
 }
 
-pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Result<Step, Refusal> {
+pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Result<Step, FlowFailure> {
     let mut context = Context {
         tree,
         facts,
@@ -109,8 +109,8 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
     loop {
         let (origin, options) = match result {
             Ok(true) => return context.complete().map(Step::Done),
-            Ok(false) => return Err(context.missing.unwrap_or(Refusal::NoWay)),
-            Err(Stop::Refused(refusal)) => return Err(refusal),
+            Ok(false) => return Err(context.missing.unwrap_or(FlowFailure::NoAlternativeSucceeded)),
+            Err(Stop::Failed(failure)) => return Err(failure),
             Err(Stop::Redirect(alias)) => return Ok(Step::Redirect(alias)),
             Err(Stop::Challenge(origin, options)) => (origin, options),
         };
@@ -118,7 +118,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
         let started =
             if step == origin { Err(Stop::Challenge(step, Vec::new())) } else { context.start(step) };
         result = match started {
-            Err(Stop::Challenge(..)) if progress.proven.contains_key(tree.nodes[step].id) => {
+            Err(Stop::Challenge(..)) if progress.passed.contains_key(tree.nodes[step].id) => {
                 context.accept(step);
                 context.resume(step)
             }
@@ -151,7 +151,9 @@ impl<'a> Context<'a> {
                 Configured::Always => true,
                 Configured::Never => false,
                 Configured::WithCredential => provider.credential.is_some_and(is_held),
-                Configured::WithOrganizations => keyraft_core::organizations::are_on(self.facts.realm),
+                Configured::WithOrganizations => {
+                    keyraft_core::admin::organizations::are_enabled(self.facts.realm)
+                }
             }
     }
 
@@ -191,10 +193,10 @@ impl<'a> Context<'a> {
             let result = self.run_node(step);
             self.open_alternatives -= 1;
             match result {
-                Err(Stop::Refused(refusal)) if refusal.allows_alternative() => {
+                Err(Stop::Failed(failure)) if failure.allows_alternative() => {
                     self.status[step] = Status::Attempted;
-                    if refusal != Refusal::NoWay {
-                        self.missing.get_or_insert(refusal);
+                    if failure != FlowFailure::NoAlternativeSucceeded {
+                        self.missing.get_or_insert(failure);
                     }
                 }
                 other => other?,
@@ -207,7 +209,7 @@ impl<'a> Context<'a> {
     }
 
     /// Whether a required or conditional step takes part. A conditional sub-flow does if it has conditions and all hold.
-    pub(super) fn is_enabled(&mut self, step: NodeId) -> Result<bool, Refusal> {
+    pub(super) fn is_enabled(&mut self, step: NodeId) -> Result<bool, FlowFailure> {
         let tree = self.tree;
         let node = &tree.nodes[step];
         if !node.is_flow || node.requirement != Requirement::Conditional {
@@ -253,7 +255,7 @@ impl<'a> Context<'a> {
         let node = &self.tree.nodes[step];
         if let Some(provider) = node.provider.filter(|provider| provider.requires_user) {
             if !self.is_user_known {
-                return Err(Refusal::NoWay.into());
+                return Err(FlowFailure::NoAlternativeSucceeded.into());
             }
             if !self.is_configured(provider) {
                 return Ok(self.enrol(step, provider)?);
@@ -266,7 +268,7 @@ impl<'a> Context<'a> {
             // Keycloak takes a token request's parameters and an emailed link without stopping the flow.
             Outcome::Challenge
                 if (!self.facts.is_interactive || authenticator == Authenticator::ResetEmail)
-                    && self.progress.proven.contains_key(node.id) =>
+                    && self.progress.passed.contains_key(node.id) =>
             {
                 self.accept(step);
                 Status::Success
@@ -278,13 +280,13 @@ impl<'a> Context<'a> {
     }
 
     /// Passes a required step whose credential the user lacks, on condition that they enrol it after the flow.
-    fn enrol(&mut self, step: NodeId, provider: &Provider) -> Result<(), Refusal> {
+    fn enrol(&mut self, step: NodeId, provider: &Provider) -> Result<(), FlowFailure> {
         let tree = self.tree;
         let node = &tree.nodes[step];
         let is_allowed =
             |alias: &&str| node.requirement == Requirement::Required && self.facts.is_action_enabled(alias);
         let Some(alias) = provider.enrolment.filter(is_allowed) else {
-            return Err(Refusal::NotConfigured(node.name.to_owned()));
+            return Err(FlowFailure::NotConfigured(node.name.to_owned()));
         };
         // Prevents account takeover: the password alone would replace the second factor that cannot be checked.
         if let Some(held) = self.unavailable.iter().find(|held| tree.contains(held.scope, step)) {
@@ -298,7 +300,7 @@ impl<'a> Context<'a> {
 
     /// The step to take where the flow stopped at `origin`: the user's choice, else `origin` itself. If that is not
     /// built, the first other option is picked, as the user could.
-    fn pick(&self, origin: NodeId, options: &[NodeId]) -> Result<(NodeId, Authenticator), Refusal> {
+    fn pick(&self, origin: NodeId, options: &[NodeId]) -> Result<(NodeId, Authenticator), FlowFailure> {
         let (nodes, progress) = (&self.tree.nodes, self.progress);
         // In Keycloak a direct grant fails at the first step that it cannot answer.
         let may_switch = self.facts.is_interactive || nodes[origin].is_third_party();
@@ -307,7 +309,7 @@ impl<'a> Context<'a> {
         let chosen = progress.chosen.get(nodes[origin].id);
         let by_choice = built.clone().find(|(id, _)| Some(nodes[*id].id) == chosen);
         // An answer stays valid when a new credential changes the order of the options.
-        let by_answer = built.clone().find(|(id, _)| progress.proven.contains_key(nodes[*id].id));
+        let by_answer = built.clone().find(|(id, _)| progress.passed.contains_key(nodes[*id].id));
         let first = || built.find(|(_, authenticator)| *authenticator != Authenticator::DenyAccess);
         by_choice.or(by_answer).or_else(first).ok_or_else(|| nodes[origin].not_built())
     }
@@ -361,9 +363,9 @@ impl<'a> Context<'a> {
     }
 
     /// Applies the checks that Keycloak does not have to a flow that has succeeded.
-    fn complete(mut self) -> Result<Completion, Refusal> {
+    fn complete(mut self) -> Result<Completion, FlowFailure> {
         if !self.is_user_known {
-            return Err(Refusal::NoWay);
+            return Err(FlowFailure::NoAlternativeSucceeded);
         }
         let is_replaced = |held: &Unavailable| {
             self.verified[held.verified_before..].iter().any(|step| self.tree.contains(held.scope, *step))
@@ -372,7 +374,7 @@ impl<'a> Context<'a> {
             return Err(self.tree.nodes[skipped.step].not_built());
         }
         if self.verified.is_empty() && !self.has_session && !self.is_open_on_purpose() {
-            return Err(Refusal::NoCredential);
+            return Err(FlowFailure::NoCredential);
         }
         self.completion.is_single_sign_on |= self.has_session && self.verified.is_empty();
         self.completion.level = self.levels.result(self.tree, self.completion.is_single_sign_on);

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::flows::providers::{Condition, Config};
+use keyraft_core::admin::flows::providers::{Condition, Config};
 use keyraft_model::UnixMs;
 
 use super::{
@@ -61,7 +61,7 @@ pub(crate) struct LevelState {
     /// The level as Keycloak counts it, which decides which sub-flows run.
     pub(crate) current: Option<i64>,
     /// The highest level that a verified credential or the session backs.
-    pub(crate) proven: Option<i64>,
+    pub(crate) verified: Option<i64>,
 }
 
 impl LevelState {
@@ -69,7 +69,7 @@ impl LevelState {
     /// any other login is level 1.
     pub(super) fn result(&self, tree: &Tree<'_>, is_single_sign_on: bool) -> Option<i64> {
         let plain = i64::from(!is_single_sign_on);
-        let backed = self.proven.unwrap_or(0).max(plain);
+        let backed = self.verified.unwrap_or(0).max(plain);
         all(tree).next().map(|_| self.current.map_or(plain, |current| current.min(backed)))
     }
 }

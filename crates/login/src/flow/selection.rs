@@ -1,9 +1,9 @@
 //! Lists the steps that a user may take in place of a given step ("try another way").
 
-use keyraft_core::flows::providers::Authenticator;
+use keyraft_core::admin::flows::providers::Authenticator;
 
 use super::{
-    Context, Refusal,
+    Context, FlowFailure,
     interpreter::Unavailable,
     tree::{NodeId, ROOT},
 };
@@ -11,7 +11,7 @@ use super::{
 impl Context<'_> {
     /// The steps that can stand in for `step`, the preferred one first: those that check a credential of the user, in
     /// the order of the user's credentials, then the others in flow order. Empty if there is no choice but `step`.
-    pub(super) fn options(&mut self, step: NodeId) -> Result<Vec<NodeId>, Refusal> {
+    pub(super) fn options(&mut self, step: NodeId) -> Result<Vec<NodeId>, FlowFailure> {
         let nodes = &self.tree.nodes;
         let is_form = |id: &NodeId| nodes[*id].authenticator() == Some(Authenticator::RegistrationForm);
         let Some(scope) = self.scope(step).filter(|_| !is_form(&step)) else { return Ok(Vec::new()) };
@@ -19,7 +19,7 @@ impl Context<'_> {
         self.first_steps(scope, &mut found)?;
         // Keycloak fails on a form that is an alternative to a step, so such a flow has never let anyone in.
         if let Some(form) = found.iter().find(|id| is_form(id) && nodes[**id].is_alternative()) {
-            return Err(Refusal::Broken(nodes[*form].name.to_owned()));
+            return Err(FlowFailure::Broken(nodes[*form].name.to_owned()));
         }
         found.retain(|id| !is_form(id));
 
@@ -68,7 +68,7 @@ impl Context<'_> {
     }
 
     /// Collects the steps with which a flow can begin, other than those that are settled.
-    fn first_steps(&mut self, flow: NodeId, found: &mut Vec<NodeId>) -> Result<(), Refusal> {
+    fn first_steps(&mut self, flow: NodeId, found: &mut Vec<NodeId>) -> Result<(), FlowFailure> {
         let tree = self.tree;
         let mut first = tree.alternatives(flow).to_vec();
         for step in tree.required(flow) {
@@ -76,8 +76,8 @@ impl Context<'_> {
                 Ok(false) => continue,
                 Ok(true) => first.push(step),
                 // The login fails only if it reaches this branch.
-                Err(Refusal::NotBuilt(_)) => {}
-                Err(refusal) => return Err(refusal),
+                Err(FlowFailure::NotBuilt(_)) => {}
+                Err(failure) => return Err(failure),
             }
             break;
         }

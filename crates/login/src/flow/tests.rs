@@ -75,7 +75,7 @@ impl<'a> Login<'a> {
         }
     }
 
-    fn step(&self) -> Result<Step, Refusal> {
+    fn step(&self) -> Result<Step, FlowFailure> {
         let is_staff = self.user.starts_with("staff");
         let attributes = is_staff.then(|| ("tier".to_owned(), vec!["gold".to_owned()])).into_iter().collect();
         let user = UserRecord { user: User { attributes, ..User::default() }, ..UserRecord::default() };
@@ -93,7 +93,7 @@ impl<'a> Login<'a> {
     }
 
     fn answer(&mut self, prompt: &Prompt) {
-        self.progress.proven.insert(prompt.execution.clone(), String::new());
+        self.progress.passed.insert(prompt.execution.clone(), String::new());
     }
 
     fn choose(&mut self, prompt: &Prompt, execution: &str) {

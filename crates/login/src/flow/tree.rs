@@ -2,11 +2,11 @@
 
 use keyraft_core::{
     RealmView,
-    flows::providers::{self, Authenticator, Condition, Config, Kind, Provider},
+    admin::flows::providers::{self, Authenticator, Condition, Config, Kind, Provider},
 };
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement};
 
-use super::Refusal;
+use super::FlowFailure;
 
 /// The deepest nesting of sub-flows. A flow that contains itself exceeds it.
 const MAX_DEPTH: usize = 16;
@@ -96,8 +96,8 @@ impl Node<'_> {
         self.requirement == Requirement::Alternative
     }
 
-    pub(crate) fn not_built(&self) -> Refusal {
-        Refusal::NotBuilt(self.name.to_owned())
+    pub(crate) fn not_built(&self) -> FlowFailure {
+        FlowFailure::NotBuilt(self.name.to_owned())
     }
 }
 
@@ -108,8 +108,8 @@ pub(crate) struct Tree<'a> {
 }
 
 impl<'a> Tree<'a> {
-    pub(crate) fn build(flows: Flows<'a>, alias: &str) -> Result<Self, Refusal> {
-        let flow = flows.find_by_alias(alias).ok_or_else(|| Refusal::Broken(alias.to_owned()))?;
+    pub(crate) fn build(flows: Flows<'a>, alias: &str) -> Result<Self, FlowFailure> {
+        let flow = flows.find_by_alias(alias).ok_or_else(|| FlowFailure::Broken(alias.to_owned()))?;
         let root = Node {
             id: &flow.id,
             name: &flow.alias,
@@ -133,16 +133,16 @@ impl<'a> Tree<'a> {
         flow: &'a Flow,
         parent: NodeId,
         depth: usize,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), FlowFailure> {
         for (position, execution) in sorted(flow).into_iter().enumerate() {
             if execution.requirement == Requirement::Disabled {
                 continue;
             }
             if depth > MAX_DEPTH || self.nodes.len() > MAX_NODES {
-                return Err(Refusal::Broken(self.nodes[ROOT].name.to_owned()));
+                return Err(FlowFailure::Broken(self.nodes[ROOT].name.to_owned()));
             }
             let below = execution.flow.as_ref();
-            let below = below.map(|id| flows.find(id).ok_or_else(|| Refusal::Broken(id.to_string())));
+            let below = below.map(|id| flows.find(id).ok_or_else(|| FlowFailure::Broken(id.to_string())));
             let sub_flow = below.transpose()?.filter(|below| below.provider_id != "form-flow");
             let name = sub_flow.map_or_else(|| step_name(flows, execution), |below| &below.alias);
             let provider = providers::find(name).filter(|_| sub_flow.is_none());

@@ -7,7 +7,7 @@ use keyraft_web::{Frame, Messages, Notice, RequestId, Tone};
 use super::*;
 
 /// Returns a form action of typical full length: session code, execution, tab and sealed request.
-fn address(path: &str) -> String {
+fn action_url(path: &str) -> String {
     format!(
         "/realms/example/login-actions/{path}?session_code=hQ4J9m2xYc7sD1pVn0Lk5wRtZ8bEaUfGqXoIyTj3MrA\
          &execution=6f0a1d5e-4a1b-4c8e-9d43-1b7c2a9e8f10&client_id=shop&tab_id=Qw3rTy7uIoP&client_data={}",
@@ -38,7 +38,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     let frame = frame(t);
     let links = frame.clone().in_languages(&["en", "de", "ar"], "/realms/example/here?tab_id=Qw3rTy7uIoP");
     let (action, reset, register) =
-        (address("authenticate"), address("reset-credentials"), address("registration"));
+        (action_url("authenticate"), action_url("reset-credentials"), action_url("registration"));
     let remember = Some(Remember { checked: false, span: DurationMs::from_secs(30 * 86_400) });
     let notice = |key: &'static str| Some(Notice::new(Tone::Warning, t.get(key)));
     let sign_in = |username: &'static str, wrong: bool| UsernamePasswordPage {
@@ -84,9 +84,9 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         reset: Some(&reset),
         has_other_way: false,
     };
-    let one = [CodeCredential { id: "0d4b", label: "Phone", chosen: true }];
-    let two = [one[0], CodeCredential { id: "8e1f", label: "Tablet", chosen: false }];
-    let code = |credentials, notice| CodePage {
+    let one = [OtpCredential { id: "0d4b", label: "Phone", chosen: true }];
+    let two = [one[0], OtpCredential { id: "8e1f", label: "Tablet", chosen: false }];
+    let code = |credentials, notice| OtpPage {
         t,
         frame: &frame,
         action: &action,
@@ -242,7 +242,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("sign-in-long", render(long.render())),
         ("username", render(username.render())),
         ("password", render(password.render())),
-        ("code", render(code(&one, Some(wrong_code(t))).render())),
+        ("code", render(code(&one, Some(wrong_otp(t))).render())),
         ("code-choice", render(code(&two, None).render())),
         ("update-password", render(update_password.render())),
         ("update-profile", render(update_profile.render())),
@@ -270,10 +270,10 @@ fn sample(t: &Messages, name: &str) -> String {
 }
 
 #[test]
-fn every_page_is_light_enough() {
+fn login_pages_stay_within_their_size_budget() {
     for (name, html) in samples(&Messages::of_tag("en")) {
         // The length of URLs depends on the request, not the page, so each counts as 60 bytes.
-        let long = html.matches("client_data=").count() * (address("authenticate").len() - 60);
+        let long = html.matches("client_data=").count() * (action_url("authenticate").len() - 60);
         // The QR code has its own budget, and the registration form is longer than the others.
         let picture =
             html.split("<svg").nth(1).and_then(|rest| rest.split("</svg>").next()).map_or(0, str::len);
@@ -309,7 +309,7 @@ fn no_page_runs_inline_script_or_style_or_loads_from_elsewhere() {
 }
 
 #[test]
-fn every_label_has_its_field_and_every_page_its_language() {
+fn login_page_labels_have_fields_and_pages_declare_their_language() {
     for tag in ["en", "de", "ar"] {
         for (name, html) in samples(&Messages::of_tag(tag)) {
             let dir = if tag == "ar" { "rtl" } else { "ltr" };
@@ -363,7 +363,7 @@ fn every_form_has_its_action_directly_before_its_method() {
 }
 
 #[test]
-fn scripts_find_keycloaks_names() {
+fn login_forms_use_keycloaks_names_and_ids() {
     let html = sample(&Messages::of_tag("en"), "sign-in-error");
     for part in [
         "<form id=\"kc-form-login\" action=\"",
@@ -382,7 +382,7 @@ fn scripts_find_keycloaks_names() {
 }
 
 #[test]
-fn an_error_is_said_in_the_title_takes_the_focus_and_gives_no_password_back() {
+fn login_error_is_in_the_title_takes_focus_and_omits_the_password() {
     let t = Messages::of_tag("en");
     let html = sample(&t, "sign-in-error");
     assert!(html.contains("<title>Error: Sign in to Shop</title>"));
@@ -394,7 +394,7 @@ fn an_error_is_said_in_the_title_takes_the_focus_and_gives_no_password_back() {
 }
 
 #[test]
-fn what_people_type_never_becomes_markup() {
+fn user_input_is_escaped_on_login_pages() {
     let t = Messages::of_tag("en");
     let frame = Frame::new(&t, "<i>realm</i>", "").to(Some("\"><script>alert(1)</script>"));
     let page = UsernamePasswordPage {
@@ -414,7 +414,7 @@ fn what_people_type_never_becomes_markup() {
 }
 
 #[test]
-fn what_a_realm_does_not_allow_is_not_offered() {
+fn login_page_omits_options_that_the_realm_disables() {
     let t = Messages::of_tag("en");
     let frame = Frame::new(&t, "Example", "");
     let page = UsernamePasswordPage {
@@ -435,7 +435,7 @@ fn what_a_realm_does_not_allow_is_not_offered() {
 }
 
 #[test]
-fn the_offer_to_stay_names_its_term() {
+fn remember_me_label_states_the_duration() {
     let t = Messages::of_tag("en");
     let label = |secs: i64| Remember { checked: false, span: DurationMs::from_secs(secs) }.label(&t);
     assert!(label(30 * 86_400).ends_with("for 30 days"));
@@ -446,7 +446,7 @@ fn the_offer_to_stay_names_its_term() {
 }
 
 #[test]
-fn a_policy_becomes_sentences() {
+fn password_policy_is_shown_as_sentences() {
     let t = Messages::of_tag("en");
     let (rules, length) =
         password_rules(&t, "length(9) and digits(1) and specialChars(2) and hashAlgorithm(argon2)");
@@ -461,7 +461,7 @@ fn a_policy_becomes_sentences() {
 /// If `KEYRAFT_PAGES` names a directory, the pages and their assets are written there for inspection in a browser.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a test may block its thread")]
-fn every_page_is_whole_in_every_language() {
+fn pages_render_completely_in_every_language() {
     let folder = std::env::var("KEYRAFT_PAGES").ok().map(std::path::PathBuf::from);
     for tag in ["en", "de", "ar"] {
         for (name, html) in samples(&Messages::of_tag(tag)) {

@@ -10,15 +10,15 @@ impl Protocol for Named {
         self.0
     }
 
-    fn grant(&self, _: &Browser, _: &LoginRequest, _: &Finished, _: &str) -> Result<Grant, Refused> {
-        Err(Refused::NotAllowed)
+    fn grant(&self, _: &Browser, _: &LoginRequest, _: &Finished, _: &str) -> Result<Grant, AbortReason> {
+        Err(AbortReason::NotAllowed)
     }
 
     fn browser_flow(&self, _: &LoginRequest) -> Option<String> {
         None
     }
 
-    fn unasked(&self, _: &Browser, _: Option<&str>) -> LoginRequest {
+    fn default_request(&self, _: &Browser, _: Option<&str>) -> LoginRequest {
         LoginRequest::default()
     }
 
@@ -30,7 +30,7 @@ impl Protocol for Named {
         Vec::new()
     }
 
-    fn told(&self, _: &LoginRequest) -> Told {
+    fn event_details(&self, _: &LoginRequest) -> EventDetails {
         Vec::new()
     }
 
@@ -40,7 +40,7 @@ impl Protocol for Named {
         _: &'a LoginRequest,
         _: &'a Finished,
         _: Granted<'a>,
-    ) -> BoxFuture<'a, (Response, Told)> {
+    ) -> BoxFuture<'a, (Response, EventDetails)> {
         Box::pin(async { Default::default() })
     }
 
@@ -48,13 +48,13 @@ impl Protocol for Named {
         &'a self,
         _: &'a RealmView,
         _: &'a ClientView,
-        _: &'a Notice,
+        _: &'a LogoutNotification,
         _: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async { Ok(()) })
     }
 
-    fn refuse<'a>(&'a self, _: &'a Browser, _: &'a LoginRequest, _: Refused) -> BoxFuture<'a, Response> {
+    fn refuse<'a>(&'a self, _: &'a Browser, _: &'a LoginRequest, _: AbortReason) -> BoxFuture<'a, Response> {
         Box::pin(async { Response::default() })
     }
 }

@@ -8,68 +8,71 @@ use keyraft_web::{
     Frame, Messages, Page, RequestId, RequestOrigin,
     extract::Locales,
     failure,
-    pages::{ErrorPage, advice, log_refusal},
+    pages::{ErrorPage, advice, log_error_page},
 };
 use keyraft_wire::oauth::redirect_uri;
 
 use super::{client_name, frame, texts};
-use crate::{arrival::Arrival, journey::Journey, login::Login, pages::ExpiredPage, protocol::Browser};
+use crate::{
+    auth_context::AuthContext, browser_request::BrowserRequest, login::Login, pages::ExpiredPage,
+    protocol::Browser,
+};
 
 /// Renders an error of a login in progress. The restart link keeps the client's request.
-pub(crate) fn error(journey: &Journey, status: StatusCode, key: &str) -> Response {
-    let t = texts(journey);
+pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: &str) -> Response {
+    let t = texts(cx);
     let sentence = t.get(key).into_owned();
     // The page has a restart button, so advice is shown only if restarting would not help.
     let advice = advice(&t, key, "").filter(|advice| *advice != t.get("goBackAndStartAgain"));
-    log_refusal(status, key, "");
-    page(journey, &t, status, &sentence, advice.as_deref())
+    log_error_page(status, key, "");
+    page(cx, &t, status, &sentence, advice.as_deref())
 }
 
 /// Renders the error for an unavailable step, naming the step and the contact.
-pub(crate) fn step_not_available(journey: &Journey, name: &str) -> Response {
-    let t = texts(journey);
+pub(crate) fn step_not_available(cx: &AuthContext, name: &str) -> Response {
+    let t = texts(cx);
     let sentence = t.with("stepNotAvailable", &[name]).into_owned();
     let advice = t.get("stepNotAvailableHelp").into_owned();
-    log_refusal(StatusCode::BAD_REQUEST, "stepNotAvailable", name);
-    page(journey, &t, StatusCode::BAD_REQUEST, &sentence, Some(&advice))
+    log_error_page(StatusCode::BAD_REQUEST, "stepNotAvailable", name);
+    page(cx, &t, StatusCode::BAD_REQUEST, &sentence, Some(&advice))
 }
 
 /// The flow requires a membership that the user lacks: of the named organization, or of any.
-pub(crate) fn not_member(journey: &Journey, organization: Option<&str>) -> Response {
-    let t = texts(journey);
+pub(crate) fn not_member(cx: &AuthContext, organization: Option<&str>) -> Response {
+    let t = texts(cx);
     let key = if organization.is_some() { "notMemberOfOrganization" } else { "notMemberOfAnyOrganization" };
     let sentence = t.with(key, organization.as_slice()).into_owned();
-    log_refusal(StatusCode::FORBIDDEN, key, "");
-    page(journey, &t, StatusCode::FORBIDDEN, &sentence, None)
+    log_error_page(StatusCode::FORBIDDEN, key, "");
+    page(cx, &t, StatusCode::FORBIDDEN, &sentence, None)
 }
 
 /// Renders the error for an invited user who is already a member.
-pub(crate) fn already_member(journey: &Journey, username: &str, organization: &str) -> Response {
-    let t = texts(journey);
+pub(crate) fn already_member(cx: &AuthContext, username: &str, organization: &str) -> Response {
+    let t = texts(cx);
     let sentence = t.with("orgMemberAlready", &[username, organization]).into_owned();
-    log_refusal(StatusCode::BAD_REQUEST, "orgMemberAlready", "");
-    page(journey, &t, StatusCode::BAD_REQUEST, &sentence, None)
+    log_error_page(StatusCode::BAD_REQUEST, "orgMemberAlready", "");
+    page(cx, &t, StatusCode::BAD_REQUEST, &sentence, None)
 }
 
 /// Renders the error for a browser in which another user is signed in.
-pub(crate) fn other_user(journey: &Journey, name: &str) -> Response {
-    let t = texts(journey);
+pub(crate) fn other_user(cx: &AuthContext, name: &str) -> Response {
+    let t = texts(cx);
     let sentence = t.with("differentUserAuthenticated", &[name]).into_owned();
-    log_refusal(StatusCode::BAD_REQUEST, "differentUserAuthenticated", "");
-    journey.with_cookies(page(journey, &t, StatusCode::BAD_REQUEST, &sentence, None))
+    log_error_page(StatusCode::BAD_REQUEST, "differentUserAuthenticated", "");
+    cx.with_cookies(page(cx, &t, StatusCode::BAD_REQUEST, &sentence, None))
 }
 
 fn page(
-    journey: &Journey,
+    cx: &AuthContext,
     t: &Messages,
     status: StatusCode,
     sentence: &str,
     advice: Option<&str>,
 ) -> Response {
-    let client = client_name(&journey.browser, t);
-    let frame = frame(journey, t, &client);
-    let restart = journey.url("restart", None, false);
-    let browser = &journey.browser;
+    let client = client_name(&cx.browser, t);
+    let frame = frame(cx, t, &client);
+    let restart = cx.url("restart", None, false);
+    let browser = &cx.browser;
     let back = home(&browser.client, &browser.realm, &browser.origin);
     let page = ErrorPage {
         t,
@@ -77,7 +80,7 @@ fn page(
         sentence,
         advice,
         id: RequestId::current(),
-        at: journey.now,
+        at: cx.now,
         back: back.as_deref(),
         restart: Some(&restart),
     };
@@ -85,21 +88,21 @@ fn page(
 }
 
 /// Renders the page for a form of another step, with links to continue or restart the same request.
-pub(crate) fn page_expired(journey: &Journey, execution: &str) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let restart = format!("{}&skip_logout=false", journey.url("restart", None, false));
-    let next = journey.url(journey.endpoint(), Some(execution), false);
+pub(crate) fn page_expired(cx: &AuthContext, execution: &str) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let restart = format!("{}&skip_logout=false", cx.url("restart", None, false));
+    let next = cx.url(cx.endpoint(), Some(execution), false);
     let page = ExpiredPage { t: &t, frame: &frame, next: &next, restart: &restart };
-    journey.with_cookies(Page::new(&page, &t).into_response())
+    cx.with_cookies(Page::new(&page, &t).into_response())
 }
 
 /// Renders a 503 with `Retry-After`. An outage is never reported as a denial.
 pub(crate) fn unavailable(browser: &Browser, error: &Error) -> Response {
     let t = super::messages(browser, None);
     let client = client_name(browser, &t);
-    let frame = Frame::new(&t, browser.realm.realm.title(), &browser.origin.root).to(Some(&client));
+    let frame = Frame::new(&t, browser.realm.title(), &browser.origin.root).to(Some(&client));
     fail(&t, &frame, browser.origin.at, error)
 }
 
@@ -145,48 +148,48 @@ pub(crate) fn no_realm(headers: &HeaderMap) -> Response {
 }
 
 /// Renders the error for missing cookies, with a restart link if the request can still be read.
-pub(crate) async fn cookies_missing(arrival: &Arrival, login: &Login) -> Response {
-    let client_id = arrival.query.filled("client_id").unwrap_or_default();
-    let client = login.parts().core.client(&arrival.realm, client_id).await.ok().flatten();
-    let restart = arrival.request(login, client_id).map(|_| {
-        let base = arrival.origin.issuer(&arrival.realm.realm);
+pub(crate) async fn cookies_missing(req: &BrowserRequest, login: &Login) -> Response {
+    let client_id = req.query.filled("client_id").unwrap_or_default();
+    let client = login.services().core.client(&req.realm, client_id).await.ok().flatten();
+    let restart = req.request(login, client_id).map(|_| {
+        let base = req.origin.issuer(&req.realm.settings);
         let mut query = url::form_urlencoded::Serializer::new(String::new());
         for name in ["client_id", "tab_id", "client_data"] {
-            query.append_pair(name, arrival.query.get(name).unwrap_or_default());
+            query.append_pair(name, req.query.get(name).unwrap_or_default());
         }
         format!("{base}/login-actions/restart?{}", query.finish())
     });
-    let back = client.as_deref().and_then(|client| home(client, &arrival.realm, &arrival.origin));
-    let ways = Ways { restart: restart.as_deref(), back: back.as_deref() };
-    plain(arrival, StatusCode::BAD_REQUEST, "cookieNotFoundMessage", ways)
+    let back = client.as_deref().and_then(|client| home(client, &req.realm, &req.origin));
+    let exits = ExitLinks { restart: restart.as_deref(), back: back.as_deref() };
+    plain(req, StatusCode::BAD_REQUEST, "cookieNotFoundMessage", exits)
 }
 
 /// Renders the error for a realm or client that was disabled during the login.
-pub(crate) fn disabled(arrival: &Arrival, client: &ClientView) -> Response {
+pub(crate) fn disabled(req: &BrowserRequest, client: &ClientView) -> Response {
     let key = if client.client.enabled { "realmNotEnabledMessage" } else { "clientDisabledMessage" };
-    let back = home(client, &arrival.realm, &arrival.origin);
-    plain(arrival, StatusCode::BAD_REQUEST, key, Ways { restart: None, back: back.as_deref() })
+    let back = home(client, &req.realm, &req.origin);
+    plain(req, StatusCode::BAD_REQUEST, key, ExitLinks { restart: None, back: back.as_deref() })
 }
 
 /// Renders an error outside a login in progress.
-pub(crate) fn error_at(arrival: &Arrival, status: StatusCode, key: &str) -> Response {
-    plain(arrival, status, key, Ways::default())
+pub(crate) fn error_at(req: &BrowserRequest, status: StatusCode, key: &str) -> Response {
+    plain(req, status, key, ExitLinks::default())
 }
 
 /// Like [`error_at`], with a link back to the client.
-pub(crate) fn error_with_way_back(
-    arrival: &Arrival,
+pub(crate) fn error_with_back_link(
+    req: &BrowserRequest,
     status: StatusCode,
     key: &str,
     client: Option<&ClientView>,
 ) -> Response {
-    let back = client.and_then(|client| home(client, &arrival.realm, &arrival.origin));
-    plain(arrival, status, key, Ways { restart: None, back: back.as_deref() })
+    let back = client.and_then(|client| home(client, &req.realm, &req.origin));
+    plain(req, status, key, ExitLinks { restart: None, back: back.as_deref() })
 }
 
 /// The links that an error page offers.
 #[derive(Clone, Copy, Debug, Default)]
-struct Ways<'a> {
+struct ExitLinks<'a> {
     restart: Option<&'a str>,
     back: Option<&'a str>,
 }
@@ -194,23 +197,23 @@ struct Ways<'a> {
 /// Returns the client's home URL, if it has one.
 pub(super) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigin) -> Option<String> {
     let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
-    redirect_uri::home(root, base, origin.realm_base(&realm.realm))
+    redirect_uri::home(root, base, origin.realm_base(&realm.settings))
 }
 
-fn plain(arrival: &Arrival, status: StatusCode, key: &str, ways: Ways<'_>) -> Response {
-    let t = Messages::for_locale(&arrival.realm.realm, &Locales::read(&arrival.headers, &arrival.query));
-    let frame = Frame::new(&t, arrival.realm.realm.title(), &arrival.origin.root);
+fn plain(req: &BrowserRequest, status: StatusCode, key: &str, exits: ExitLinks<'_>) -> Response {
+    let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     let (sentence, advice) = (t.get(key), advice(&t, key, ""));
-    log_refusal(status, key, "");
+    log_error_page(status, key, "");
     let page = ErrorPage {
         t: &t,
         frame: &frame,
         sentence: &sentence,
         advice: advice.as_deref(),
         id: RequestId::current(),
-        at: arrival.origin.at,
-        back: ways.back,
-        restart: ways.restart,
+        at: req.origin.at,
+        back: exits.back,
+        restart: exits.restart,
     };
-    page.respond(&arrival.headers, status)
+    page.respond(&req.headers, status)
 }

@@ -4,13 +4,13 @@ use axum::response::{IntoResponse as _, Response};
 use keyraft_web::{Link, Page, mail::action_name, pages::InfoPage};
 
 use super::{client_name, errors::home, frame, texts};
-use crate::{journey::Journey, pages::ConfirmLinkPage};
+use crate::{auth_context::AuthContext, pages::ConfirmLinkPage};
 
 /// The subject of a link's confirmation page.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Confirmation<'a> {
     /// Verifying an email address.
-    Address(&'a str),
+    Email(&'a str),
     /// Performing the required actions that an administrator requested, by name.
     Actions(&'a [String]),
     /// Joining the organization with this name.
@@ -18,12 +18,12 @@ pub(crate) enum Confirmation<'a> {
 }
 
 /// Renders the confirmation page; `href` confirms.
-pub(crate) fn confirm_link(journey: &Journey, what: Confirmation<'_>, href: &str) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
+pub(crate) fn confirm_link(cx: &AuthContext, what: Confirmation<'_>, href: &str) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
     let (heading, detail, actions) = match what {
-        Confirmation::Address(address) => {
+        Confirmation::Email(address) => {
             let detail = t.with("confirmEmailAddressVerification", &[address]).into_owned();
             (t.get("confirmEmailAddressVerificationHeader"), Some(detail), Vec::new())
         }
@@ -48,25 +48,25 @@ pub(crate) fn confirm_link(journey: &Journey, what: Confirmation<'_>, href: &str
 }
 
 /// Renders the "email verified" page; `already` means that it was verified before.
-pub(crate) fn email_verified(journey: &Journey, back: Option<&str>, already: bool) -> Response {
+pub(crate) fn email_verified(cx: &AuthContext, back: Option<&str>, already: bool) -> Response {
     let detail = if already { "emailVerifiedAlreadyMessage" } else { "emailVerifiedMessage" };
-    info(journey, "emailVerifiedMessageHeader", detail, back)
+    info(cx, "emailVerifiedMessageHeader", detail, back)
 }
 
 /// Renders the page that follows the last action of a link.
-pub(crate) fn account_updated(journey: &Journey, back: Option<&str>) -> Response {
-    info(journey, "accountUpdatedTitle", "accountUpdatedMessage", back)
+pub(crate) fn account_updated(cx: &AuthContext, back: Option<&str>) -> Response {
+    info(cx, "accountUpdatedTitle", "accountUpdatedMessage", back)
 }
 
-fn info(journey: &Journey, heading: &str, detail: &str, back: Option<&str>) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
+fn info(cx: &AuthContext, heading: &str, detail: &str, back: Option<&str>) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
     let (heading, detail) = (t.get(heading), t.get(detail));
     let text = t.with("backTo", &[&client]);
-    let account = format!("{}/account/", journey.browser.origin.issuer(&journey.browser.realm.realm));
+    let account = format!("{}/account/", cx.browser.origin.issuer(&cx.browser.realm.settings));
     // Without a client to return to, link to the account pages.
-    let browser = &journey.browser;
+    let browser = &cx.browser;
     let home = home(&browser.client, &browser.realm, &browser.origin);
     let href = back.or(home.as_deref()).unwrap_or(&account);
     let next = Some(Link { text: &text, href });

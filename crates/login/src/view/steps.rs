@@ -1,16 +1,16 @@
 //! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::flows::providers::Authenticator;
+use keyraft_core::admin::flows::providers::Authenticator;
 use keyraft_model::FlowId;
 use keyraft_web::{Frame, Html, Messages, Page, layout};
 
 use super::{Notice, client_name, frame, texts};
 use crate::{
-    auth_session::Door,
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
     flow::Prompt,
     identity::{self, REMEMBER_ME},
-    journey::Journey,
     pages::{Alternative, Remember, SelectAuthenticatorPage, wrong_credentials},
 };
 
@@ -28,35 +28,35 @@ pub(crate) struct StepForm<'a> {
 
 /// Renders the page of a step with the authenticator's `page` function.
 pub(crate) fn step(
-    journey: &Journey,
+    cx: &AuthContext,
     prompt: &Prompt,
     notice: &Notice,
-    page: fn(&Journey, StepForm<'_>) -> Response,
+    page: fn(&AuthContext, StepForm<'_>) -> Response,
 ) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let links = journey.links();
-    let reset = journey.offers(Door::ResetCredentials).then(|| links.to("reset-credentials", None, false));
-    let may_register = journey.identity.is_none() && journey.tab.door == Door::SignIn;
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let links = cx.links();
+    let reset = cx.offers(FlowBinding::ResetCredentials).then(|| links.to("reset-credentials", None, false));
+    let may_register = cx.identity.is_none() && cx.auth_session.binding == FlowBinding::SignIn;
     let register =
-        (may_register && journey.offers(Door::Registration)).then(|| links.to("registration", None, false));
+        (may_register && cx.offers(FlowBinding::Registration)).then(|| links.to("registration", None, false));
     let form = StepForm {
         t: &t,
-        frame: &frame(journey, &t, &client),
-        action: &links.to(journey.endpoint(), Some(prompt.execution.as_str()), true),
+        frame: &frame(cx, &t, &client),
+        action: &links.to(cx.endpoint(), Some(prompt.execution.as_str()), true),
         restart: &links.to("restart", None, false),
         reset: reset.as_deref(),
         register: register.as_deref(),
-        notice: said(&t, notice, journey, reset.as_deref()),
+        notice: to_page_notice(&t, notice, cx, reset.as_deref()),
         has_other_way: offered(prompt).any(|(id, _)| *id != prompt.execution),
     };
-    page(journey, form)
+    page(cx, form)
 }
 
 /// The page behind "try another way".
-pub(crate) fn select_authenticator(journey: &Journey, prompt: &Prompt) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
+pub(crate) fn select_authenticator(cx: &AuthContext, prompt: &Prompt) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
     let text = |label: &str, suffix: &str| t.get(&format!("{label}-{suffix}")).into_owned().into();
     let alternatives: Vec<_> = offered(prompt)
         .map(|(id, label)| Alternative {
@@ -67,21 +67,21 @@ pub(crate) fn select_authenticator(journey: &Journey, prompt: &Prompt) -> Respon
         .collect();
     let page = SelectAuthenticatorPage {
         t: &t,
-        frame: &frame(journey, &t, &client),
-        action: &journey.url(journey.endpoint(), Some(prompt.execution.as_str()), true),
+        frame: &frame(cx, &t, &client),
+        action: &cx.url(cx.endpoint(), Some(prompt.execution.as_str()), true),
         alternatives: &alternatives,
     };
-    journey.with_cookies(Page::new(&page, &t).into_response())
+    cx.with_cookies(Page::new(&page, &t).into_response())
 }
 
 fn offered(prompt: &Prompt) -> impl Iterator<Item = (&FlowId, &'static str)> {
     prompt.alternatives.iter().filter_map(|(id, authenticator)| Some((id, label(*authenticator)?)))
 }
 
-fn said<'a>(
+fn to_page_notice<'a>(
     t: &'a Messages,
     notice: &Notice,
-    journey: &Journey,
+    cx: &AuthContext,
     reset: Option<&str>,
 ) -> Option<layout::Notice<'a>> {
     use layout::Tone::{Error, Warning};
@@ -91,7 +91,7 @@ fn said<'a>(
         Notice::WrongUserOrPassword | Notice::WrongUser | Notice::WrongPassword => {
             Some(wrong_credentials(t, reset))
         }
-        Notice::WrongCode => {
+        Notice::WrongOtp => {
             let help = Html::escaped(&t.get("invalidTotpHelp"));
             Some(
                 layout::Notice::new(Error, t.get("invalidTotpMessage")).help(help).id("input-error-otp-code"),
@@ -106,7 +106,7 @@ fn said<'a>(
         Notice::SignInToContinue => key(layout::Tone::Done, "signInToContinue"),
         Notice::LinkExpired => key(Warning, "expiredActionTokenSessionExistsMessage"),
         Notice::None
-            if journey.identity.is_some() && journey.tab.proven.is_empty() && journey.needs_fresh_proof() =>
+            if cx.identity.is_some() && cx.auth_session.passed.is_empty() && cx.needs_reauthentication() =>
         {
             key(Warning, "reauthenticate")
         }
@@ -115,26 +115,26 @@ fn said<'a>(
 }
 
 /// The typed username, or else that of the signed-in user.
-pub(crate) fn name_of(journey: &Journey) -> &str {
-    let signed_in = journey.user.as_ref().map_or("", |user| &user.user.username);
-    if journey.tab.attempted.is_empty() { signed_in } else { &journey.tab.attempted }
+pub(crate) fn name_of(cx: &AuthContext) -> &str {
+    let signed_in = cx.user.as_ref().map_or("", |user| &user.user.username);
+    if cx.auth_session.attempted.is_empty() { signed_in } else { &cx.auth_session.attempted }
 }
 
 /// Returns the username to prefill: the entered one, the client's `login_hint`, or the remembered one.
-pub(crate) fn name_to_fill(journey: &Journey) -> String {
-    if !journey.tab.attempted.is_empty() {
-        return journey.tab.attempted.clone();
+pub(crate) fn name_to_fill(cx: &AuthContext) -> String {
+    if !cx.auth_session.attempted.is_empty() {
+        return cx.auth_session.attempted.clone();
     }
-    if let Some(hint) = &journey.request.login_hint {
+    if let Some(hint) = &cx.request.login_hint {
         return hint.clone();
     }
-    identity::remembered_name(&journey.browser.cookies).unwrap_or_default()
+    identity::remembered_name(&cx.browser.cookies).unwrap_or_default()
 }
 
-pub(crate) fn remember(journey: &Journey) -> Option<Remember> {
-    let realm = &journey.browser.realm.realm;
+pub(crate) fn remember(cx: &AuthContext) -> Option<Remember> {
+    let realm = &cx.browser.realm.settings;
     realm.remember_me.then(|| Remember {
-        checked: journey.tab.remember_me || journey.browser.cookies.get(REMEMBER_ME).is_some(),
+        checked: cx.auth_session.remember_me || cx.browser.cookies.get(REMEMBER_ME).is_some(),
         span: realm.session_idle(true),
     })
 }

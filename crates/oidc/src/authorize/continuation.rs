@@ -5,7 +5,7 @@
 
 use keyraft_cluster::command::{Challenge, Hash};
 use keyraft_cluster::session::Notes;
-use keyraft_core::{Error, client_policies::ClientPolicies};
+use keyraft_core::{Error, realm::client_policies::ClientPolicies};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
 use keyraft_model::client_attribute;
@@ -13,8 +13,8 @@ use keyraft_wire::oauth::pkce::Method;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType};
 use serde::{Deserialize, Serialize};
 
-use super::gates::{self, Back, Passed};
-use super::respond::Answer;
+use super::checks::{self, RedirectTarget, ValidatedRequest};
+use super::respond::AuthorizationResponse;
 use crate::par::Ticket;
 use crate::tokens::GrantedScopes;
 use crate::{acr, notes};
@@ -27,12 +27,12 @@ pub struct Continuation {
     /// Whether the request included `redirect_uri`, in which case the token request must too (RFC 6749 section 4.1.3).
     is_redirect_uri_sent: bool,
     mode: Mode,
-    wanted: Wanted,
+    response_type: ResponseTypeBits,
     state: Option<String>,
     nonce: Option<String>,
     /// The granted scopes, space-separated.
     pub scope: String,
-    challenge: Option<Bound>,
+    challenge: Option<VerifierHash>,
     /// The requested `acr` values; tokens use the same names.
     pub acr: Vec<String>,
     /// The user code hash of the device that waits for this login.
@@ -57,7 +57,7 @@ pub fn hash_of(challenge: &str, method: Method) -> Option<Hash> {
 
 /// The SHA-256 that a PKCE verifier must have; `None` if no verifier can match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Bound(Option<[u8; 32]>);
+struct VerifierHash(Option<[u8; 32]>);
 
 /// The sealed form of a [`ResponseMode`]: its index in the list of all modes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,22 +65,22 @@ struct Mode(u8);
 
 impl From<ResponseMode> for Mode {
     fn from(mode: ResponseMode) -> Self {
-        let place = ResponseMode::ALL.iter().position(|known| *known == mode);
-        Self(place.and_then(|place| place.try_into().ok()).unwrap_or_default())
+        let index = ResponseMode::ALL.iter().position(|known| *known == mode);
+        Self(index.and_then(|index| index.try_into().ok()).unwrap_or_default())
     }
 }
 
 /// The sealed form of a [`ResponseType`]: one bit per value, and no bits for `response_type=none`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Wanted(u8);
+struct ResponseTypeBits(u8);
 
-impl Wanted {
+impl ResponseTypeBits {
     const CODE: u8 = 1;
     const ID_TOKEN: u8 = 2;
     const TOKEN: u8 = 4;
 }
 
-impl From<ResponseType> for Wanted {
+impl From<ResponseType> for ResponseTypeBits {
     fn from(kind: ResponseType) -> Self {
         let bits = [(kind.code, Self::CODE), (kind.id_token, Self::ID_TOKEN), (kind.token, Self::TOKEN)];
         Self(bits.into_iter().filter(|(is_wanted, _)| *is_wanted).map(|(_, bit)| bit).sum())
@@ -89,14 +89,18 @@ impl From<ResponseType> for Wanted {
 
 impl Continuation {
     /// Captures a validated request.
-    pub fn new(request: &AuthorizationRequest, passed: &Passed, scopes: &GrantedScopes<'_>) -> Self {
+    pub fn new(
+        request: &AuthorizationRequest,
+        validated: &ValidatedRequest,
+        scopes: &GrantedScopes<'_>,
+    ) -> Self {
         let challenge = request.code_challenge.as_deref();
-        let challenge = challenge.map(|challenge| Bound(hash_of(challenge, passed.method)));
+        let challenge = challenge.map(|challenge| VerifierHash(hash_of(challenge, validated.method)));
         Self {
-            redirect_uri: passed.back.redirect_uri.clone(),
+            redirect_uri: validated.target.redirect_uri.clone(),
             is_redirect_uri_sent: request.redirect_uri.is_some(),
-            mode: passed.back.mode.into(),
-            wanted: passed.kind.into(),
+            mode: validated.target.mode.into(),
+            response_type: validated.kind.into(),
             state: request.state.clone(),
             nonce: request.nonce.clone(),
             scope: scopes.all(),
@@ -112,7 +116,7 @@ impl Continuation {
 
     /// Sets the requested `acr` values.
     #[must_use]
-    pub fn called(self, acr: Vec<String>) -> Self {
+    pub fn with_acr(self, acr: Vec<String>) -> Self {
         Self { acr, ..self }
     }
 
@@ -135,11 +139,11 @@ impl Continuation {
             redirect_uri,
             is_redirect_uri_sent: true,
             mode: ResponseMode::Query.into(),
-            wanted: Wanted(Wanted::CODE),
+            response_type: ResponseTypeBits(ResponseTypeBits::CODE),
             state: None,
             nonce: None,
             scope,
-            challenge: Some(Bound(None)),
+            challenge: Some(VerifierHash(None)),
             acr: Vec::new(),
             device: None,
             key: None,
@@ -152,7 +156,7 @@ impl Continuation {
     /// Creates the state of a login for the device with this user code.
     pub fn to_device(user_code: Hash, scope: String) -> Self {
         Self {
-            wanted: Wanted(0),
+            response_type: ResponseTypeBits(0),
             challenge: None,
             device: Some(user_code),
             ..Self::to_page(String::new(), scope)
@@ -175,33 +179,34 @@ impl Continuation {
     }
 
     /// Whether a client's authorization request started the login, rather than a device or one of our pages.
-    fn is_asked(&self) -> bool {
-        let is_to_page = self.challenge == Some(Bound(None)) && self.wanted == Wanted(Wanted::CODE);
+    fn is_client_request(&self) -> bool {
+        let is_to_page = self.challenge == Some(VerifierHash(None))
+            && self.response_type == ResponseTypeBits(ResponseTypeBits::CODE);
         self.device.is_none() && !(is_to_page && self.state.is_none())
     }
 
     /// Whether the client has since removed the redirect URI, which may now belong to someone else.
-    pub fn leads_astray(&self, browser: &Browser) -> bool {
-        let base = browser.origin.realm_base(&browser.realm.realm);
-        self.is_asked() && !gates::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
+    pub fn is_redirect_uri_revoked(&self, browser: &Browser) -> bool {
+        let base = browser.origin.realm_base(&browser.realm.settings);
+        self.is_client_request() && !checks::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
     }
 
     /// Whether the client now requires PKCE, a level of authentication or client policies that the request did not
     /// meet.
     ///
     /// A sealed request does not expire, so a saved login URL would otherwise evade them.
-    pub fn asks_too_little(&self, browser: &Browser, request: &LoginRequest) -> bool {
+    pub fn misses_new_requirements(&self, browser: &Browser, request: &LoginRequest) -> bool {
         let Browser { realm, client, .. } = browser;
         let lacks_pkce = self.challenge.is_none()
-            && !gates::is_implicit(self.kind())
-            && gates::required_method(client).is_some();
-        let lacks_level = request.level < acr::minimum(&realm.realm, &client.client);
+            && !checks::is_implicit(self.kind())
+            && checks::required_method(client).is_some();
+        let lacks_level = request.level < acr::minimum(&realm.settings, &client.client);
         let lacks_policies =
             realm.client_policies().fingerprint().is_some_and(|now| Some(now) != self.policies);
         if self.device.is_some() {
             lacks_level
         } else {
-            self.is_asked() && (lacks_pkce || lacks_level || lacks_policies)
+            self.is_client_request() && (lacks_pkce || lacks_level || lacks_policies)
         }
     }
 
@@ -211,17 +216,17 @@ impl Continuation {
     }
 
     /// Returns the request's details for login events.
-    pub fn told(&self) -> Vec<(&'static str, String)> {
+    pub fn event_details(&self) -> Vec<(&'static str, String)> {
         if self.device.is_some() {
-            let told =
+            let details =
                 [("auth_method", "openid-connect"), ("response_type", "code"), ("response_mode", "query")];
-            return told.map(|(name, text)| (name, text.to_owned())).into();
+            return details.map(|(name, text)| (name, text.to_owned())).into();
         }
         vec![
             ("auth_method", "openid-connect".to_owned()),
             ("auth_type", "code".to_owned()),
             ("response_type", self.kind().to_string()),
-            ("response_mode", self.mode().event_word().to_owned()),
+            ("response_mode", self.mode().event_name().to_owned()),
             ("redirect_uri", self.redirect_uri.clone()),
         ]
     }
@@ -244,11 +249,11 @@ impl Continuation {
 
     /// Returns the response type.
     pub const fn kind(&self) -> ResponseType {
-        let Wanted(bits) = self.wanted;
+        let ResponseTypeBits(bits) = self.response_type;
         ResponseType {
-            code: bits & Wanted::CODE != 0,
-            id_token: bits & Wanted::ID_TOKEN != 0,
-            token: bits & Wanted::TOKEN != 0,
+            code: bits & ResponseTypeBits::CODE != 0,
+            id_token: bits & ResponseTypeBits::ID_TOKEN != 0,
+            token: bits & ResponseTypeBits::TOKEN != 0,
             none: bits == 0,
         }
     }
@@ -270,14 +275,14 @@ impl Continuation {
         request: &LoginRequest,
         finished: &Finished,
         granted: &Granted<'_>,
-    ) -> Answer {
+    ) -> AuthorizationResponse {
         let client = &browser.client.client;
-        let issuer = browser.origin.issuer(&browser.realm.realm);
+        let issuer = browser.origin.issuer(&browser.realm.settings);
         let has_session_state =
             !client.is_attribute(client_attribute::EXCLUDE_SESSION_STATE_FROM_AUTH_RESPONSE);
         let action =
             request.action.as_deref().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
-        Answer::to(&issuer, &self.redirect_uri, self.mode())
+        AuthorizationResponse::to(&issuer, &self.redirect_uri, self.mode())
             .with("state", self.state.as_deref())
             .with("session_state", has_session_state.then_some(&granted.session.sid))
             .with_issuer(&issuer, Some(client))
@@ -287,10 +292,13 @@ impl Continuation {
     }
 
     /// Builds an error response.
-    pub fn error(&self, browser: &Browser, code: ErrorCode) -> Answer {
-        let issuer = browser.origin.issuer(&browser.realm.realm);
-        let back =
-            Back { redirect_uri: self.redirect_uri.clone(), mode: self.mode(), state: self.state.clone() };
-        Answer::error(&issuer, Some(&browser.client.client), &back, code)
+    pub fn error(&self, browser: &Browser, code: ErrorCode) -> AuthorizationResponse {
+        let issuer = browser.origin.issuer(&browser.realm.settings);
+        let target = RedirectTarget {
+            redirect_uri: self.redirect_uri.clone(),
+            mode: self.mode(),
+            state: self.state.clone(),
+        };
+        AuthorizationResponse::error(&issuer, Some(&browser.client.client), &target, code)
     }
 }

@@ -6,9 +6,9 @@ use axum::response::{IntoResponse as _, Response};
 use keyraft_login::pages::OutOfBandPage;
 use keyraft_web::{Fields, Form, Frame, Page, Query};
 
-use crate::asked::Asked;
 use crate::code::Code;
-use crate::pages::{self, Sentence};
+use crate::pages::{self, ErrorMessage};
+use crate::realm_request::RealmRequest;
 
 /// The longest code that is shown, in bytes.
 const MAX_CODE: usize = 512;
@@ -19,27 +19,27 @@ pub(super) fn url(issuer: &str) -> String {
 }
 
 /// Shows a response that came in the query.
-pub(crate) async fn get(asked: Asked, Query(query): Query) -> Response {
-    show(&asked, &query)
+pub(crate) async fn get(req: RealmRequest, Query(query): Query) -> Response {
+    show(&req, &query)
 }
 
 /// Shows a response that came with `response_mode=form_post`.
-pub(crate) async fn post(asked: Asked, Form(form): Form) -> Response {
-    show(&asked, &form)
+pub(crate) async fn post(req: RealmRequest, Form(form): Form) -> Response {
+    show(&req, &form)
 }
 
 /// Prevents content spoofing: anyone can link to this page, so it never repeats free text.
-fn show(asked: &Asked, response: &Fields) -> Response {
+fn show(req: &RealmRequest, response: &Fields) -> Response {
     let Some(code) = response.get("code").filter(|code| is_code(code)) else {
         let sentence = match response.get("error") {
-            Some("access_denied") => Sentence::bad_request("outOfBandDenied"),
-            Some(_) => Sentence::bad_request("outOfBandFailed"),
-            None => Sentence::about("invalidRequestMessage", "code"),
+            Some("access_denied") => ErrorMessage::bad_request("outOfBandDenied"),
+            Some(_) => ErrorMessage::bad_request("outOfBandFailed"),
+            None => ErrorMessage::about("invalidRequestMessage", "code"),
         };
-        return pages::error(asked, response, sentence);
+        return pages::error(req, response, sentence);
     };
-    let t = pages::texts(asked, response);
-    let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);
+    let t = pages::texts(req, response);
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     Page::new(&OutOfBandPage { t: &t, frame: &frame, code }, &t).into_response()
 }
 

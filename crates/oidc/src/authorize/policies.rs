@@ -1,9 +1,9 @@
 //! The client policy events of an authorization request.
 
-use keyraft_core::client_policies::{Authorization, Event, Parameters, ResponseType};
+use keyraft_core::realm::client_policies::{Authorization, Event, Parameters, ResponseType};
 use keyraft_wire::oauth::Params;
 
-use super::gates::{AuthorizeError, Passed};
+use super::checks::{AuthorizeError, ValidatedRequest};
 use crate::client_policies::{PolicyCheck, effective};
 
 /// Runs before the request is validated, so a violation is shown on a page.
@@ -20,12 +20,12 @@ pub(super) fn before_validation(
 }
 
 /// A request that has passed the endpoint's own checks.
-pub(super) struct Validated<'a> {
+pub(super) struct PolicyInput<'a> {
     /// The parameters in effect.
     pub(super) params: &'a Params,
     /// The claims of the request object.
     pub(super) object: Option<&'a Params>,
-    pub(super) passed: &'a Passed,
+    pub(super) validated: &'a ValidatedRequest,
     pub(super) acr_values: &'a [String],
     /// The current time in Unix seconds.
     pub(super) now: i64,
@@ -34,18 +34,18 @@ pub(super) struct Validated<'a> {
 /// Runs once the redirect URI is verified, so a violation is sent to the client.
 pub(super) fn after_validation(
     check: &mut PolicyCheck<'_>,
-    request: &Validated<'_>,
+    request: &PolicyInput<'_>,
 ) -> Result<(), AuthorizeError> {
-    let Passed { back, kind, .. } = request.passed;
+    let ValidatedRequest { target, kind, .. } = request.validated;
     let object: Option<Vec<_>> = request.object.map(|claims| claims.iter().collect());
     let authorization = Authorization {
         effective: Parameters(&effective(request.params)),
         request_object: object.as_deref().map(Parameters),
         response_type: ResponseType { code: kind.code, id_token: kind.id_token, token: kind.token },
-        redirect_uri: &back.redirect_uri,
+        redirect_uri: &target.redirect_uri,
         acr_values: request.acr_values,
         now: request.now,
     };
     let checked = check.run(Event::Authorization(&authorization), request.params.standard("scope"));
-    checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(back.clone())), violation))
+    checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(target.clone())), violation))
 }

@@ -7,22 +7,24 @@ use axum::response::Response;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
-use keyraft_cluster::command::{NewClientSession, NewCode, Notice};
-use keyraft_cluster::session::Notes;
-use keyraft_core::client_policies::{Context, Effects, Event};
-use keyraft_core::{ClientView, Core, Error, RealmView, limits};
-use keyraft_login::protocol::{Browser, Finished, Grant, Granted, LoginRequest, Protocol, Refused, Told};
+use keyraft_cluster::command::{LogoutNotification, NewClientSession, NewCode};
+use keyraft_cluster::session::{Kind, Notes};
+use keyraft_core::realm::client_policies::{Context, Effects, Event};
+use keyraft_core::{ClientView, Core, Error, RealmView, realm::limits};
+use keyraft_login::protocol::{
+    AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol,
+};
 use keyraft_model::{Client, DurationMs, Realm, UnixMs};
 use keyraft_web::Fields;
 use keyraft_web::page::redirect;
 use keyraft_wire::oauth::{ErrorCode, ResponseType};
 
 use super::continuation::Continuation;
-use super::respond::Answer;
-use super::{gates, signed};
-use crate::asked::Asked;
-use crate::pages::{self, Sentence};
-use crate::tokens::front_channel::{self, FrontTokens, Wanted};
+use super::respond::AuthorizationResponse;
+use super::{checks, signed};
+use crate::pages::{self, ErrorMessage};
+use crate::realm_request::RealmRequest;
+use crate::tokens::front_channel::{self, FrontChannelRequest, FrontChannelTokens};
 use crate::tokens::{GrantedScopes, Plans, Sources};
 use crate::{acr, backchannel, code, device, notes};
 
@@ -44,51 +46,55 @@ impl Protocol for OpenIdConnect {
         request: &LoginRequest,
         finished: &Finished,
         sid: &str,
-    ) -> Result<Grant, Refused> {
+    ) -> Result<Grant, AbortReason> {
         // An unreadable continuation is rejected like any other invalid request.
-        let asked = Continuation::from_bytes(&request.continuation).ok_or(Refused::NotAllowed)?;
-        let (realm, client) = (&browser.realm.realm, &browser.client.client);
+        let continuation = Continuation::from_bytes(&request.continuation).ok_or(AbortReason::NotAllowed)?;
+        let (realm, client) = (&browser.realm.settings, &browser.client.client);
         // The flow may have been disabled during the login. The device grant has its own setting, which each poll
         // checks.
-        if asked.device.is_none() && gates::flow_that_is_off(client, asked.kind()).is_some() {
-            return Err(Refused::NotAllowed);
+        if continuation.device.is_none() && checks::disabled_flow_error(client, continuation.kind()).is_some()
+        {
+            return Err(AbortReason::NotAllowed);
         }
-        if asked.leads_astray(browser) || asked.asks_too_little(browser, request) {
-            return Err(Refused::Expired);
+        if continuation.is_redirect_uri_revoked(browser)
+            || continuation.misses_new_requirements(browser, request)
+        {
+            return Err(AbortReason::Expired);
         }
-        if asked.kind().is_front_channel() {
+        if continuation.kind().is_front_channel() {
             let cx = Context::new(&browser.realm, Event::ImplicitResponse, Some(client));
             let checked = browser.realm.client_policies().run(&cx, &mut Effects::default());
-            checked.map_err(|_| Refused::AccessDenied)?;
+            checked.map_err(|_| AbortReason::AccessDenied)?;
         }
         let (secret, hash) = code::new(sid, &client.id);
-        let acr = acr::reached(realm, client, &asked.acr, finished);
-        let challenge = asked.challenge();
-        let code = asked.kind().code.then(|| NewCode {
+        let acr = acr::reached(realm, client, &continuation.acr, finished);
+        let challenge = continuation.challenge();
+        let code = continuation.kind().code.then(|| NewCode {
             hash,
             lifespan: DurationMs::from_secs(realm.access_code_lifespan),
             client: client.id.clone(),
-            redirect_uri: asked.sent_redirect_uri(),
+            redirect_uri: continuation.sent_redirect_uri(),
             challenge,
-            notes: asked.code_notes(),
+            notes: continuation.code_notes(),
         });
         Ok(Grant {
-            client: client_session(realm, client, &asked, acr),
+            client: client_session(realm, client, &continuation, acr),
             code,
             secret,
             notes: Notes::new(),
-            device: asked.device,
+            device: continuation.device,
         })
     }
 
     fn minimum_level(&self, browser: &Browser) -> Option<i64> {
-        acr::minimum(&browser.realm.realm, &browser.client.client)
+        acr::minimum(&browser.realm.settings, &browser.client.client)
     }
 
     fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String> {
         let realm = &browser.realm;
-        let scope =
-            Continuation::from_bytes(&request.continuation).map(|asked| asked.scope).unwrap_or_default();
+        let scope = Continuation::from_bytes(&request.continuation)
+            .map(|continuation| continuation.scope)
+            .unwrap_or_default();
         let asks = |name: &str| realm.scopes_of(&realm.organization_scopes).any(|scope| scope.name == name);
         let words = scope.split(' ').filter_map(|word| word.split_once(':'));
         let named = words.filter(|(name, alias)| asks(name) && !matches!(*alias, "" | "*"));
@@ -99,13 +105,15 @@ impl Protocol for OpenIdConnect {
         Continuation::from_bytes(&request.continuation)?.flow
     }
 
-    fn told(&self, request: &LoginRequest) -> Told {
-        Continuation::from_bytes(&request.continuation).map(|asked| asked.told()).unwrap_or_default()
+    fn event_details(&self, request: &LoginRequest) -> EventDetails {
+        Continuation::from_bytes(&request.continuation)
+            .map(|continuation| continuation.event_details())
+            .unwrap_or_default()
     }
 
-    fn unasked(&self, browser: &Browser, page: Option<&str>) -> LoginRequest {
+    fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest {
         let scopes = GrantedScopes::of(&browser.realm, &browser.client, Some("openid"));
-        let account = || format!("{}/account/", browser.origin.issuer(&browser.realm.realm));
+        let account = || format!("{}/account/", browser.origin.issuer(&browser.realm.settings));
         let continuation = Continuation::to_page(page.map_or_else(account, str::to_owned), scopes.all());
         LoginRequest {
             client_id: browser.client.client.client_id.clone(),
@@ -122,36 +130,41 @@ impl Protocol for OpenIdConnect {
         request: &'a LoginRequest,
         finished: &'a Finished,
         granted: Granted<'a>,
-    ) -> BoxFuture<'a, (Response, Told)> {
-        let Some(asked) = Continuation::from_bytes(&request.continuation) else {
-            return ready((Self::broken(browser), Told::new())).boxed();
+    ) -> BoxFuture<'a, (Response, EventDetails)> {
+        let Some(continuation) = Continuation::from_bytes(&request.continuation) else {
+            return ready((Self::broken(browser), EventDetails::new())).boxed();
         };
-        if asked.device.is_some() {
+        if continuation.device.is_some() {
             let page = device::approved(browser, granted.has_device);
-            return ready((redirect(StatusCode::FOUND, &page), Told::new())).boxed();
+            return ready((redirect(StatusCode::FOUND, &page), EventDetails::new())).boxed();
         }
         async move {
             // Consumed only after the session command: a replayed OTP that it refuses must not cost the request.
             // The code of a login that loses here is never disclosed.
-            if let Some(ticket) = &asked.pushed {
+            if let Some(ticket) = &continuation.pushed {
                 match ticket.consume(&self.core, browser, granted.now).await {
                     Ok(true) => {}
-                    Ok(false) => return (self.refuse(browser, request, Refused::Expired).await, Told::new()),
-                    Err(error) => return (failure(browser, &error), Told::new()),
-                }
-            }
-            let mut answer = asked.success(browser, request, finished, &granted);
-            let mut told = Told::new();
-            if asked.kind().is_front_channel() {
-                match self.tokens(browser, &asked, finished, &granted).await {
-                    Ok(tokens) => {
-                        told.extend([("token_id", tokens.id.clone()), ("scope", tokens.scope.clone())]);
-                        answer = with_tokens(answer, asked.kind(), &tokens);
+                    Ok(false) => {
+                        return (
+                            self.refuse(browser, request, AbortReason::Expired).await,
+                            EventDetails::new(),
+                        );
                     }
-                    Err(error) => return (failure(browser, &error), told),
+                    Err(error) => return (failure(browser, &error), EventDetails::new()),
                 }
             }
-            (self.respond_sealed(browser, request, answer).await, told)
+            let mut answer = continuation.success(browser, request, finished, &granted);
+            let mut details = EventDetails::new();
+            if continuation.kind().is_front_channel() {
+                match self.tokens(browser, &continuation, finished, &granted).await {
+                    Ok(tokens) => {
+                        details.extend([("token_id", tokens.id.clone()), ("scope", tokens.scope.clone())]);
+                        answer = with_tokens(answer, continuation.kind(), &tokens);
+                    }
+                    Err(error) => return (failure(browser, &error), details),
+                }
+            }
+            (self.respond_sealed(browser, request, answer).await, details)
         }
         .boxed()
     }
@@ -160,40 +173,40 @@ impl Protocol for OpenIdConnect {
         &'a self,
         realm: &'a RealmView,
         client: &'a ClientView,
-        notice: &'a Notice,
+        notification: &'a LogoutNotification,
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        backchannel::post_logout_token(&self.core, realm, client, notice, now).boxed()
+        backchannel::post_logout_token(&self.core, realm, client, notification, now).boxed()
     }
 
     fn refuse<'a>(
         &'a self,
         browser: &'a Browser,
         request: &'a LoginRequest,
-        why: Refused,
+        why: AbortReason,
     ) -> BoxFuture<'a, Response> {
-        let Some(asked) = Continuation::from_bytes(&request.continuation) else {
+        let Some(continuation) = Continuation::from_bytes(&request.continuation) else {
             return ready(Self::broken(browser)).boxed();
         };
-        if let Some(code) = asked.device {
+        if let Some(code) = continuation.device {
             return device::refuse(&self.core, browser, code, why).map(|page| to_page(browser, page)).boxed();
         }
-        if asked.leads_astray(browser) {
-            let sentence = Sentence::about("invalidParameterMessage", "redirect_uri");
-            return ready(pages::error(&asked_again(browser), &Fields::default(), sentence)).boxed();
+        if continuation.is_redirect_uri_revoked(browser) {
+            let sentence = ErrorMessage::about("invalidParameterMessage", "redirect_uri");
+            return ready(pages::error(&realm_request_of(browser), &Fields::default(), sentence)).boxed();
         }
         let (code, description) = match why {
-            Refused::LoginRequired => (ErrorCode::LoginRequired, None),
-            Refused::InteractionRequired => (ErrorCode::InteractionRequired, None),
-            Refused::AccessDenied => (ErrorCode::AccessDenied, None),
-            Refused::TermsDeclined => (ErrorCode::AccessDenied, Some("termsAndConditionsDeclined")),
-            Refused::Expired => (ErrorCode::TemporarilyUnavailable, Some("authentication_expired")),
-            Refused::NotAllowed => {
-                let text = gates::flow_that_is_off(&browser.client.client, asked.kind());
+            AbortReason::LoginRequired => (ErrorCode::LoginRequired, None),
+            AbortReason::InteractionRequired => (ErrorCode::InteractionRequired, None),
+            AbortReason::AccessDenied => (ErrorCode::AccessDenied, None),
+            AbortReason::TermsDeclined => (ErrorCode::AccessDenied, Some("termsAndConditionsDeclined")),
+            AbortReason::Expired => (ErrorCode::TemporarilyUnavailable, Some("authentication_expired")),
+            AbortReason::NotAllowed => {
+                let text = checks::disabled_flow_error(&browser.client.client, continuation.kind());
                 (ErrorCode::UnauthorizedClient, text)
             }
         };
-        let answer = asked.error(browser, code).described(description);
+        let answer = continuation.error(browser, code).with_description(description);
         self.respond_sealed(browser, request, answer).boxed()
     }
 }
@@ -208,31 +221,36 @@ impl OpenIdConnect {
     async fn tokens(
         &self,
         browser: &Browser,
-        asked: &Continuation,
+        continuation: &Continuation,
         finished: &Finished,
         granted: &Granted<'_>,
-    ) -> Result<FrontTokens, Error> {
+    ) -> Result<FrontChannelTokens, Error> {
         let realm = &browser.realm;
-        let wanted = Wanted {
+        let wanted = FrontChannelRequest {
             realm,
-            issuer: &browser.origin.issuer(&realm.realm),
-            base_url: browser.origin.realm_base(&realm.realm),
+            issuer: &browser.origin.issuer(&realm.settings),
+            base_url: browser.origin.realm_base(&realm.settings),
             client: &browser.client,
             user: &finished.user,
             session: granted.session,
-            scope: &asked.scope,
-            kind: asked.kind(),
-            nonce: asked.nonce(),
-            state: asked.state(),
-            code: asked.kind().code.then_some(granted.secret),
+            scope: &continuation.scope,
+            kind: continuation.kind(),
+            nonce: continuation.nonce(),
+            state: continuation.state(),
+            code: continuation.kind().code.then_some(granted.secret),
             now: granted.now,
         };
         front_channel::issue(Sources { core: &self.core, plans: &self.plans }, wanted).await
     }
 
     /// Sends the response to the client, signed if its mode requires it.
-    async fn respond_sealed(&self, browser: &Browser, request: &LoginRequest, answer: Answer) -> Response {
-        let issuer = browser.origin.issuer(&browser.realm.realm);
+    async fn respond_sealed(
+        &self,
+        browser: &Browser,
+        request: &LoginRequest,
+        answer: AuthorizationResponse,
+    ) -> Response {
+        let issuer = browser.origin.issuer(&browser.realm.settings);
         let client = &browser.client.client;
         match signed::seal(&self.core, &browser.realm, &issuer, client, answer).await {
             Ok(answer) => respond(browser, request, &answer),
@@ -242,8 +260,8 @@ impl OpenIdConnect {
 
     /// Shows the error for an unreadable continuation of an older version; the user must start again.
     fn broken(browser: &Browser) -> Response {
-        let sentence = Sentence::bad_request("invalidRequestMessage");
-        pages::error(&asked_again(browser), &Fields::default(), sentence)
+        let sentence = ErrorMessage::bad_request("invalidRequestMessage");
+        pages::error(&realm_request_of(browser), &Fields::default(), sentence)
     }
 }
 
@@ -256,11 +274,15 @@ fn to_page(browser: &Browser, page: Result<String, Error>) -> Response {
 }
 
 fn failure(browser: &Browser, error: &Error) -> Response {
-    pages::failure(&asked_again(browser), &Fields::default(), error)
+    pages::failure(&realm_request_of(browser), &Fields::default(), error)
 }
 
 /// Adds the requested tokens to the response, in Keycloak's order.
-fn with_tokens(answer: Answer, kind: ResponseType, tokens: &FrontTokens) -> Answer {
+fn with_tokens(
+    answer: AuthorizationResponse,
+    kind: ResponseType,
+    tokens: &FrontChannelTokens,
+) -> AuthorizationResponse {
     let answer = answer.with("id_token", tokens.id_token.as_deref());
     let Some(access_token) = tokens.access_token.as_deref() else { return answer };
     // Only a signed response includes the scope of a lone access token.
@@ -272,29 +294,34 @@ fn with_tokens(answer: Answer, kind: ResponseType, tokens: &FrontTokens) -> Answ
         .with("scope", scope)
 }
 
-fn asked_again(browser: &Browser) -> Asked {
-    Asked {
+fn realm_request_of(browser: &Browser) -> RealmRequest {
+    RealmRequest {
         realm: Arc::clone(&browser.realm),
-        issuer: browser.origin.issuer(&browser.realm.realm),
+        issuer: browser.origin.issuer(&browser.realm.settings),
         origin: browser.origin.clone(),
         headers: HeaderMap::new(),
         id: None,
     }
 }
 
-fn client_session(realm: &Realm, client: &Client, asked: &Continuation, acr: String) -> NewClientSession {
+fn client_session(
+    realm: &Realm,
+    client: &Client,
+    continuation: &Continuation,
+    acr: String,
+) -> NewClientSession {
     NewClientSession {
         client: client.id.clone(),
         limits: limits::of_client_session(realm, client, Kind::Online),
-        scope: asked.scope.clone(),
-        redirect_uri: Some(asked.redirect_uri.clone()),
+        scope: continuation.scope.clone(),
+        redirect_uri: Some(continuation.redirect_uri.clone()),
         notes: [(notes::ACR.to_owned(), acr)].into_iter().collect(),
     }
 }
 
-fn respond(browser: &Browser, request: &LoginRequest, answer: &Answer) -> Response {
+fn respond(browser: &Browser, request: &LoginRequest, answer: &AuthorizationResponse) -> Response {
     let mut wishes = browser.locales.clone();
     wishes.client = wishes.client.or_else(|| request.ui_locales.clone());
-    let t = keyraft_web::Messages::for_locale(&browser.realm.realm, &wishes);
-    answer.respond(&browser.realm.realm, &t, &browser.origin.root)
+    let t = keyraft_web::Messages::for_locale(&browser.realm.settings, &wishes);
+    answer.respond(&browser.realm.settings, &t, &browser.origin.root)
 }

@@ -3,19 +3,19 @@
 //! The object's claims override the parameters around it, except that the client and the response type may not differ.
 //! If the client must send signed objects, most outer parameters are ignored (RFC 9101 section 6.3).
 
-use keyraft_core::outbound::{OutboundError, UrlSource};
+use keyraft_core::services::outbound::{OutboundError, UrlSource};
 use keyraft_crypto::{jose, keys::Algorithm};
 use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri, scope};
 use serde_json::{Map, Value};
 
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
 use crate::client_times::Times;
+use crate::realm_request::RealmRequest;
 
 /// The value of the setting that a pushed request satisfies.
-const BY_ADDRESS: &str = "request_uri only";
+const REQUEST_URI_ONLY: &str = "request_uri only";
 
 /// The outer parameters that count even for a client that must sign: OpenID Connect Core section 6.1 requires the first
 /// three outside the object and lets the object omit them, and the others carry it.
@@ -97,7 +97,7 @@ pub(crate) struct Unpacked {
 /// See [`RequestObjectError`].
 pub(crate) async fn unpack(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Client,
     params: &Params,
 ) -> Result<Option<Unpacked>, RequestObjectError> {
@@ -107,18 +107,18 @@ pub(crate) async fn unpack(
     }
     let (value, address) = (params.get("request"), params.get("request_uri"));
     let claims = match (value, address) {
-        (None, None) => return check_due(client, Sent::Plain).map(|()| None),
+        (None, None) => return check_transport(client, Transport::Parameters).map(|()| None),
         (Some(_), Some(_)) => return Err(RequestObjectError::Both),
         (Some(object), None) => {
-            check_due(client, Sent::Object)?;
-            read(oidc, asked, client, object).await?
+            check_transport(client, Transport::Object)?;
+            read(oidc, req, client, object).await?
         }
         (None, Some(address)) => {
-            check_due(client, Sent::Address)?;
-            check_address(asked, client, address)?;
+            check_transport(client, Transport::RequestUri)?;
+            check_request_uri(req, client, address)?;
             let body = oidc.core.outbound.get(address, UrlSource::of_request_uri(client, address)).await?;
             let object = String::from_utf8(body).map_err(|_| RequestObjectError::Signature)?;
-            read(oidc, asked, client, &object).await?
+            read(oidc, req, client, &object).await?
         }
     };
     merge(client, params, &claims).map(Some)
@@ -131,43 +131,48 @@ pub(crate) async fn unpack(
 /// See [`RequestObjectError`].
 pub(crate) async fn unpack_pushed(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Client,
     params: &Params,
 ) -> Result<Option<Params>, RequestObjectError> {
     let Some(object) = params.get("request") else {
         // Any pushed request satisfies "`request_uri` only"; the other settings require an object in it.
-        let sent = if due(client) == BY_ADDRESS { Sent::Address } else { Sent::Plain };
-        return check_due(client, sent).map(|()| None);
+        let sent = if required_transport(client) == REQUEST_URI_ONLY {
+            Transport::RequestUri
+        } else {
+            Transport::Parameters
+        };
+        return check_transport(client, sent).map(|()| None);
     };
-    let claims = read(oidc, asked, client, object).await?;
+    let claims = read(oidc, req, client, object).await?;
     merge(client, &Params::default(), &claims).map(|unpacked| Some(unpacked.params))
 }
 
 /// Returns the client's `request.object.required` setting.
-fn due(client: &Client) -> &str {
+fn required_transport(client: &Client) -> &str {
     client.attribute(client_attribute::REQUEST_OBJECT_REQUIRED).unwrap_or_default()
 }
 
 /// The only algorithm that the client's objects may have.
-fn due_algorithm(client: &Client) -> Option<&str> {
-    client.attribute(client_attribute::REQUEST_OBJECT_SIGNATURE_ALG).filter(|due| !due.is_empty())
+fn required_algorithm(client: &Client) -> Option<&str> {
+    client.attribute(client_attribute::REQUEST_OBJECT_SIGNATURE_ALG).filter(|required| !required.is_empty())
 }
 
 /// Whether the client's settings allow only requests in signed objects.
 fn must_sign(client: &Client) -> bool {
-    check_due(client, Sent::Plain).is_err() && due_algorithm(client).is_some_and(|due| due != "none")
+    check_transport(client, Transport::Parameters).is_err()
+        && required_algorithm(client).is_some_and(|required| required != "none")
 }
 
 /// The way in which a request was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sent {
+pub(crate) enum Transport {
     /// As parameters.
-    Plain,
+    Parameters,
     /// As a request object by value.
     Object,
     /// As a `request_uri`.
-    Address,
+    RequestUri,
 }
 
 /// Checks that the client's settings allow this transport.
@@ -175,23 +180,23 @@ pub(crate) enum Sent {
 /// # Errors
 ///
 /// [`RequestObjectError::Required`].
-pub(crate) fn check_due(client: &Client, sent: Sent) -> Result<(), RequestObjectError> {
-    let due = due(client);
-    let is_content = match due {
-        "request or request_uri" => sent != Sent::Plain,
-        "request only" => sent == Sent::Object,
-        BY_ADDRESS => sent == Sent::Address,
+pub(crate) fn check_transport(client: &Client, sent: Transport) -> Result<(), RequestObjectError> {
+    let required = required_transport(client);
+    let is_content = match required {
+        "request or request_uri" => sent != Transport::Parameters,
+        "request only" => sent == Transport::Object,
+        REQUEST_URI_ONLY => sent == Transport::RequestUri,
         _ => true,
     };
-    if is_content { Ok(()) } else { Err(RequestObjectError::Required(due.to_owned())) }
+    if is_content { Ok(()) } else { Err(RequestObjectError::Required(required.to_owned())) }
 }
 
 /// Prevents SSRF: only a `request_uri` that the client registered is fetched.
-fn check_address(asked: &Asked, client: &Client, address: &str) -> Result<(), RequestObjectError> {
+fn check_request_uri(req: &RealmRequest, client: &Client, address: &str) -> Result<(), RequestObjectError> {
     let registered = client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default();
     let patterns: Vec<String> =
         registered.split("##").filter(|uri| !uri.is_empty()).map(str::to_owned).collect();
-    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), asked.base_url());
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.base_url());
     let uris = RedirectUris { patterns: &patterns, root_url: &root_url };
     if uris.allow(address) { Ok(()) } else { Err(RequestObjectError::Foreign) }
 }
@@ -200,13 +205,13 @@ fn check_address(asked: &Asked, client: &Client, address: &str) -> Result<(), Re
 /// carry no more authority than parameters.
 async fn read(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Client,
     object: &str,
 ) -> Result<Map<String, Value>, RequestObjectError> {
     let unverified = jose::decode_unverified(object).map_err(|_| RequestObjectError::Signature)?;
     let named = unverified.header.alg();
-    if due_algorithm(client).is_some_and(|due| due != named) {
+    if required_algorithm(client).is_some_and(|required| required != named) {
         return Err(RequestObjectError::Algorithm);
     }
     check_times(&unverified.claims, oidc.core.sessions.view().await?.now().secs())?;
@@ -217,13 +222,11 @@ async fn read(
     let keys = if SYMMETRIC.contains(&algorithm) {
         client_keys::by_secret(client)
     } else {
-        client_keys::published(oidc, &asked.realm.realm.id, client, unverified.header.kid())
-            .await
-            .unwrap_or_default()
+        client_keys::published(oidc, &req.realm.id, client, unverified.header.kid()).await.unwrap_or_default()
     };
     let verified =
         jose::verify_inbound(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
-    check_audience(&verified.claims, &asked.issuer)?;
+    check_audience(&verified.claims, &req.issuer)?;
     Ok(verified.claims)
 }
 
@@ -292,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_object_says_counts_more() {
+    fn request_object_claims_override_outer_parameters() {
         let found = merged(&json!({"client_id": "a", "state": "within", "max_age": 5})).unwrap();
 
         let say = |name: &str| found.params.get(name).map(str::to_owned);
@@ -303,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_good_for_its_time() {
+    fn request_object_is_valid_only_within_its_times() {
         let check = |object: &Value| check_times(object.as_object().unwrap(), 1000).is_ok();
 
         assert!(check(&json!({})) && check(&json!({"exp": 1001, "nbf": 1000})));
@@ -311,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_speaks_for_one_client_and_one_flow() {
+    fn request_object_must_match_client_and_response_type() {
         assert!(matches!(merged(&json!({"client_id": "b"})), Err(RequestObjectError::OtherClient)));
         assert!(matches!(merged(&json!({"request_uri": "u"})), Err(RequestObjectError::Nested)));
         assert!(merged(&json!({"response_type": "token"})).unwrap().contradicts);

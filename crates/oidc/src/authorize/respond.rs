@@ -9,17 +9,17 @@ use keyraft_web::{Frame, Messages, Page};
 use keyraft_wire::oauth::{ErrorCode, ResponseFields, ResponseMode, redirect_uri::OUT_OF_BAND};
 use keyraft_wire::oidc::claim_order;
 
-use super::{gates::Back, out_of_band};
+use super::{checks::RedirectTarget, out_of_band};
 
 /// An authorization response to a validated redirect URI.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct AuthorizationResponse {
     redirect_uri: String,
     mode: ResponseMode,
     fields: ResponseFields,
 }
 
-impl Answer {
+impl AuthorizationResponse {
     /// A response without fields. The out-of-band redirect URI stands for a page of `issuer`.
     pub fn to(issuer: &str, redirect_uri: &str, mode: ResponseMode) -> Self {
         let redirect_uri =
@@ -28,10 +28,10 @@ impl Answer {
     }
 
     /// An error response (RFC 6749 section 4.1.2.1).
-    pub fn error(issuer: &str, client: Option<&Client>, back: &Back, code: ErrorCode) -> Self {
-        Self::to(issuer, &back.redirect_uri, back.mode)
+    pub fn error(issuer: &str, client: Option<&Client>, target: &RedirectTarget, code: ErrorCode) -> Self {
+        Self::to(issuer, &target.redirect_uri, target.mode)
             .with("error", Some(code.as_str()))
-            .with("state", back.state.as_deref())
+            .with("state", target.state.as_deref())
             .with_issuer(issuer, client)
     }
 
@@ -67,7 +67,7 @@ impl Answer {
 
     /// Inserts `error_description` after the error code, without control characters (RFC 6749 section 4.1.2.1).
     #[must_use]
-    pub fn described(mut self, description: Option<&str>) -> Self {
+    pub fn with_description(mut self, description: Option<&str>) -> Self {
         if let Some(description) = description {
             let at = usize::from(!self.fields.0.is_empty());
             let text = description.chars().filter(|character| !character.is_control()).collect();
@@ -78,8 +78,8 @@ impl Answer {
 
     /// Converts to an HTTP response, which is never cached because it carries a code.
     pub fn respond(&self, realm: &Realm, t: &Messages, root: &str) -> Response {
-        if self.mode.way() != ResponseMode::FormPost {
-            return redirect(StatusCode::FOUND, &self.fields.address(&self.redirect_uri, self.mode));
+        if self.mode.unsigned() != ResponseMode::FormPost {
+            return redirect(StatusCode::FOUND, &self.fields.to_url(&self.redirect_uri, self.mode));
         }
         let mut fields: Vec<(&str, &str)> = self.fields().collect();
         claim_order::sort(&mut fields, |(name, _)| name);
@@ -94,14 +94,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_says_code_sentence_state_and_issuer_in_this_order() {
-        let back =
-            Back { redirect_uri: "http://a/cb".into(), mode: ResponseMode::Query, state: Some("st".into()) };
-        let answer = Answer::error("http://i", None, &back, ErrorCode::InvalidScope)
-            .described(Some("Invalid scopes: x"));
+    fn error_response_orders_code_description_state_and_issuer() {
+        let target = RedirectTarget {
+            redirect_uri: "http://a/cb".into(),
+            mode: ResponseMode::Query,
+            state: Some("st".into()),
+        };
+        let answer = AuthorizationResponse::error("http://i", None, &target, ErrorCode::InvalidScope)
+            .with_description(Some("Invalid scopes: x"));
 
         assert_eq!(
-            answer.fields.address(&answer.redirect_uri, answer.mode),
+            answer.fields.to_url(&answer.redirect_uri, answer.mode),
             "http://a/cb?error=invalid_scope&error_description=Invalid+scopes%3A+x&state=st&iss=http%3A%2F%2Fi"
         );
     }

@@ -7,7 +7,7 @@ use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::{Client, DurationMs};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
-use super::respond::Answer;
+use super::respond::AuthorizationResponse;
 use crate::tokens::{Use, sign};
 
 /// Signs the response for the client if its mode requires it.
@@ -20,15 +20,15 @@ pub(crate) async fn seal(
     realm: &Arc<RealmView>,
     issuer: &str,
     client: &Client,
-    answer: Answer,
-) -> Result<Answer, Error> {
+    answer: AuthorizationResponse,
+) -> Result<AuthorizationResponse, Error> {
     if !answer.mode().is_signed() {
         return Ok(answer);
     }
     let algorithm = Use::AuthorizationResponse.algorithm(realm, client);
     let realm = core.with_signing_key(realm, algorithm).await?;
     let now = core.sessions.view().await?.now();
-    let end = now.plus(DurationMs::from_secs(realm.realm.access_code_lifespan));
+    let end = now.plus(DurationMs::from_secs(realm.access_code_lifespan));
     let mut fields = Object::default();
     for (name, value) in answer.fields().filter(|(name, _)| *name != "iss") {
         fields.put(name, Claim::Text(value.into()));

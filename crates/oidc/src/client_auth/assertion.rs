@@ -16,9 +16,9 @@ use serde_json::{Map, Value};
 
 use super::{ClientAuthError, find, secret};
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::client_keys::{self, SYMMETRIC};
 use crate::client_times::Times;
+use crate::realm_request::RealmRequest;
 
 /// The allowed clock skew.
 const SKEW_SECS: i64 = 15;
@@ -96,43 +96,42 @@ impl AssertionError {
 
 pub(super) async fn authenticate(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     params: &Params,
     assertion: &str,
 ) -> Result<Arc<ClientView>, ClientAuthError> {
     let Ok(unverified) = jose::decode_unverified(assertion) else {
         // A malformed assertion does not authenticate the client that `client_id` names.
         let named = params.standard("client_id").ok_or(ClientAuthError::NoClient)?;
-        find(oidc, asked, named).await?;
-        return Err(ClientAuthError::WrongProof);
+        find(oidc, req, named).await?;
+        return Err(ClientAuthError::WrongCredentials);
     };
     let text =
         |name: &str| unverified.claims.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     let client_id = text("sub").filter(|sub| text("iss") == Some(*sub)).ok_or(ClientAuthError::NoClient)?;
-    let client = find(oidc, asked, client_id).await?;
+    let client = find(oidc, req, client_id).await?;
     if params.get("client_id").is_some_and(|named| named != client_id) {
-        return Err(ClientAuthError::WrongProof);
+        return Err(ClientAuthError::WrongCredentials);
     }
     let claims = match client.client.client_authenticator_type.as_str() {
         "client-jwt" if client.client.is_confidential() => {
-            let keys =
-                client_keys::published(oidc, &asked.realm.realm.id, &client.client, unverified.header.kid())
-                    .await
-                    .ok_or(AssertionError::NoKey)?;
+            let keys = client_keys::published(oidc, &req.realm.id, &client.client, unverified.header.kid())
+                .await
+                .ok_or(AssertionError::NoKey)?;
             verify(&keys, &allowed(&client.client, &ASYMMETRIC), assertion)?
         }
         "client-secret-jwt" if client.client.is_confidential() => {
-            secret::check_age(&client.client, asked.origin.at)?;
+            secret::check_age(&client.client, req.origin.at)?;
             verify_by_secret(&client.client, assertion)?
         }
-        _ => return Err(ClientAuthError::WrongProof),
+        _ => return Err(ClientAuthError::WrongCredentials),
     };
     let now = oidc.core.sessions.view().await?.now().secs();
-    check_audience(&claims, &audiences(&asked.issuer).each_ref().map(String::as_str))?;
+    check_audience(&claims, &audiences(&req.issuer).each_ref().map(String::as_str))?;
     let (jti, lifespan) = check_times(&client.client, &claims, now)?;
     let key = OnceKey {
         kind: OnceKind::ClientAssertion,
-        realm: asked.realm.realm.id.clone(),
+        realm: req.realm.id.clone(),
         owner: client.client.id.to_string(),
         id: digest::sha256(jti.as_bytes()),
     };
@@ -175,7 +174,7 @@ fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Valu
     use keyraft_crypto::Error;
     let keys = client_keys::by_secret(client);
     if keys.is_empty() {
-        return Err(ClientAuthError::WrongProof);
+        return Err(ClientAuthError::WrongCredentials);
     }
     match jose::verify_inbound(&keys, &allowed(client, &SYMMETRIC), assertion) {
         Ok(verified) => Ok(verified.claims),
@@ -258,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn an_assertion_has_one_audience_and_it_is_us() {
+    fn assertion_must_have_this_server_as_its_only_audience() {
         let check = |value: Value| {
             check_audience(&claims(serde_json::json!({ "aud": value })), &["iss", "iss/token"])
         };
@@ -282,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn an_assertion_lives_now_and_not_for_long() {
+    fn assertion_must_be_current_and_short_lived() {
         let json = |exp: i64, extra: &str, at: i64| serde_json::json!({ "exp": exp, "jti": "j", extra: at });
         assert_eq!(times(json(NOON + 60, "iat", NOON)), Ok(()));
         assert_eq!(times(json(NOON - 60, "iat", NOON)), Err(AssertionError::NotActive));

@@ -13,7 +13,7 @@ const SECRET: &str = "client-secret";
 /// As in Keycloak, the first required execution runs alone; if there is none, all alternatives run. A realm without
 /// this flow allows every authenticator.
 pub(super) fn check(realm: &RealmView, client: &Client) -> Result<(), ClientAuthError> {
-    let alias = &realm.realm.client_authentication_flow;
+    let alias = &realm.client_authentication_flow;
     let Some(flow) = realm.flows.iter().find(|flow| flow.alias == *alias) else { return Ok(()) };
     let own = client.client_authenticator_type.as_str();
     let own = if client.public_client || own.is_empty() { SECRET } else { own };

@@ -41,13 +41,13 @@ fn decode(text: &str) -> Option<String> {
 /// Rejects an expired secret like a wrong one.
 pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthError> {
     match client.attribute_number(client_attribute::SECRET_EXPIRATION_TIME) {
-        Some(end) if end > 0 && end < now.secs() => Err(ClientAuthError::WrongProof),
+        Some(end) if end > 0 && end < now.secs() => Err(ClientAuthError::WrongCredentials),
         Some(_) | None => Ok(()),
     }
 }
 
 /// Compares the secret in constant time, to prevent timing attacks.
-pub(super) fn prove(client: &Client, presented: &Presented<'_>) -> Result<(), ClientAuthError> {
+pub(super) fn verify(client: &Client, presented: &Presented<'_>) -> Result<(), ClientAuthError> {
     let allowed = match client.attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD) {
         Some("client_secret_basic") => Some("client_secret_basic"),
         Some("client_secret_post") => Some("client_secret_post"),
@@ -57,9 +57,13 @@ pub(super) fn prove(client: &Client, presented: &Presented<'_>) -> Result<(), Cl
         return Err(ClientAuthError::WrongMethod(allowed));
     }
     let stored = client.secret.as_deref().filter(|secret| !secret.is_empty());
-    let stored = Secret::new(stored.ok_or(ClientAuthError::WrongProof)?);
+    let stored = Secret::new(stored.ok_or(ClientAuthError::WrongCredentials)?);
     let mut candidates = presented.secret.into_iter().chain(presented.verbatim_secret);
-    if candidates.any(|secret| stored.matches(secret)) { Ok(()) } else { Err(ClientAuthError::WrongProof) }
+    if candidates.any(|secret| stored.matches(secret)) {
+        Ok(())
+    } else {
+        Err(ClientAuthError::WrongCredentials)
+    }
 }
 
 #[cfg(test)]
@@ -72,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn basic_is_read_with_its_inner_encoding() {
+    fn basic_credentials_are_form_decoded() {
         let header = format!("basic {}", encoding::base64(b"web:web%2Dsecret"));
         assert_eq!(basic(&header), Some(("web".into(), "web-secret".into())));
         for bad in ["Basic %%%", "Basic d2Vi", "Bearer x", "Basic", ""] {
@@ -81,26 +85,26 @@ mod tests {
     }
 
     #[test]
-    fn a_client_held_to_one_way_is_refused_the_other() {
+    fn client_restricted_to_one_secret_method_rejects_the_other() {
         let mut client = Client { secret: Some("s".into()), ..Client::default() };
         let presented =
             |secret, method| Presented { client_id: "web", secret, verbatim_secret: None, method };
-        assert!(prove(&client, &presented(Some("s"), "client_secret_post")).is_ok());
+        assert!(verify(&client, &presented(Some("s"), "client_secret_post")).is_ok());
         for wrong in [None, Some(""), Some("S")] {
-            assert!(prove(&client, &presented(wrong, "client_secret_post")).is_err());
+            assert!(verify(&client, &presented(wrong, "client_secret_post")).is_err());
         }
 
         client
             .attributes
             .insert("client.secret.authentication.allowed.method".into(), "client_secret_basic".into());
 
-        let refused = prove(&client, &presented(Some("s"), "client_secret_post"));
+        let refused = verify(&client, &presented(Some("s"), "client_secret_post"));
         assert!(matches!(refused, Err(ClientAuthError::WrongMethod("client_secret_basic"))));
-        assert!(prove(&client, &presented(Some("s"), "client_secret_basic")).is_ok());
+        assert!(verify(&client, &presented(Some("s"), "client_secret_basic")).is_ok());
     }
 
     #[test]
-    fn a_client_without_a_secret_is_nobody() {
+    fn client_without_a_secret_cannot_authenticate() {
         let client = Client { secret: Some(String::new()), ..Client::default() };
         let presented = Presented {
             client_id: "web",
@@ -108,6 +112,6 @@ mod tests {
             verbatim_secret: None,
             method: "client_secret_post",
         };
-        assert!(prove(&client, &presented).is_err());
+        assert!(verify(&client, &presented).is_err());
     }
 }

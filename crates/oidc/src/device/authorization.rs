@@ -11,7 +11,7 @@ use http::{StatusCode, header};
 use keyraft_cluster::command::StartDevice;
 use keyraft_core::{
     ClientView, Error,
-    client_policies::{Event, Violation},
+    realm::client_policies::{Event, Violation},
 };
 use keyraft_model::{DurationMs, EventType, client_attribute, realm_attribute};
 use keyraft_web::{Fields, Form, page::NO_STORE};
@@ -21,26 +21,25 @@ use serde::Serialize;
 use super::{DeviceCode, codes, is_allowed, page};
 use crate::{
     Oidc,
-    asked::Asked,
-    authorize::{continuation, gates},
+    authorize::{checks, continuation},
     client_auth::{self, ClientAuthError},
     client_policies::{self, PolicyCheck},
     cors::{Cors, ForeignOrigin},
-    notes,
-    pages::{self, Sentence},
+    error_response::{ErrorResponse, json},
+    events, notes,
+    pages::{self, ErrorMessage},
     par,
-    refusal::{Refusal, json},
-    told,
+    realm_request::RealmRequest,
 };
 
 /// The number of user code collisions after which the server reports that it is busy.
-const DRAWS: usize = 5;
+const MAX_CODE_ATTEMPTS: usize = 5;
 
 /// An error of the device authorization endpoint.
 #[derive(Debug, thiserror::Error)]
 enum DeviceError {
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     #[error("realm is disabled")]
     RealmDisabled,
     #[error(transparent)]
@@ -66,37 +65,37 @@ enum DeviceError {
 }
 
 impl DeviceError {
-    fn response(&self, asked: &Asked) -> Response {
-        let refusal = match self {
-            Self::Plain => Refusal::https_required(),
-            Self::RealmDisabled => Refusal::realm_disabled(),
-            Self::Client(error) => error.refusal(),
+    fn response(&self, req: &RealmRequest) -> Response {
+        let response = match self {
+            Self::HttpsRequired => ErrorResponse::https_required(),
+            Self::RealmDisabled => ErrorResponse::realm_disabled(),
+            Self::Client(error) => error.error_response(),
             Self::Origin(error) => return error.into_response(),
-            Self::Duplicated => Refusal::bad_request(ErrorCode::InvalidGrant, self.to_string()),
-            Self::Off => Refusal::bad_request(ErrorCode::UnauthorizedClient, self.to_string()),
+            Self::Duplicated => ErrorResponse::bad_request(ErrorCode::InvalidGrant, self.to_string()),
+            Self::Off => ErrorResponse::bad_request(ErrorCode::UnauthorizedClient, self.to_string()),
             // As in Keycloak, the response is a page even though the caller is a device.
             Self::Parameter(name) => {
                 return pages::error(
-                    asked,
+                    req,
                     &Fields::default(),
-                    Sentence::about("invalidRequestMessage", name),
+                    ErrorMessage::about("invalidRequestMessage", name),
                 );
             }
             Self::Proof(code, text) => {
-                Refusal { status: StatusCode::BAD_REQUEST, code: *code, description: text.clone() }
+                ErrorResponse { status: StatusCode::BAD_REQUEST, code: *code, description: text.clone() }
             }
-            Self::Policy(violation) => client_policies::refusal(violation),
-            Self::Failure(error) => Refusal::failure(error),
+            Self::Policy(violation) => client_policies::error_response(violation),
+            Self::Failure(error) => ErrorResponse::failure(error),
         };
-        refusal.into_response()
+        response.into_response()
     }
 
     /// Returns the event's `error`.
-    fn word(&self) -> String {
+    fn event_error(&self) -> String {
         match self {
-            Self::Client(error) => error.word(),
+            Self::Client(error) => error.event_error(),
             Self::Off | Self::Origin(_) => "not_allowed".to_owned(),
-            Self::Plain => "ssl_required".to_owned(),
+            Self::HttpsRequired => "ssl_required".to_owned(),
             Self::RealmDisabled => "realm_disabled".to_owned(),
             Self::Duplicated | Self::Parameter(_) | Self::Proof(..) => "invalid_request".to_owned(),
             Self::Policy(violation) => violation.error.to_owned(),
@@ -126,10 +125,10 @@ struct Codes {
 }
 
 /// Handles a device authorization request.
-pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): Form) -> Response {
-    let (cors, params) = (Cors::new(&asked), Params::new(form.into_pairs()));
+pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
+    let (cors, params) = (Cors::new(&req), Params::new(form.into_pairs()));
     let mut client = None;
-    let codes = codes(&oidc, &asked, &cors, &params, &mut client).await;
+    let codes = codes(&oidc, &req, &cors, &params, &mut client).await;
     let body = codes.and_then(|codes| {
         serde_json::to_vec(&codes).map_err(|error| Error::Internal(error.to_string()).into())
     });
@@ -144,15 +143,15 @@ pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): For
                 (EventType::Oauth2DeviceAuthError, client.as_deref().map(|found| &found.client));
             if let DeviceError::Policy(violation) = &error {
                 let client_id = client.map(|client| client.client_id.as_str());
-                client_policies::emit(&oidc, &asked, kind, client_id, violation);
+                client_policies::emit(&oidc, &req, kind, client_id, violation);
             } else {
-                told::Refused { kind, client, word: error.word(), reason: error.reason() }
-                    .tell(&oidc, &asked, &params);
+                events::ErrorEvent { kind, client, error_name: error.event_error(), reason: error.reason() }
+                    .emit_event(&oidc, &req, &params);
             }
             if let DeviceError::Origin(error) = error {
                 return error.into_response();
             }
-            error.response(&asked)
+            error.response(&req)
         }
     };
     cors.open(response)
@@ -161,19 +160,19 @@ pub(crate) async fn post(State(oidc): State<Oidc>, asked: Asked, Form(form): For
 /// Issues the codes. `known` receives the client once it is authenticated.
 async fn codes(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     cors: &Cors,
     params: &Params,
     known: &mut Option<Arc<ClientView>>,
 ) -> Result<Codes, DeviceError> {
-    if !asked.is_secure_enough() {
-        return Err(DeviceError::Plain);
+    if !req.is_secure_enough() {
+        return Err(DeviceError::HttpsRequired);
     }
-    if !asked.realm.realm.enabled {
+    if !req.realm.enabled {
         return Err(DeviceError::RealmDisabled);
     }
-    let client = known.insert(client_auth::authenticate(oidc, asked, params).await?);
-    cors.check(asked, client)?;
+    let client = known.insert(client_auth::authenticate(oidc, req, params).await?);
+    cors.check(req, client)?;
     if params.has_duplicates() {
         return Err(DeviceError::Duplicated);
     }
@@ -183,25 +182,27 @@ async fn codes(
     if let Some(name) = ["request", "request_uri"].into_iter().find(|name| params.get(name).is_some()) {
         return Err(DeviceError::Parameter(name));
     }
-    let wishes = Params::new(par::wishes(params, client));
-    let request = AuthorizationRequest::read(&wishes).map_err(|_| DeviceError::Parameter("max_age"))?;
-    PolicyCheck::new(asked, &client.client, params).run(Event::DeviceAuthorization, None)?;
-    wait(oidc, asked, client, request).await
+    let request_params = Params::new(par::request_params(params, client));
+    let request =
+        AuthorizationRequest::read(&request_params).map_err(|_| DeviceError::Parameter("max_age"))?;
+    PolicyCheck::new(req, &client.client, params).run(Event::DeviceAuthorization, None)?;
+    start_authorization(oidc, req, client, request).await
 }
 
 /// Stores the pending authorization.
-async fn wait(
+async fn start_authorization(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &ClientView,
     request: AuthorizationRequest,
 ) -> Result<Codes, DeviceError> {
-    let method = gates::proof(client, &request).map_err(|(code, text)| DeviceError::Proof(code, text))?;
+    let method =
+        checks::check_pkce(client, &request).map_err(|(code, text)| DeviceError::Proof(code, text))?;
     let challenge = request.code_challenge.as_deref();
     // No verifier matches a challenge that is not a hash.
     let challenge = challenge.map(|text| continuation::hash_of(text, method).unwrap_or_default());
 
-    let (realm, client, sessions) = (&asked.realm.realm, &client.client, &oidc.core.sessions);
+    let (realm, client, sessions) = (&req.realm.settings, &client.client, &oidc.core.sessions);
     let secs =
         |name: &str, of_realm: i64| client.attribute_number(name).filter(|it| *it > 0).unwrap_or(of_realm);
     let expires_in = secs(client_attribute::OAUTH2_DEVICE_CODE_LIFESPAN, realm.oauth2_device_code_lifespan);
@@ -209,10 +210,10 @@ async fn wait(
         secs(client_attribute::OAUTH2_DEVICE_POLLING_INTERVAL, realm.oauth2_device_polling_interval);
     let lifespan = DurationMs::from_secs(expires_in);
     let expires = sessions.view().await?.now().plus(lifespan);
-    for _ in 0..DRAWS {
+    for _ in 0..MAX_CODE_ATTEMPTS {
         let user_code = codes::new_user_code();
         let hash = codes::user_code_hash(&user_code);
-        let (device_code, device_hash) = DeviceCode::draw(&realm.id, &hash, expires, challenge);
+        let (device_code, device_hash) = DeviceCode::generate(&realm.id, &hash, expires, challenge);
         let start = StartDevice {
             realm: realm.id.clone(),
             user_code: hash,
@@ -225,7 +226,7 @@ async fn wait(
         };
         if sessions.start_device(start).await? {
             let short = realm.attribute(realm_attribute::SHORT_VERIFICATION_URI);
-            let verification_uri = short.map_or_else(|| page::entered_at(&asked.issuer), str::to_owned);
+            let verification_uri = short.map_or_else(|| page::verification_url(&req.issuer), str::to_owned);
             return Ok(Codes {
                 verification_uri_complete: format!("{verification_uri}?user_code={user_code}"),
                 verification_uri,

@@ -40,7 +40,7 @@ pub(crate) struct DeviceCode {
 
 impl DeviceCode {
     /// Generates the device code for a user code.
-    pub(super) fn draw(
+    pub(super) fn generate(
         realm: &RealmId,
         user_code: &Hash,
         expires: UnixMs,
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_user_code_is_two_times_four_consonants() {
+    fn user_code_is_two_groups_of_four_consonants() {
         for _ in 0..200 {
             let code = new_user_code();
             let (first, second) = code.split_once('-').expect("a dash");
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn capitals_and_dashes_do_not_matter() {
+    fn user_code_ignores_case_and_dashes() {
         let hash = user_code_hash("WDJB-MJHT");
 
         assert!([" wdjb mjht", "WDJBMJHT", "wdJb--mjht "].iter().all(|typed| user_code_hash(typed) == hash));
@@ -92,10 +92,10 @@ mod tests {
     }
 
     #[test]
-    fn a_device_code_says_until_when_it_is_good_and_what_proves_it() {
+    fn device_code_contains_its_expiry_and_challenge() {
         let realm = RealmId::from("r");
         for challenge in [None, Some([7; 32])] {
-            let (text, hash) = DeviceCode::draw(&realm, &[1; 32], UnixMs(5_000), challenge);
+            let (text, hash) = DeviceCode::generate(&realm, &[1; 32], UnixMs(5_000), challenge);
             let code = DeviceCode::parse(&text).expect("ours");
             assert_eq!((code.hash, code.expires, code.challenge), (hash, UnixMs(5_000), challenge));
             let later = DeviceCode::parse(&text.replace(".5", ".9")).expect("has the form of one");

@@ -12,90 +12,90 @@ use keyraft_web::pages::InfoPage;
 use keyraft_web::{Fields, Form, Frame, Link, Notice, Page, Query, Tone};
 
 use super::{codes, is_allowed};
-use crate::asked::Asked;
 use crate::authorize::continuation::Continuation;
-use crate::authorize::{self, gates};
+use crate::authorize::{self, checks};
 use crate::pages;
+use crate::realm_request::RealmRequest;
 use crate::tokens::GrantedScopes;
-use crate::{Oidc, acr, told};
+use crate::{Oidc, acr, events};
 
 /// Keycloak's event reason for an unknown user code.
 const NOT_FOUND: &str = "device code not found (it may already have been used)";
 
 /// Returns the verification URI.
-pub(super) fn entered_at(issuer: &str) -> String {
+pub(super) fn verification_url(issuer: &str) -> String {
     format!("{issuer}/device")
 }
 
 /// Returns the URL of the status page.
-pub(super) fn ended_at(issuer: &str, error: Option<&str>) -> String {
+pub(super) fn status_url(issuer: &str, error: Option<&str>) -> String {
     let error = error.map(|error| format!("?error={error}")).unwrap_or_default();
     format!("{issuer}/device/status{error}")
 }
 
 /// Prompts for a user code, or starts the login if the URL contains one.
-pub(crate) async fn get(State(oidc): State<Oidc>, asked: Asked, Query(query): Query) -> Response {
+pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
     let code = query.filled("user_code").map(str::to_owned);
-    enter(&oidc, asked, &query, code.as_deref()).await
+    enter(&oidc, req, &query, code.as_deref()).await
 }
 
 /// Handles a submitted user code.
 pub(crate) async fn post(
     State(oidc): State<Oidc>,
-    asked: Asked,
+    req: RealmRequest,
     Query(query): Query,
     Form(form): Form,
 ) -> Response {
-    enter(&oidc, asked, &query, Some(form.get("device_user_code").unwrap_or_default())).await
+    enter(&oidc, req, &query, Some(form.get("device_user_code").unwrap_or_default())).await
 }
 
-async fn enter(oidc: &Oidc, asked: Asked, query: &Fields, code: Option<&str>) -> Response {
-    if let Err(error) = gates::check_realm(&asked) {
-        return authorize::refuse(oidc, &asked, query, &error, None).await;
+async fn enter(oidc: &Oidc, req: RealmRequest, query: &Fields, code: Option<&str>) -> Response {
+    if let Err(error) = checks::check_realm(&req) {
+        return authorize::refuse(oidc, &req, query, &error, None).await;
     }
-    let Some(code) = code else { return ask(&asked, query, "", None) };
-    match waiting(oidc, &asked, code).await {
+    let Some(code) = code else { return prompt(&req, query, "", None) };
+    match login_request(oidc, &req, code).await {
         Ok(Some((client, request))) => {
-            oidc.login.begin_once(authorize::browser(asked, query, client, None), request).await
+            oidc.login.begin_once(authorize::browser(req, query, client, None), request).await
         }
         Ok(None) => {
-            let mut event = told::event(&asked, EventType::Oauth2DeviceVerifyUserCodeError, None);
+            let mut event = events::event(&req, EventType::Oauth2DeviceVerifyUserCodeError, None);
             event.error = Some("invalid_oauth2_user_code".to_owned());
-            event.details = told::details([("reason", NOT_FOUND)]);
+            event.details = events::details([("reason", NOT_FOUND)]);
             oidc.core.events.emit(&event);
-            ask(&asked, query, code, Some("deviceInvalidMessage"))
+            prompt(&req, query, code, Some("deviceInvalidMessage"))
         }
-        Err(error) => pages::failure(&asked, query, &error),
+        Err(error) => pages::failure(&req, query, &error),
     }
 }
 
 /// Builds the login request for the device that waits under this user code, if there is one.
-async fn waiting(
+async fn login_request(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     code: &str,
 ) -> Result<Option<(Arc<ClientView>, LoginRequest)>, Error> {
     let user_code = codes::user_code_hash(code);
-    let device = oidc.core.sessions.view().await?.device_request(&asked.realm.realm.id, &user_code);
+    let device = oidc.core.sessions.view().await?.device_request(&req.realm.id, &user_code);
     let Some(device) = device else { return Ok(None) };
-    let client = oidc.core.client_by_id(&asked.realm, &device.client).await?;
+    let client = oidc.core.client_by_id(&req.realm, &device.client).await?;
     let Some(client) = client.filter(|found| found.client.enabled && is_allowed(&found.client)) else {
         return Ok(None);
     };
     let event = || Event {
-        details: told::details(
+        details: events::details(
             [("scope", device.scope.as_str())].into_iter().filter(|(_, scope)| !scope.is_empty()),
         ),
-        ..told::event(asked, EventType::Oauth2DeviceVerifyUserCode, Some(&client.client.client_id))
+        ..events::event(req, EventType::Oauth2DeviceVerifyUserCode, Some(&client.client.client_id))
     };
-    oidc.core.events.passed(&asked.realm.realm, EventType::Oauth2DeviceVerifyUserCode, event);
-    let scopes = GrantedScopes::of(&asked.realm, &client, Some(&device.scope));
+    oidc.core.events.passed(&req.realm.settings, EventType::Oauth2DeviceVerifyUserCode, event);
+    let scopes = GrantedScopes::of(&req.realm, &client, Some(&device.scope));
     let request = LoginRequest {
         client_id: client.client.client_id.clone(),
         force_consent: true,
         demands_consent: true,
         // Keycloak requests no level here, which lets a device bypass the client's second factor.
-        level: acr::minimum(&asked.realm.realm, &client.client),
+        level: acr::minimum(&req.realm.settings, &client.client),
         scopes: scopes.ids(),
         continuation: Continuation::to_device(user_code, scopes.all()).to_bytes()?,
         ..LoginRequest::default()
@@ -103,19 +103,19 @@ async fn waiting(
     Ok(Some((client, request)))
 }
 
-fn ask(asked: &Asked, query: &Fields, code: &str, wrong: Option<&str>) -> Response {
-    let t = pages::texts(asked, query);
-    let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);
+fn prompt(req: &RealmRequest, query: &Fields, code: &str, wrong: Option<&str>) -> Response {
+    let t = pages::texts(req, query);
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     let notice = wrong.map(|key| Notice::new(Tone::Error, t.get(key)));
-    let action = entered_at(&asked.issuer);
+    let action = verification_url(&req.issuer);
     let page = DevicePage { t: &t, frame: &frame, action: &action, code, notice };
     Page::new(&page, &t).into_response()
 }
 
 /// Shows the result of the authorization.
-pub(crate) async fn status(asked: Asked, Query(query): Query) -> Response {
-    let t = pages::texts(&asked, &query);
-    let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);
+pub(crate) async fn status(req: RealmRequest, Query(query): Query) -> Response {
+    let t = pages::texts(&req, &query);
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     let (heading, detail) = match query.filled("error") {
         None => ("deviceDoneTitle", "deviceDoneDetail"),
         Some("access_denied") => ("deviceFailedTitle", "deviceDeniedMessage"),
@@ -123,7 +123,7 @@ pub(crate) async fn status(asked: Asked, Query(query): Query) -> Response {
         Some(_) => ("deviceFailedTitle", "deviceFailedDetail"),
     };
     let (heading, detail, again) = (t.get(heading), t.get(detail), t.get("deviceAgain"));
-    let href = entered_at(&asked.issuer);
+    let href = verification_url(&req.issuer);
     let next = query.filled("error").map(|_| Link { text: &again, href: &href });
     let page =
         InfoPage { t: &t, frame: &frame, heading: &heading, detail: Some(&detail), notice: None, next };

@@ -9,7 +9,7 @@ use keyraft_crypto::digest;
 use keyraft_model::{RealmId, UserId};
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
-use super::{GrantError, Redemption, permit::Permit};
+use super::{GrantContext, GrantError, permit::Permit};
 use crate::code::Code;
 use crate::notes;
 use crate::tokens::issue::Authorization;
@@ -19,22 +19,22 @@ use crate::tokens::issue::Authorization;
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let code = request.params.standard("code").ok_or(GrantError::CodeMissing)?;
+pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let code = cx.params.standard("code").ok_or(GrantError::CodeMissing)?;
     let code = Code::parse(code).ok_or(GrantError::CodeNotValid)?;
-    let verifier = request.params.standard("code_verifier");
+    let verifier = cx.params.standard("code_verifier");
     let is_malformed = verifier.is_some_and(|verifier| !pkce::is_well_formed(verifier));
     let command = RedeemCode {
         hash: code.hash(),
         sid: code.sid.to_owned(),
-        client: request.client.client.id.clone(),
-        redirect_uri: request.params.standard("redirect_uri").map(str::to_owned),
+        client: cx.client.client.id.clone(),
+        redirect_uri: cx.params.standard("redirect_uri").map(str::to_owned),
         // A malformed verifier matches nothing, and invalidates the code like any other wrong one.
         verifier: verifier.map(|verifier| digest::sha256(verifier.as_bytes())),
     };
-    let foreseen = foresee(&request, &command).await?;
-    let offline = foreseen.as_ref().and_then(|permit| permit.as_ref().ok()?.offline.clone());
-    let outcome = request.oidc.core.sessions.redeem(command, offline).await?;
+    let prechecked = precheck(&cx, &command).await?;
+    let offline = prechecked.as_ref().and_then(|permit| permit.as_ref().ok()?.offline.clone());
+    let outcome = cx.oidc.core.sessions.redeem(command, offline).await?;
     let (session, notes, now) = match outcome {
         Outcome::Redeemed { session, notes, now, .. } => (session, notes, now),
         Outcome::Unknown | Outcome::Reused { .. } => return Err(GrantError::CodeNotValid),
@@ -46,12 +46,12 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
         Outcome::VerifierMismatch => return Err(GrantError::VerifierMismatch),
         Outcome::SessionEnded => return Err(GrantError::NoSession),
     };
-    let permit = match foreseen {
+    let permit = match prechecked {
         Some(permit) => permit?,
-        None => permit(&request, &session.realm, &session.user, &notes).await?,
+        None => permit(&cx, &session.realm, &session.user, &notes).await?,
     };
     let nonce = notes.get(notes::NONCE).cloned();
-    permit.authorize(&request, GrantType::AuthorizationCode, (session, now), nonce).await
+    permit.authorize(&cx, GrantType::AuthorizationCode, (session, now), nonce).await
 }
 
 /// Evaluates the code in advance, if possible. A denial is deferred until after the command, which invalidates the code
@@ -59,14 +59,14 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
 ///
 /// # Errors
 /// A forged code, which must not cost a log entry, or an outage, which must not cost the client its code.
-async fn foresee(
-    request: &Redemption<'_>,
+async fn precheck(
+    cx: &GrantContext<'_>,
     code: &RedeemCode,
 ) -> Result<Option<Result<Permit, GrantError>>, GrantError> {
-    match request.oidc.core.sessions.presented(&code.sid, &code.hash).await? {
+    match cx.oidc.core.sessions.presented(&code.sid, &code.hash).await? {
         Presented::Unknown => Err(GrantError::CodeNotValid),
         Presented::Spent => Ok(None),
-        Presented::Fresh { realm, user, notes } => match permit(request, &realm, &user, &notes).await {
+        Presented::Fresh { realm, user, notes } => match permit(cx, &realm, &user, &notes).await {
             Err(failure @ GrantError::Failure(_)) => Err(failure),
             judged => Ok(Some(judged)),
         },
@@ -75,21 +75,21 @@ async fn foresee(
 
 /// Returns the permit for a code of this realm and user, with these notes.
 async fn permit(
-    request: &Redemption<'_>,
+    cx: &GrantContext<'_>,
     realm: &RealmId,
     user: &UserId,
     notes: &Notes,
 ) -> Result<Permit, GrantError> {
-    if *realm != request.asked.realm.realm.id {
+    if *realm != cx.req.realm.id {
         return Err(GrantError::CodeNotValid);
     }
-    if !request.client.client.standard_flow_enabled {
+    if !cx.client.client.standard_flow_enabled {
         return Err(GrantError::StandardFlowOff);
     }
-    match (notes.get(notes::KEY), request.key) {
+    match (notes.get(notes::KEY), cx.key) {
         (Some(_), None) => return Err(GrantError::CodeWithoutProof),
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::CodeOfOtherKey),
         _ => {}
     }
-    Permit::of(request, user, notes.get(notes::SCOPE).cloned().unwrap_or_default()).await
+    Permit::of(cx, user, notes.get(notes::SCOPE).cloned().unwrap_or_default()).await
 }

@@ -4,12 +4,12 @@ use keyraft_cluster::command::{NewClientSession, StartSession};
 use keyraft_cluster::handle;
 use keyraft_cluster::session::{Kind, Notes, UserSession};
 use keyraft_core::UserRecord;
-use keyraft_core::sessions::{Started, new_limits};
-use keyraft_core::{Error, limits};
+use keyraft_core::auth::sessions::{Started, new_limits};
+use keyraft_core::{Error, realm::limits};
 use keyraft_model::client_attribute;
 use keyraft_wire::oauth::token_request::GrantType;
 
-use super::{GrantError, Redemption};
+use super::{GrantContext, GrantError};
 use crate::notes;
 use crate::tokens::issue::Authorization;
 
@@ -18,21 +18,21 @@ use crate::tokens::issue::Authorization;
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let client = &request.client.client;
+pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let client = &cx.client.client;
     if client.public_client {
         return Err(GrantError::PublicServiceAccount);
     }
     if !client.service_accounts_enabled {
         return Err(GrantError::ServiceAccountOff);
     }
-    let scopes = request.requested_scopes()?;
-    let user = request.oidc.service_account(&request.asked.realm, &client.id).await?;
+    let scopes = cx.requested_scopes()?;
+    let user = cx.oidc.service_account(&cx.req.realm, &client.id).await?;
     let user = user.ok_or(GrantError::ServiceAccountGone)?;
-    if !request.is_eligible(&user) {
+    if !cx.is_eligible(&user) {
         return Err(GrantError::ServiceAccountDisabled(user.user.username.clone()));
     }
-    let ip = request.asked.ip();
+    let ip = cx.req.ip();
     let notes: Notes = [
         (notes::CLIENT_ID.to_owned(), client.client_id.clone()),
         (notes::CLIENT_HOST.to_owned(), ip.clone()),
@@ -41,18 +41,18 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     .into_iter()
     .collect();
     let session = if client.is_attribute(client_attribute::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN) {
-        Some(start(&request, &user, &scopes.all(), notes.clone(), ip).await?)
+        Some(start(&cx, &user, &scopes.all(), notes.clone(), ip).await?)
     } else {
         None
     };
     Ok(Authorization {
         grant: GrantType::ClientCredentials,
         // Default scopes need not be listed.
-        scope: request.params.standard("scope").unwrap_or_default().to_owned(),
+        scope: cx.params.standard("scope").unwrap_or_default().to_owned(),
         narrowed: None,
         now: match &session {
             Some((_, now)) => *now,
-            None => request.oidc.core.sessions.view().await?.now(),
+            None => cx.oidc.core.sessions.view().await?.now(),
         },
         session: session.map(|(session, _)| session),
         notes,
@@ -67,16 +67,16 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
 }
 
 async fn start(
-    request: &Redemption<'_>,
+    cx: &GrantContext<'_>,
     user: &UserRecord,
     scope: &str,
     notes: Notes,
     ip_address: String,
 ) -> Result<(UserSession, keyraft_model::UnixMs), Error> {
-    let (realm, client) = (&request.asked.realm, &request.client.client);
+    let (realm, client) = (&cx.req.realm, &cx.client.client);
     let start = StartSession {
-        sid: handle::new_sid(&realm.realm.id, &user.user.id),
-        realm: realm.realm.id.clone(),
+        sid: handle::new_sid(&realm.id, &user.user.id),
+        realm: realm.id.clone(),
         user: user.user.id.clone(),
         limits: new_limits(realm, Kind::Online, false),
         remember_me: false,
@@ -84,7 +84,7 @@ async fn start(
         notes,
         client: Some(NewClientSession {
             client: client.id.clone(),
-            limits: limits::of_client_session(&realm.realm, client, Kind::Online),
+            limits: limits::of_client_session(&realm.settings, client, Kind::Online),
             scope: scope.to_owned(),
             redirect_uri: None,
             notes: [(notes::ACR.to_owned(), "1".to_owned())].into_iter().collect(),
@@ -92,7 +92,7 @@ async fn start(
         code: None,
         login: None,
     };
-    match request.oidc.core.sessions.start(start).await? {
+    match cx.oidc.core.sessions.start(start).await? {
         Started::Started { session, now } => Ok((*session, now)),
         other => Err(Error::Internal(format!("failed to start a new session: {other:?}"))),
     }

@@ -2,12 +2,12 @@
 
 use keyraft_cluster::command::Polled;
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::sessions::Started;
+use keyraft_core::auth::sessions::Started;
 use keyraft_crypto::digest;
 use keyraft_model::UnixMs;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
-use super::{GrantError, Redemption, permit::Permit};
+use super::{GrantContext, GrantError, permit::Permit};
 use crate::device::{self, DeviceCode};
 use crate::notes;
 use crate::tokens::issue::Authorization;
@@ -17,21 +17,21 @@ use crate::tokens::issue::Authorization;
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let client = &request.client.client;
+pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let client = &cx.client.client;
     if !device::is_allowed(client) {
         return Err(GrantError::DeviceGrantOff);
     }
-    let code = request.params.standard("device_code").ok_or(GrantError::DeviceCodeMissing)?;
+    let code = cx.params.standard("device_code").ok_or(GrantError::DeviceCodeMissing)?;
     let code = DeviceCode::parse(code).ok_or(GrantError::DeviceCodeNotValid)?;
-    let sessions = &request.oidc.core.sessions;
+    let sessions = &cx.oidc.core.sessions;
     let view = sessions.view().await?;
     if code.expires <= view.now() {
         return Err(GrantError::DeviceCodeExpired);
     }
     // Checked before the poll, which delivers a decision only once, so that a wrong verifier does not consume it.
-    check_verifier(code.challenge, request.params.standard("code_verifier"))?;
-    let seen = judge(&request, view.device_answer(code.slot, &code.hash, &client.id)).await;
+    check_verifier(code.challenge, cx.params.standard("code_verifier"))?;
+    let seen = evaluate(&cx, view.device_answer(code.slot, &code.hash, &client.id)).await;
     let offline = seen.as_ref().ok().and_then(|approval| approval.permit.offline.clone());
     let Approval { permit, session, nonce } = match (seen, offline) {
         // A forged code must not cost a log entry, and an outage must not cost the device its approval.
@@ -50,9 +50,9 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
                 None => return Err(GrantError::DeviceCodeNotValid),
             }
         }
-        _ => judge(&request, sessions.poll_device(code.slot, code.hash, &client.id).await?).await?,
+        _ => evaluate(&cx, sessions.poll_device(code.slot, code.hash, &client.id).await?).await?,
     };
-    permit.authorize(&request, GrantType::DeviceCode, session, nonce).await
+    permit.authorize(&cx, GrantType::DeviceCode, session, nonce).await
 }
 
 /// The result of a user's approval.
@@ -63,7 +63,7 @@ struct Approval {
 }
 
 /// Evaluates the result of a poll, without writing anything.
-async fn judge(request: &Redemption<'_>, polled: Polled) -> Result<Approval, GrantError> {
+async fn evaluate(cx: &GrantContext<'_>, polled: Polled) -> Result<Approval, GrantError> {
     let (sid, user, scope, notes, now) = match polled {
         Polled::Approved { sid, user, scope, notes, now } => (sid, user, scope, notes, now),
         Polled::Unknown => return Err(GrantError::DeviceCodeNotValid),
@@ -72,10 +72,10 @@ async fn judge(request: &Redemption<'_>, polled: Polled) -> Result<Approval, Gra
         Polled::SlowDown => return Err(GrantError::DeviceTooFast),
         Polled::Denied => return Err(GrantError::DeviceDenied),
     };
-    let session = request.oidc.core.sessions.find(&request.asked.realm, &sid, Kind::Online).await?;
+    let session = cx.oidc.core.sessions.find(&cx.req.realm, &sid, Kind::Online).await?;
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
-    let permit = Permit::of(request, &session.user, scope).await?;
+    let permit = Permit::of(cx, &session.user, scope).await?;
     Ok(Approval { permit, session: ((*session).clone(), now), nonce })
 }
 

@@ -6,13 +6,13 @@
 use keyraft_cluster::command::{NewClientSession, SessionStep, StartSession};
 use keyraft_cluster::handle;
 use keyraft_cluster::session::{Kind, Notes};
-use keyraft_core::sessions::{Started, new_limits};
-use keyraft_core::{Error, attempts::RightAttempt, limits};
+use keyraft_core::auth::sessions::{Started, new_limits};
+use keyraft_core::{Error, auth::attempts::SuccessfulAttempt, realm::limits};
 use keyraft_wire::oauth::token_request::GrantType;
 
-use super::{GrantError, Redemption};
+use super::{GrantContext, GrantError};
 use crate::acr;
-use crate::direct_grant::{self, Proven};
+use crate::direct_grant::{self, Authenticated};
 use crate::notes;
 use crate::tokens::issue::{Authorization, uses_refresh_tokens};
 
@@ -21,48 +21,47 @@ use crate::tokens::issue::{Authorization, uses_refresh_tokens};
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let client = &request.client.client;
+pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let client = &cx.client.client;
     if !client.direct_access_grants_enabled {
         return Err(GrantError::DirectGrantOff);
     }
     if client.consent_required {
         return Err(GrantError::ConsentRequired);
     }
-    let mut attempt = RightAttempt::default();
-    let authorization = sign_in(request, &mut attempt).await;
-    let settled = attempt.settle(&request.oidc.core.sessions).await;
+    let mut attempt = SuccessfulAttempt::default();
+    let authorization = sign_in(cx, &mut attempt).await;
+    let settled = attempt.settle(&cx.oidc.core.sessions).await;
     match settled.map_err(GrantError::from).and(authorization) {
         Err(GrantError::Failure(Error::CodeUsed)) => Err(GrantError::Credentials),
         other => other,
     }
 }
 
-async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<Authorization, GrantError> {
-    let scopes = request.requested_scopes()?;
-    let proven = direct_grant::authenticate(request, attempt).await?;
-    if !request.is_eligible(&proven.user) {
+async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Result<Authorization, GrantError> {
+    let scopes = cx.requested_scopes()?;
+    let authenticated = direct_grant::authenticate(cx, attempt).await?;
+    if !cx.is_eligible(&authenticated.user) {
         return Err(GrantError::AccountDisabled);
     }
     let asks_for_offline = scopes.is_offline();
-    let scopes = scopes.permitted(&request.asked.realm, &proven.user);
+    let scopes = scopes.permitted(&cx.req.realm, &authenticated.user);
     if asks_for_offline && !scopes.is_offline() {
         return Err(GrantError::OfflineNotAllowed);
     }
     let scope = scopes.all();
     // As in Keycloak, only an offline session is created, because no browser would use an online one.
-    let is_offline = scopes.is_offline() && uses_refresh_tokens(request.client);
+    let is_offline = scopes.is_offline() && uses_refresh_tokens(cx.client);
     let kind = if is_offline { Kind::Offline } else { Kind::Online };
-    let step = SessionStep::Start(new_session(&request, &proven, &scope, kind), kind);
-    let (session, now) = match request.oidc.core.sessions.sign_in(&request.asked.realm, step, attempt).await?
-    {
+    let step = SessionStep::Start(new_session(&cx, &authenticated, &scope, kind), kind);
+    let (session, now) = match cx.oidc.core.sessions.sign_in(&cx.req.realm, step, attempt).await? {
         Started::Started { session, now } => (*session, now),
         other => return Err(Error::Internal(format!("failed to start a new session: {other:?}")).into()),
     };
-    proven.end_displaced_sessions(&request, &session.sid).await?;
+    authenticated.end_displaced_sessions(&cx, &session.sid).await?;
     Ok(Authorization {
         grant: GrantType::Password,
-        user: proven.user,
+        user: authenticated.user,
         scope,
         narrowed: None,
         session: Some(session),
@@ -77,21 +76,26 @@ async fn sign_in(request: Redemption<'_>, attempt: &mut RightAttempt) -> Result<
     })
 }
 
-fn new_session(request: &Redemption<'_>, proven: &Proven, scope: &str, kind: Kind) -> StartSession {
-    let (realm, client) = (&request.asked.realm, &request.client.client);
-    let user = &proven.user;
-    let acr = acr::of_password(&realm.realm, client, proven.level);
+fn new_session(
+    cx: &GrantContext<'_>,
+    authenticated: &Authenticated,
+    scope: &str,
+    kind: Kind,
+) -> StartSession {
+    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let user = &authenticated.user;
+    let acr = acr::of_password(&realm.settings, client, authenticated.level);
     StartSession {
-        sid: handle::new_sid(&realm.realm.id, &user.user.id),
-        realm: realm.realm.id.clone(),
+        sid: handle::new_sid(&realm.id, &user.user.id),
+        realm: realm.id.clone(),
         user: user.user.id.clone(),
         limits: new_limits(realm, kind, false),
         remember_me: false,
-        ip_address: request.asked.ip(),
-        notes: proven.notes.clone(),
+        ip_address: cx.req.ip(),
+        notes: authenticated.notes.clone(),
         client: Some(NewClientSession {
             client: client.id.clone(),
-            limits: limits::of_client_session(&realm.realm, client, kind),
+            limits: limits::of_client_session(&realm.settings, client, kind),
             scope: scope.to_owned(),
             redirect_uri: None,
             notes: [(notes::ACR.to_owned(), acr)].into_iter().collect(),

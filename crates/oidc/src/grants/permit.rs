@@ -4,11 +4,15 @@ use std::sync::Arc;
 
 use keyraft_cluster::command::OfflineGrant;
 use keyraft_cluster::session::{Kind, Notes, UserSession};
-use keyraft_core::{UserRecord, consent_screen, limits, sessions::Started};
+use keyraft_core::{
+    UserRecord,
+    auth::{consent_screen, sessions::Started},
+    realm::limits,
+};
 use keyraft_model::{UnixMs, UserId};
 use keyraft_wire::oauth::token_request::GrantType;
 
-use super::{GrantError, Redemption};
+use super::{GrantContext, GrantError};
 use crate::tokens::{
     GrantedScopes,
     issue::{Authorization, uses_refresh_tokens},
@@ -24,17 +28,13 @@ pub(super) struct Permit {
 
 impl Permit {
     /// Evaluates the user's current state, without writing anything.
-    pub(super) async fn of(
-        request: &Redemption<'_>,
-        user: &UserId,
-        scope: String,
-    ) -> Result<Self, GrantError> {
-        let (realm, user) = (&request.asked.realm, request.enabled_user(user).await?);
-        let granted = GrantedScopes::of(realm, request.client, Some(&scope));
-        check_consent(request, &user, &granted).await?;
-        let offline = (granted.is_offline() && uses_refresh_tokens(request.client)).then(|| OfflineGrant {
-            session_limits: limits::of_session(&realm.realm, Kind::Offline, false),
-            client_limits: limits::of_client_session(&realm.realm, &request.client.client, Kind::Offline),
+    pub(super) async fn of(cx: &GrantContext<'_>, user: &UserId, scope: String) -> Result<Self, GrantError> {
+        let (realm, user) = (&cx.req.realm, cx.enabled_user(user).await?);
+        let granted = GrantedScopes::of(realm, cx.client, Some(&scope));
+        check_consent(cx, &user, &granted).await?;
+        let offline = (granted.is_offline() && uses_refresh_tokens(cx.client)).then(|| OfflineGrant {
+            session_limits: limits::of_session(&realm.settings, Kind::Offline, false),
+            client_limits: limits::of_client_session(&realm.settings, &cx.client.client, Kind::Offline),
             scope: scope.clone(),
         });
         if offline.is_some() && !granted.permitted(realm, &user).is_offline() {
@@ -47,13 +47,13 @@ impl Permit {
     /// session given.
     pub(super) async fn authorize(
         self,
-        request: &Redemption<'_>,
+        cx: &GrantContext<'_>,
         grant: GrantType,
         (mut session, mut now): (UserSession, UnixMs),
         nonce: Option<String>,
     ) -> Result<Authorization, GrantError> {
         if let Some(offline) = self.offline.filter(|_| session.kind == Kind::Online) {
-            let (sessions, client) = (&request.oidc.core.sessions, &request.client.client.id);
+            let (sessions, client) = (&cx.oidc.core.sessions, &cx.client.client.id);
             (session, now) = match sessions.start_offline(&session.sid, client, offline).await? {
                 Started::Started { session, now } => (*session, now),
                 // The user signed out between two commands.
@@ -82,18 +82,22 @@ impl Permit {
 
 /// Checks consent again, because it can be revoked before a code is redeemed or between refreshes.
 pub(super) async fn check_consent(
-    request: &Redemption<'_>,
+    cx: &GrantContext<'_>,
     user: &UserRecord,
     granted: &GrantedScopes<'_>,
 ) -> Result<(), GrantError> {
-    let (realm, client) = (&request.asked.realm, &request.client.client);
+    let (realm, client) = (&cx.req.realm, &cx.client.client);
     if !client.consent_required {
         return Ok(());
     }
-    let asked = consent_screen::asked_for(realm, client, user, granted.iter());
-    if asked.is_empty() {
+    let items = consent_screen::asked_for(realm, client, user, granted.iter());
+    if items.is_empty() {
         return Ok(());
     }
-    let given = request.oidc.core.consent(&realm.realm.id, &user.user.id, &client.id).await?;
-    if consent_screen::is_missing(&asked, given.as_ref()) { Err(GrantError::ConsentGone) } else { Ok(()) }
+    let stored_consent = cx.oidc.core.consent(&realm.id, &user.user.id, &client.id).await?;
+    if consent_screen::is_missing(&items, stored_consent.as_ref()) {
+        Err(GrantError::ConsentGone)
+    } else {
+        Ok(())
+    }
 }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use keyraft_cluster::command::{RotateRefresh, Rotation, Used};
 use keyraft_cluster::session::{Kind, Notes, UserSession};
-use keyraft_core::limits;
+use keyraft_core::realm::limits;
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_wire::oauth::token_request::GrantType;
 
-use super::{GrantError, Redemption, permit::check_consent};
+use super::{GrantContext, GrantError, permit::check_consent};
 use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Rotated, not_before};
 use crate::tokens::verify::{self, Invalid, Token};
@@ -20,40 +20,40 @@ use crate::tokens::verify::{self, Invalid, Token};
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let presented = request.params.standard("refresh_token").ok_or(GrantError::RefreshTokenMissing)?;
-    let narrowed = request.params.standard("scope");
-    GrantedScopes::request(&request.asked.realm, request.client, narrowed)?;
-    let now = request.oidc.core.sessions.view().await?.now();
-    let token = verify(&request, presented, now)?;
-    match (token.key(), request.key) {
+pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let presented = cx.params.standard("refresh_token").ok_or(GrantError::RefreshTokenMissing)?;
+    let narrowed = cx.params.standard("scope");
+    GrantedScopes::request(&cx.req.realm, cx.client, narrowed)?;
+    let now = cx.oidc.core.sessions.view().await?.now();
+    let token = verify(&cx, presented, now)?;
+    match (token.key(), cx.key) {
         (Some(_), None) => return Err(GrantError::RefreshWithoutProof),
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::RefreshByOtherKey),
         _ => {}
     }
     let kind = if token.is_offline() { Kind::Offline } else { Kind::Online };
-    let session = find(&request, &token, kind).await?;
-    let user = request.enabled_user(&session.user).await?;
-    if token.issued() < not_before(&request.asked.realm, request.client, &user) {
+    let session = find(&cx, &token, kind).await?;
+    let user = cx.enabled_user(&session.user).await?;
+    if token.issued() < not_before(&cx.req.realm, cx.client, &user) {
         return Err(GrantError::RefreshTokenStale);
     }
-    check_client_session(&request, &session, &token, now)?;
+    check_client_session(&cx, &session, &token, now)?;
     let scope = token.text("scope").unwrap_or_default();
-    let granted = GrantedScopes::of(&request.asked.realm, request.client, Some(scope));
-    if !granted.organizations_hold(&request.asked.realm, &user) {
+    let granted = GrantedScopes::of(&cx.req.realm, cx.client, Some(scope));
+    if !granted.organizations_hold(&cx.req.realm, &user) {
         return Err(GrantError::NotInOrganization);
     }
-    check_consent(&request, &user, &granted).await?;
-    if kind == Kind::Offline && !granted.permitted(&request.asked.realm, &user).is_offline() {
+    check_consent(&cx, &user, &granted).await?;
+    if kind == Kind::Offline && !granted.permitted(&cx.req.realm, &user).is_offline() {
         return Err(GrantError::OfflineNotGranted);
     }
-    let (realm, client) = (&request.asked.realm, Some(&request.client.client));
+    let (realm, client) = (&cx.req.realm, Some(&cx.client.client));
     // A rotation records the use itself, but does not apply session limits.
-    if !realm.realm.revoke_refresh_token || !limits::are_present(&realm.realm, client, &session) {
-        request.oidc.core.sessions.touch(realm, &session, client, now).await?;
+    if !realm.revoke_refresh_token || !limits::are_current(&realm.settings, client, &session) {
+        cx.oidc.core.sessions.touch(realm, &session, client, now).await?;
     }
-    let (session, rotation, now) = if realm.realm.revoke_refresh_token {
-        rotate(&request, &token, &session).await?
+    let (session, rotation, now) = if realm.revoke_refresh_token {
+        rotate(&cx, &token, &session).await?
     } else {
         (Arc::unwrap_or_clone(session), None, now)
     };
@@ -75,26 +75,25 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     })
 }
 
-fn verify(request: &Redemption<'_>, presented: &str, now: UnixMs) -> Result<Arc<Token>, GrantError> {
-    let Redemption { oidc, asked, client, .. } = request;
-    let token =
-        match oidc.signatures.verify(verify::Kind::Refresh, &asked.realm, &asked.issuer, presented, now) {
-            Ok(token) => token,
-            Err(Invalid::NotActive) => return Err(GrantError::RefreshTokenExpired),
-            Err(Invalid::Signature(_) | Invalid::Type | Invalid::Issuer) => {
-                return Err(GrantError::RefreshTokenInvalid);
-            }
-        };
+fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Token>, GrantError> {
+    let GrantContext { oidc, req, client, .. } = cx;
+    let token = match oidc.signatures.verify(verify::Kind::Refresh, &req.realm, &req.issuer, presented, now) {
+        Ok(token) => token,
+        Err(Invalid::NotActive) => return Err(GrantError::RefreshTokenExpired),
+        Err(Invalid::Signature(_) | Invalid::Type | Invalid::Issuer) => {
+            return Err(GrantError::RefreshTokenInvalid);
+        }
+    };
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(GrantError::RefreshTokenOfOtherClient);
     }
     Ok(token)
 }
 
-async fn find(request: &Redemption<'_>, token: &Token, kind: Kind) -> Result<Arc<UserSession>, GrantError> {
+async fn find(cx: &GrantContext<'_>, token: &Token, kind: Kind) -> Result<Arc<UserSession>, GrantError> {
     let sid = token.text("sid").ok_or(GrantError::RefreshTokenInvalid)?;
-    let used = Used { client: request.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
-    let found = request.oidc.core.sessions.find_used(&request.asked.realm, (sid, kind), used).await?;
+    let used = Used { client: cx.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
+    let found = cx.oidc.core.sessions.find_used(&cx.req.realm, (sid, kind), used).await?;
     found.ok_or(match kind {
         Kind::Online => GrantError::NoSession,
         Kind::Offline => GrantError::NoOfflineSession,
@@ -104,27 +103,27 @@ async fn find(request: &Redemption<'_>, token: &Token, kind: Kind) -> Result<Arc
 /// Requires a client session that predates the token. Otherwise a token from before a logout would be revived by the
 /// next login in the same browser session.
 fn check_client_session(
-    request: &Redemption<'_>,
+    cx: &GrantContext<'_>,
     session: &UserSession,
     token: &Token,
     now: UnixMs,
 ) -> Result<(), GrantError> {
-    let client = &request.client.client;
+    let client = &cx.client.client;
     // An offline session without any client counts as ended.
     let is_over = session.kind == Kind::Offline && session.clients.is_empty();
     let held = session.clients.get(&client.id);
     let held =
         held.ok_or(if is_over { GrantError::NoOfflineSession } else { GrantError::NoClientSession })?;
-    let is_alive = now < limits::client_session_end(&request.asked.realm.realm, client, session, held);
+    let is_alive = now < limits::client_session_end(&cx.req.realm.settings, client, session, held);
     if is_alive && token.issued() >= held.started.secs() { Ok(()) } else { Err(GrantError::NoClientSession) }
 }
 
 async fn rotate(
-    request: &Redemption<'_>,
+    cx: &GrantContext<'_>,
     token: &Token,
     session: &UserSession,
 ) -> Result<(UserSession, Option<Rotated>, UnixMs), GrantError> {
-    let (realm, client) = (&request.asked.realm.realm, &request.client.client);
+    let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
     let presented = token.text("jti").ok_or(GrantError::RefreshTokenInvalid)?;
     // A token from before rotation was enabled starts a chain under its own id. With a new id each time, it could be
     // reused forever.
@@ -141,7 +140,7 @@ async fn rotate(
         max_reuse: u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0),
         lifespan: lifespan(session, realm),
     };
-    match request.oidc.core.sessions.rotate(command).await? {
+    match cx.oidc.core.sessions.rotate(command).await? {
         Rotation::Rotated { session, reuse_id, now } => Ok((session, Some(Rotated { jti, reuse_id }), now)),
         Rotation::Reused { session } => {
             let last = session.clients.get(&client.id).and_then(|held| held.chains.get(chain));

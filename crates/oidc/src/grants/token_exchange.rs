@@ -9,18 +9,18 @@ use http::StatusCode;
 use keyraft_cluster::View;
 use keyraft_cluster::command::{AttachClient, NewClientSession};
 use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
-use keyraft_core::sessions::Started;
-use keyraft_core::{Error, UserRecord, consent_screen, limits};
+use keyraft_core::auth::sessions::Started;
+use keyraft_core::{Error, UserRecord, auth::consent_screen, realm::limits};
 use keyraft_model::{Client, UnixMs, client_attribute};
 use keyraft_wire::oauth::ErrorCode;
 use keyraft_wire::oauth::scope::OFFLINE_ACCESS;
 use keyraft_wire::oauth::token_request::GrantType;
 
-use super::{GrantError, Redemption};
+use super::{GrantContext, GrantError};
 use crate::dpop;
+use crate::error_response::ErrorResponse;
 use crate::live;
 use crate::notes;
-use crate::refusal::Refusal;
 use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Exchange, Issued};
 use crate::tokens::verify::{self, Token};
@@ -76,20 +76,20 @@ pub enum ExchangeError {
 
 impl ExchangeError {
     /// Returns the error response for the client.
-    pub(super) fn refusal(&self) -> Refusal {
+    pub(super) fn error_response(&self) -> ErrorResponse {
         let code = match self {
             Self::NotForClient => {
-                return Refusal::new(StatusCode::FORBIDDEN, ErrorCode::AccessDenied, self.to_string());
+                return ErrorResponse::new(StatusCode::FORBIDDEN, ErrorCode::AccessDenied, self.to_string());
             }
             Self::PublicClient | Self::UnknownAudience | Self::DisabledAudience => ErrorCode::InvalidClient,
             Self::Consent(_) => ErrorCode::InvalidScope,
             _ => ErrorCode::InvalidRequest,
         };
-        Refusal::bad_request(code, self.to_string())
+        ErrorResponse::bad_request(code, self.to_string())
     }
 
     /// Returns the event's `error`.
-    pub(crate) const fn word(&self) -> &'static str {
+    pub(crate) const fn event_error(&self) -> &'static str {
         match self {
             Self::Subject | Self::Actor => "invalid_token",
             Self::NotForClient => "not_allowed",
@@ -107,8 +107,8 @@ impl ExchangeError {
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError> {
-    let Redemption { oidc, asked, client, params, .. } = request;
+pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let GrantContext { oidc, req, client, params, .. } = cx;
     if !client.client.is_attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED) {
         return Err(ExchangeError::Off.into());
     }
@@ -122,40 +122,40 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
     }
     let view = oidc.core.sessions.view().await?;
     let now = view.now();
-    let token = access_token(&request, presented, now).ok_or(ExchangeError::Subject)?;
-    let live = behind(&request, &view, &token).await?;
-    check_actor(&request, &view).await?;
+    let token = access_token(&cx, presented, now).ok_or(ExchangeError::Subject)?;
+    let live = check_subject_token(&cx, &view, &token).await?;
+    check_actor(&cx, &view).await?;
     drop(view);
-    request.about.get_or_init(|| live.user.user.id.clone());
+    cx.about.get_or_init(|| live.user.user.id.clone());
     if client.client.public_client {
         return Err(ExchangeError::PublicClient.into());
     }
     let issued = issued(&client.client, params.get("requested_token_type"))?;
-    check_binding(&client.client, &token, request.key)?;
+    check_binding(&client.client, &token, cx.key)?;
     check_holder(&client.client, &token)?;
-    let audience = audience(&request).await?;
+    let audience = audience(&cx).await?;
     let wanted = params.standard("scope");
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
     let scope = match (wanted, held) {
         (None, Some(held)) if issued == Issued::RefreshToken => without_offline(&held.scope),
         (None, Some(held)) => held.scope.clone(),
-        (wanted, _) => GrantedScopes::request(&asked.realm, client, wanted)?.all(),
+        (wanted, _) => GrantedScopes::request(&req.realm, client, wanted)?.all(),
     };
-    check_consent(&request, &live.user, &scope).await?;
+    check_consent(&cx, &live.user, &scope).await?;
     if issued == Issued::RefreshToken {
         check_refresh(&token, &scope)?;
     }
     let is_held = held.is_some();
     let is_guest = live.session.is_some() && !is_held && issued != Issued::RefreshToken;
-    let given = (&live.client.client, &*token);
+    let stored_consent = (&live.client.client, &*token);
     let (session, now) = match live.session {
         None => (None, now),
         Some(session) if is_held && !(issued == Issued::RefreshToken && wanted.is_some()) => {
-            inherit(&request, &session, given, issued).await?;
+            link_to_subject_client(&cx, &session, stored_consent, issued).await?;
             (Some(Arc::unwrap_or_clone(session)), now)
         }
         Some(session) if issued == Issued::RefreshToken => {
-            let (session, now) = join(&request, &session, given, scope.clone()).await?;
+            let (session, now) = join(&cx, &session, stored_consent, scope.clone()).await?;
             (Some(session), now)
         }
         Some(session) => {
@@ -184,32 +184,35 @@ pub async fn redeem(request: Redemption<'_>) -> Result<Authorization, GrantError
 }
 
 /// Verifies an unexpired access token of this realm.
-fn access_token(request: &Redemption<'_>, presented: &str, now: UnixMs) -> Option<Arc<Token>> {
-    let Redemption { oidc, asked, .. } = request;
-    let verify = |kind| oidc.signatures.verify(kind, &asked.realm, &asked.issuer, presented, now);
+fn access_token(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Option<Arc<Token>> {
+    let GrantContext { oidc, req, .. } = cx;
+    let verify = |kind| oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, now);
     verify(verify::Kind::Access).or_else(|_| verify(verify::Kind::BoundAccess)).ok()
 }
 
 /// Returns the user, client and session of the subject token, if it is still valid.
-async fn behind(request: &Redemption<'_>, view: &View, token: &Token) -> Result<live::Live, GrantError> {
-    live::check(request.oidc, &request.asked.realm, view, token).await.map_err(|dead| match dead {
-        live::Dead::Failure(error) => error.into(),
+async fn check_subject_token(
+    cx: &GrantContext<'_>,
+    view: &View,
+    token: &Token,
+) -> Result<live::ActiveToken, GrantError> {
+    live::check(cx.oidc, &cx.req.realm, view, token).await.map_err(|inactive| match inactive {
+        live::Inactive::Failure(error) => error.into(),
         _ => ExchangeError::Subject.into(),
     })
 }
 
 /// Validates `actor_token` (RFC 8693 section 2.1). As in Keycloak, it has no effect on the token that is issued.
-async fn check_actor(request: &Redemption<'_>, view: &View) -> Result<(), GrantError> {
-    let Some(presented) = request.params.standard("actor_token") else { return Ok(()) };
-    let kind =
-        request.params.standard("actor_token_type").ok_or(ExchangeError::Missing("actor_token_type"))?;
+async fn check_actor(cx: &GrantContext<'_>, view: &View) -> Result<(), GrantError> {
+    let Some(presented) = cx.params.standard("actor_token") else { return Ok(()) };
+    let kind = cx.params.standard("actor_token_type").ok_or(ExchangeError::Missing("actor_token_type"))?;
     if Issued::named(kind) != Some(Issued::AccessToken) {
         return Err(ExchangeError::ActorType.into());
     }
-    let token = access_token(request, presented, view.now()).ok_or(ExchangeError::Actor)?;
-    match live::check(request.oidc, &request.asked.realm, view, &token).await {
-        Ok(_) if dpop::confirm(&token, request.key).is_ok() => Ok(()),
-        Err(live::Dead::Failure(error)) => Err(error.into()),
+    let token = access_token(cx, presented, view.now()).ok_or(ExchangeError::Actor)?;
+    match live::check(cx.oidc, &cx.req.realm, view, &token).await {
+        Ok(_) if dpop::confirm(&token, cx.key).is_ok() => Ok(()),
+        Err(live::Inactive::Failure(error)) => Err(error.into()),
         Ok(_) | Err(_) => Err(ExchangeError::Actor.into()),
     }
 }
@@ -255,10 +258,10 @@ fn check_holder(client: &Client, token: &Token) -> Result<(), ExchangeError> {
 }
 
 /// Returns the requested audience; empty means no restriction.
-async fn audience(request: &Redemption<'_>) -> Result<Vec<String>, GrantError> {
+async fn audience(cx: &GrantContext<'_>) -> Result<Vec<String>, GrantError> {
     let mut audience: Vec<String> = Vec::new();
-    for (_, named) in request.params.iter().filter(|(name, _)| *name == "audience") {
-        let found = request.oidc.core.client(&request.asked.realm, named).await?;
+    for (_, named) in cx.params.iter().filter(|(name, _)| *name == "audience") {
+        let found = cx.oidc.core.client(&cx.req.realm, named).await?;
         let found = found.ok_or(ExchangeError::UnknownAudience)?;
         if !found.client.enabled {
             return Err(ExchangeError::DisabledAudience.into());
@@ -271,15 +274,15 @@ async fn audience(request: &Redemption<'_>) -> Result<Vec<String>, GrantError> {
 }
 
 /// Requires prior consent, because the user cannot be asked here.
-async fn check_consent(request: &Redemption<'_>, user: &UserRecord, scope: &str) -> Result<(), GrantError> {
-    let (realm, client) = (&request.asked.realm, &request.client.client);
+async fn check_consent(cx: &GrantContext<'_>, user: &UserRecord, scope: &str) -> Result<(), GrantError> {
+    let (realm, client) = (&cx.req.realm, &cx.client.client);
     if !client.consent_required {
         return Ok(());
     }
-    let granted = GrantedScopes::of(realm, request.client, Some(scope));
-    let asked = consent_screen::asked_for(realm, client, user, granted.iter());
-    let given = request.oidc.core.consent(&realm.realm.id, &user.user.id, &client.id).await?;
-    if given.is_none() || consent_screen::is_missing(&asked, given.as_ref()) {
+    let granted = GrantedScopes::of(realm, cx.client, Some(scope));
+    let items = consent_screen::asked_for(realm, client, user, granted.iter());
+    let stored_consent = cx.oidc.core.consent(&realm.id, &user.user.id, &client.id).await?;
+    if stored_consent.is_none() || consent_screen::is_missing(&items, stored_consent.as_ref()) {
         return Err(ExchangeError::Consent(client.client_id.clone()).into());
     }
     Ok(())
@@ -287,12 +290,12 @@ async fn check_consent(request: &Redemption<'_>, user: &UserRecord, scope: &str)
 
 /// Adds the client to the session, as a refresh token requires, and links it like [`link_to_subject_client`].
 async fn join(
-    request: &Redemption<'_>,
+    cx: &GrantContext<'_>,
     session: &UserSession,
-    (giver, token): (&Client, &Token),
+    (subject_client, token): (&Client, &Token),
     scope: String,
 ) -> Result<(UserSession, UnixMs), GrantError> {
-    let (realm, client) = (&request.asked.realm.realm, &request.client.client);
+    let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
     let command = AttachClient {
         sid: session.sid.clone(),
         realm: realm.id.clone(),
@@ -308,11 +311,11 @@ async fn join(
         login: None,
         notes: Notes::new(),
     };
-    let sessions = &request.oidc.core.sessions;
-    match sessions.attach_heir(command, &giver.id).await? {
+    let sessions = &cx.oidc.core.sessions;
+    match sessions.attach_exchange_client(command, &subject_client.id).await? {
         Started::Started { session, now } => {
             // Checks again: a revocation between the first check and the command did not see this client.
-            behind(request, &sessions.view().await?, token).await?;
+            check_subject_token(cx, &sessions.view().await?, token).await?;
             Ok((*session, now))
         }
         Started::NoSession | Started::OtherUser => Err(ExchangeError::Subject.into()),
@@ -323,18 +326,18 @@ async fn join(
 }
 
 /// Links the client's part of the session to the subject token's client, so that revoking one ends the other.
-async fn inherit(
-    request: &Redemption<'_>,
+async fn link_to_subject_client(
+    cx: &GrantContext<'_>,
     session: &UserSession,
-    (giver, token): (&Client, &Token),
+    (subject_client, token): (&Client, &Token),
     issued: Issued,
 ) -> Result<(), GrantError> {
-    let (core, heir) = (&request.oidc.core, &request.client.client.id);
-    let only_narrows = giver.id == *heir && issued != Issued::RefreshToken;
-    if !only_narrows && let Some((name, value)) = session.heir_note(&giver.id, heir) {
+    let (core, heir) = (&cx.oidc.core, &cx.client.client.id);
+    let only_narrows = subject_client.id == *heir && issued != Issued::RefreshToken;
+    if !only_narrows && let Some((name, value)) = session.exchange_note(&subject_client.id, heir) {
         core.sessions.note(session, name, value).await?;
         // Checks again: a revocation between the first check and the note did not see this client.
-        behind(request, &core.sessions.view().await?, token).await?;
+        check_subject_token(cx, &core.sessions.view().await?, token).await?;
     }
     Ok(())
 }
@@ -367,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refresh_token_is_for_clients_that_may_have_one() {
+    fn exchange_issues_a_refresh_token_only_if_the_client_allows_it() {
         let kind = |name: &str| format!("urn:ietf:params:oauth:token-type:{name}");
         let may = client(&[("standard.token.exchange.enableRefreshRequestedTokenType", "SAME_SESSION")]);
 
@@ -378,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_exchanged_by_whom_it_was_meant_for() {
+    fn exchange_requires_the_client_in_the_tokens_audience() {
         let token = |claims: serde_json::Value| Token { claims: claims.as_object().cloned().unwrap() };
         let may = |claims| check_holder(&client(&[]), &token(claims)).is_ok();
 

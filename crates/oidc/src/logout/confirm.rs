@@ -9,19 +9,19 @@ use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::{Fields, Form, Frame, Page, Query};
 use serde::{Deserialize, Serialize};
 
-use super::{Leaving, LogoutError, Wish, uncached};
+use super::{LogoutContext, LogoutError, LogoutRequest, uncached};
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::pages;
+use crate::realm_request::RealmRequest;
 
 /// The lifespan of a confirmation page.
-const PATIENCE: DurationMs = DurationMs::from_secs(1800);
+const CONFIRMATION_LIFESPAN: DurationMs = DurationMs::from_secs(1800);
 /// The client that is assumed if the request names none.
-const OWN_CLIENT: &str = "account";
+const DEFAULT_CLIENT: &str = "account";
 
 /// The logout that awaits confirmation. It is sealed into the form and bound to the session that it would end.
 #[derive(Debug, Serialize, Deserialize)]
-struct Question {
+struct PendingLogout {
     sid: Option<String>,
     client_id: Option<String>,
     next: Option<String>,
@@ -29,27 +29,27 @@ struct Question {
     expires: UnixMs,
 }
 
-impl Leaving<'_> {
+impl LogoutContext<'_> {
     /// Shows the confirmation page.
-    pub(super) async fn ask(self, wish: &Wish) -> Result<Response, LogoutError> {
-        let client_id = wish.client.as_ref().map(|client| client.client.client_id.clone());
-        let question = Question {
+    pub(super) async fn ask_confirmation(self, request: &LogoutRequest) -> Result<Response, LogoutError> {
+        let client_id = request.client.as_ref().map(|client| client.client.client_id.clone());
+        let pending = PendingLogout {
             sid: self.session.as_ref().map(|session| session.sid.clone()),
             client_id: client_id.clone(),
-            next: wish.next.clone(),
-            state: wish.state.clone(),
-            expires: self.now.plus(PATIENCE),
+            next: request.next.clone(),
+            state: request.state.clone(),
+            expires: self.now.plus(CONFIRMATION_LIFESPAN),
         };
-        let session_code = seal(self.oidc, self.asked, &question)?;
+        let session_code = seal(self.oidc, self.req, &pending)?;
         let username = match &self.session {
-            Some(session) => self.oidc.core.user(&self.asked.realm, &session.user).await?,
+            Some(session) => self.oidc.core.user(&self.req.realm, &session.user).await?,
             None => None,
         };
-        let t = pages::texts(self.asked, self.query);
-        let frame = Frame::new(&t, self.asked.realm.realm.title(), &self.asked.origin.root);
-        let client_id = client_id.as_deref().unwrap_or(OWN_CLIENT);
+        let t = pages::texts(self.req, self.query);
+        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
+        let client_id = client_id.as_deref().unwrap_or(DEFAULT_CLIENT);
         let client_id: String = url::form_urlencoded::byte_serialize(client_id.as_bytes()).collect();
-        let path = self.asked.origin.realm_path(&self.asked.realm.realm);
+        let path = self.req.origin.realm_path(&self.req.realm.settings);
         let tab_id = random::base64url(8);
         let page = SignOutPage {
             t: &t,
@@ -68,51 +68,58 @@ impl Leaving<'_> {
 /// Handles the confirmation, which is valid only from the same browser with the same session.
 pub(crate) async fn confirm(
     State(oidc): State<Oidc>,
-    asked: Asked,
+    req: RealmRequest,
     Query(query): Query,
     Form(form): Form,
 ) -> Response {
-    uncached(take(&oidc, &asked, &query, &form).await.unwrap_or_else(|error| error.respond(&asked, &query)))
+    uncached(
+        handle_form(&oidc, &req, &query, &form).await.unwrap_or_else(|error| error.respond(&req, &query)),
+    )
 }
 
-async fn take(oidc: &Oidc, asked: &Asked, query: &Fields, form: &Fields) -> Result<Response, LogoutError> {
-    let leaving = Leaving::find(oidc, asked, query).await?;
+async fn handle_form(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    query: &Fields,
+    form: &Fields,
+) -> Result<Response, LogoutError> {
+    let cx = LogoutContext::find(oidc, req, query).await?;
     let sealed = form.filled("session_code").ok_or(LogoutError::NotConfirmed)?;
-    let question = open(oidc, asked, sealed).ok_or(LogoutError::NotConfirmed)?;
-    let sid = leaving.session.as_ref().map(|session| session.sid.clone());
+    let pending = open(oidc, req, sealed).ok_or(LogoutError::NotConfirmed)?;
+    let sid = cx.session.as_ref().map(|session| session.sid.clone());
     // The user may have signed out in another tab, which is the desired result.
-    let is_same = sid.is_none() || sid == question.sid;
-    if !is_same || leaving.now >= question.expires {
+    let is_same = sid.is_none() || sid == pending.sid;
+    if !is_same || cx.now >= pending.expires {
         return Err(LogoutError::NotConfirmed);
     }
-    let client = match &question.client_id {
-        Some(id) => oidc.core.client(&asked.realm, id).await?,
+    let client = match &pending.client_id {
+        Some(id) => oidc.core.client(&req.realm, id).await?,
         None => None,
     };
-    let wish = Wish { client, next: question.next, state: question.state, hint: None };
-    leaving.end(&wish, sid).await
+    let request = LogoutRequest { client, next: pending.next, state: pending.state, hint: None };
+    cx.end(&request, sid).await
 }
 
 /// Handles a `GET` of the confirmation URL: does nothing, and responds as Keycloak does.
-pub(crate) async fn confirm_directly(asked: Asked, Query(query): Query) -> Response {
-    let t = pages::texts(&asked, &query);
-    let frame = Frame::new(&t, asked.realm.realm.title(), &asked.origin.root);
+pub(crate) async fn confirm_directly(req: RealmRequest, Query(query): Query) -> Response {
+    let t = pages::texts(&req, &query);
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     let heading = t.get("successLogout");
     let page = signed_out(&t, &frame, &heading, None);
     uncached(Page::new(&page, &t).status(StatusCode::BAD_REQUEST).into_response())
 }
 
-fn aad(asked: &Asked) -> Vec<u8> {
-    format!("sign-out|{}", asked.realm.realm.id).into_bytes()
+fn aad(req: &RealmRequest) -> Vec<u8> {
+    format!("sign-out|{}", req.realm.id).into_bytes()
 }
 
-fn seal(oidc: &Oidc, asked: &Asked, question: &Question) -> Result<String, keyraft_core::Error> {
+fn seal(oidc: &Oidc, req: &RealmRequest, pending: &PendingLogout) -> Result<String, keyraft_core::Error> {
     let plain =
-        postcard::to_allocvec(question).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
-    Ok(oidc.core.keys.derive("sign-out", "").seal(&aad(asked), &plain))
+        postcard::to_allocvec(pending).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
+    Ok(oidc.core.keys.derive("sign-out", "").seal(&aad(req), &plain))
 }
 
-fn open(oidc: &Oidc, asked: &Asked, sealed: &str) -> Option<Question> {
-    let plain = oidc.core.keys.derive("sign-out", "").open(&aad(asked), sealed).ok()?;
+fn open(oidc: &Oidc, req: &RealmRequest, sealed: &str) -> Option<PendingLogout> {
+    let plain = oidc.core.keys.derive("sign-out", "").open(&aad(req), sealed).ok()?;
     postcard::from_bytes(&plain).ok()
 }

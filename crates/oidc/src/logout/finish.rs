@@ -7,7 +7,7 @@ use http::StatusCode;
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{
     ClientView,
-    client_policies::{Event, Violation},
+    realm::client_policies::{Event, Violation},
 };
 use keyraft_login::{
     identity,
@@ -17,20 +17,24 @@ use keyraft_model::{EventType, client_attribute};
 use keyraft_web::{CookieJar, Frame, Page, headers::ContentPolicy, layout::Link, page::redirect};
 use keyraft_wire::oauth::{Params, ResponseFields, ResponseMode, redirect_uri};
 
-use super::{Leaving, LogoutError, Wish};
+use super::{LogoutContext, LogoutError, LogoutRequest};
 use crate::{
     client_policies::{self, PolicyCheck},
+    events::{details, event},
     pages,
-    told::{details, event},
 };
 
-impl Leaving<'_> {
+impl LogoutContext<'_> {
     /// Ends the session with this id, if it is active, and responds.
-    pub(super) async fn end(mut self, wish: &Wish, sid: Option<String>) -> Result<Response, LogoutError> {
+    pub(super) async fn end(
+        mut self,
+        request: &LogoutRequest,
+        sid: Option<String>,
+    ) -> Result<Response, LogoutError> {
         let ended = match &sid {
             Some(sid) if self.is_ours(sid).await? => {
-                let (realm, issuer) = (&self.asked.realm, self.asked.issuer.as_str());
-                keyraft_core::logout::end(&self.oidc.core, (realm, issuer), (sid, Kind::Online)).await?
+                let (realm, issuer) = (&self.req.realm, self.req.issuer.as_str());
+                keyraft_core::auth::logout::end(&self.oidc.core, (realm, issuer), (sid, Kind::Online)).await?
             }
             _ => Vec::new(),
         };
@@ -40,47 +44,50 @@ impl Leaving<'_> {
         if is_own && is_signed_in {
             identity::sign_out(&mut self.cookies);
         }
-        self.record(&ended, wish);
+        self.record(&ended, request);
         let frames = match self.frames(&ended).await? {
             Ok(frames) => frames,
             // The session has ended all the same: a policy must not keep a user signed in.
             Err(violation) => {
-                return Ok(with_cookies(&self.cookies, client_policies::refusal(&violation).into_response()));
+                return Ok(with_cookies(
+                    &self.cookies,
+                    client_policies::error_response(&violation).into_response(),
+                ));
             }
         };
-        let next = wish.next.as_ref().map(|uri| {
+        let next = request.next.as_ref().map(|uri| {
             ResponseFields::default()
-                .with_some("state", wish.state.as_deref())
-                .address(uri, ResponseMode::Query)
+                .with_some("state", request.state.as_deref())
+                .to_url(uri, ResponseMode::Query)
         });
-        let confirms = wish
+        let confirms = request
             .client
             .as_ref()
             .is_some_and(|client| client.client.is_attribute(client_attribute::LOGOUT_CONFIRMATION_ENABLED));
         let response = match (&frames[..], next) {
             ([], Some(next)) if !confirms => redirect(StatusCode::FOUND, &next),
-            ([], next) => self.say(wish.client.as_deref(), next),
-            (_, next) => self.tell(&frames, next.as_deref()),
+            ([], next) => self.signed_out_page(request.client.as_deref(), next),
+            (_, next) => self.front_channel_page(&frames, next.as_deref()),
         };
         Ok(with_cookies(&self.cookies, response))
     }
 
     /// Whether the hinted session belongs to this realm.
     async fn is_ours(&self, sid: &str) -> Result<bool, keyraft_core::Error> {
-        Ok(self.oidc.core.sessions.find(&self.asked.realm, sid, Kind::Online).await?.is_some())
+        Ok(self.oidc.core.sessions.find(&self.req.realm, sid, Kind::Online).await?.is_some())
     }
 
-    fn record(&self, ended: &[UserSession], wish: &Wish) {
-        let client_id = wish.client.as_ref().map(|client| client.client.client_id.as_str());
+    fn record(&self, ended: &[UserSession], request: &LogoutRequest) {
+        let client_id = request.client.as_ref().map(|client| client.client.client_id.as_str());
         for session in ended {
-            let mut event = event(self.asked, EventType::Logout, client_id);
+            let mut event = event(self.req, EventType::Logout, client_id);
             event.user_id = Some(session.user.to_string());
             event.session_id = Some(session.sid.clone());
-            event.details = details(wish.next.as_deref().map(|uri| ("redirect_uri", uri)));
+            event.details = details(request.next.as_deref().map(|uri| ("redirect_uri", uri)));
             self.oidc.core.events.emit(&event);
         }
-        if ended.is_empty() && wish.hint.is_some() {
-            let mut event = event(self.asked, EventType::LogoutError, client_id);
+        if ended.is_empty() && request.hint.is_some() {
+            let mut event = event(self.req, EventType::LogoutError, client_id);
             event.error = Some("session_expired".to_owned());
             self.oidc.core.events.emit(&event);
         }
@@ -95,19 +102,13 @@ impl Leaving<'_> {
         let mut frames = Vec::new();
         for session in ended {
             for id in session.clients.keys() {
-                let client = self.oidc.core.client_by_id(&self.asked.realm, id).await?;
+                let client = self.oidc.core.client_by_id(&self.req.realm, id).await?;
                 let Some(view) = client.filter(|view| view.client.frontchannel_logout) else { continue };
-                let checked = PolicyCheck::new(self.asked, &view.client, &Params::default())
+                let checked = PolicyCheck::new(self.req, &view.client, &Params::default())
                     .run(Event::FrontChannelLogout, None);
                 if let Err(violation) = checked {
                     let client_id = Some(view.client.client_id.as_str());
-                    client_policies::emit(
-                        self.oidc,
-                        self.asked,
-                        EventType::LogoutError,
-                        client_id,
-                        &violation,
-                    );
+                    client_policies::emit(self.oidc, self.req, EventType::LogoutError, client_id, &violation);
                     return Ok(Err(violation));
                 }
                 frames.extend(self.frame(&view, &session.sid));
@@ -125,17 +126,17 @@ impl Leaving<'_> {
             .attribute(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED)
             .is_none_or(|text| text == "true");
         let fields = if names_session {
-            ResponseFields::default().with("sid", sid).with("iss", self.asked.issuer.as_str())
+            ResponseFields::default().with("sid", sid).with("iss", self.req.issuer.as_str())
         } else {
             ResponseFields::default()
         };
-        Some(ClientFrame { name: client.title().to_owned(), href: fields.address(url, ResponseMode::Query) })
+        Some(ClientFrame { name: client.title().to_owned(), href: fields.to_url(url, ResponseMode::Query) })
     }
 
     /// Renders the page that notifies the clients and then continues.
-    fn tell(&self, frames: &[ClientFrame], next: Option<&str>) -> Response {
-        let t = pages::texts(self.asked, self.query);
-        let frame = Frame::new(&t, self.asked.realm.realm.title(), &self.asked.origin.root);
+    fn front_channel_page(&self, frames: &[ClientFrame], next: Option<&str>) -> Response {
+        let t = pages::texts(self.req, self.query);
+        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
         let origins = frames.iter().filter_map(|frame| redirect_uri::origin(&frame.href)).map(str::to_owned);
         let policy = ContentPolicy::Frames(origins.collect());
         let page = SigningOutPage { t: &t, frame: &frame, clients: frames, next };
@@ -143,16 +144,15 @@ impl Leaving<'_> {
     }
 
     /// Renders the "signed out" page, with a link to `next` or else to the client.
-    fn say(&self, client: Option<&ClientView>, next: Option<String>) -> Response {
-        let t = pages::texts(self.asked, self.query);
+    fn signed_out_page(&self, client: Option<&ClientView>, next: Option<String>) -> Response {
+        let t = pages::texts(self.req, self.query);
         let name = client.map(|client| t.resolve(client.client.title()).into_owned());
-        let frame =
-            Frame::new(&t, self.asked.realm.realm.title(), &self.asked.origin.root).to(name.as_deref());
+        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root).to(name.as_deref());
         let heading = t.get("successLogout");
         let home = next.or_else(|| {
             let client = client?;
             let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
-            redirect_uri::home(root, base, self.asked.base_url())
+            redirect_uri::home(root, base, self.req.base_url())
         });
         let back = name.as_deref().map(|name| t.with("backTo", &[name]));
         let next = home.as_deref().zip(back.as_deref()).map(|(href, text)| Link { text, href });

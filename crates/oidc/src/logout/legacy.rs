@@ -9,26 +9,26 @@ use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::ClientView;
-use keyraft_core::client_policies::{Event, Violation};
+use keyraft_core::realm::client_policies::{Event, Violation};
 use keyraft_model::{Client, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use super::uncached;
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::client_auth::{self, ClientAuthError};
 use crate::client_policies::{self, PolicyCheck};
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
-use crate::refusal::Refusal;
+use crate::error_response::ErrorResponse;
+use crate::events::{ErrorEvent, client_auth_method, details, event};
+use crate::realm_request::RealmRequest;
 use crate::tokens::verify::Kind;
-use crate::told::{Refused, client_auth_method, details, event};
 
 /// An error of the legacy logout.
 #[derive(Debug, thiserror::Error)]
 enum LegacyError {
     #[error("https is required")]
-    Plain,
+    HttpsRequired,
     #[error(transparent)]
     Client(#[from] ClientAuthError),
     #[error("Bearer-only not allowed")]
@@ -48,58 +48,61 @@ enum LegacyError {
 }
 
 impl LegacyError {
-    fn refusal(&self) -> Refusal {
+    fn error_response(&self) -> ErrorResponse {
         match self {
-            Self::Plain => Refusal::https_required(),
-            Self::Client(error) => error.refusal(),
-            Self::BearerOnly => Refusal::bad_request(ErrorCode::InvalidClient, self.to_string()),
-            Self::Policy(violation) => client_policies::refusal(violation),
-            Self::NoToken => Refusal::bad_request(ErrorCode::InvalidRequest, self.to_string()),
-            Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => Refusal::failure(error),
+            Self::HttpsRequired => ErrorResponse::https_required(),
+            Self::Client(error) => error.error_response(),
+            Self::BearerOnly => ErrorResponse::bad_request(ErrorCode::InvalidClient, self.to_string()),
+            Self::Policy(violation) => client_policies::error_response(violation),
+            Self::NoToken => ErrorResponse::bad_request(ErrorCode::InvalidRequest, self.to_string()),
+            Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => ErrorResponse::failure(error),
             Self::Invalid | Self::OtherClient | Self::Proof(_) => {
-                Refusal::bad_request(ErrorCode::InvalidGrant, self.to_string())
+                ErrorResponse::bad_request(ErrorCode::InvalidGrant, self.to_string())
             }
         }
     }
 
     /// Emits the error event, if this error has one.
-    fn tell(&self, oidc: &Oidc, asked: &Asked, params: &Params, client: Option<&Client>) {
-        let (word, reason) = match self {
-            Self::Client(error) => (error.word(), None),
-            Self::Plain | Self::BearerOnly | Self::Failure(_) | Self::Proof(ProofError::Failure(_)) => return,
+    fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params, client: Option<&Client>) {
+        let (error_name, reason) = match self {
+            Self::Client(error) => (error.event_error(), None),
+            Self::HttpsRequired
+            | Self::BearerOnly
+            | Self::Failure(_)
+            | Self::Proof(ProofError::Failure(_)) => return,
             Self::Invalid | Self::OtherClient | Self::Proof(_) => {
                 ("invalid_token".to_owned(), Some(self.to_string()))
             }
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
-                return client_policies::emit(oidc, asked, EventType::LogoutError, client_id, violation);
+                return client_policies::emit(oidc, req, EventType::LogoutError, client_id, violation);
             }
             Self::NoToken => ("invalid_request".to_owned(), Some(self.to_string())),
         };
-        Refused { kind: EventType::LogoutError, client, word, reason }.tell(oidc, asked, params);
+        ErrorEvent { kind: EventType::LogoutError, client, error_name, reason }.emit_event(oidc, req, params);
     }
 }
 
 /// Handles the request.
-pub(super) async fn post(oidc: &Oidc, asked: &Asked, params: &Params) -> Response {
-    let cors = Cors::new(asked);
+pub(super) async fn post(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Response {
+    let cors = Cors::new(req);
     let answer = async {
-        if !asked.is_secure_enough() {
-            return Ok(LegacyError::Plain.refusal().into_response());
+        if !req.is_secure_enough() {
+            return Ok(LegacyError::HttpsRequired.error_response().into_response());
         }
-        let client = match client_auth::authenticate(oidc, asked, params).await {
+        let client = match client_auth::authenticate(oidc, req, params).await {
             Ok(client) => client,
             Err(error) => {
                 let error = LegacyError::from(error);
-                error.tell(oidc, asked, params, None);
-                return Ok(cors.open(error.refusal().into_response()));
+                error.emit_event(oidc, req, params, None);
+                return Ok(cors.open(error.error_response().into_response()));
             }
         };
-        cors.check(asked, &client)?;
-        let answer = match end(oidc, asked, &client, params).await {
+        cors.check(req, &client)?;
+        let answer = match end(oidc, req, &client, params).await {
             Ok(ended) => {
                 for session in &ended {
-                    let mut event = event(asked, EventType::Logout, Some(&client.client.client_id));
+                    let mut event = event(req, EventType::Logout, Some(&client.client.client_id));
                     event.user_id = Some(session.user.to_string());
                     event.session_id = Some(session.sid.clone());
                     event.details = details([client_auth_method(&client.client)]);
@@ -108,8 +111,8 @@ pub(super) async fn post(oidc: &Oidc, asked: &Asked, params: &Params) -> Respons
                 uncached(StatusCode::NO_CONTENT.into_response())
             }
             Err(error) => {
-                error.tell(oidc, asked, params, Some(&client.client));
-                error.refusal().into_response()
+                error.emit_event(oidc, req, params, Some(&client.client));
+                error.error_response().into_response()
             }
         };
         Ok::<_, ForeignOrigin>(cors.open(answer))
@@ -120,7 +123,7 @@ pub(super) async fn post(oidc: &Oidc, asked: &Asked, params: &Params) -> Respons
 /// Ends the token's session and returns it.
 async fn end(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Arc<ClientView>,
     params: &Params,
 ) -> Result<Vec<UserSession>, LegacyError> {
@@ -128,29 +131,29 @@ async fn end(
         return Err(LegacyError::BearerOnly);
     }
     let presented = params.standard("refresh_token").ok_or(LegacyError::NoToken)?;
-    PolicyCheck::new(asked, &client.client, params).run(Event::Logout, None)?;
+    PolicyCheck::new(req, &client.client, params).run(Event::Logout, None)?;
     let now = oidc.core.sessions.view().await?.now();
-    let token = oidc.signatures.verify(Kind::RefreshHint, &asked.realm, &asked.issuer, presented, now);
+    let token = oidc.signatures.verify(Kind::RefreshHint, &req.realm, &req.issuer, presented, now);
     let token = token.map_err(|_| LegacyError::Invalid)?;
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(LegacyError::OtherClient);
     }
     // A stolen bound token must not be able to sign its user out of every client.
     if token.key().is_some() {
-        let proven = dpop::proof(oidc, asked, &Method::POST, "logout", None).await?;
+        let proven = dpop::proof(oidc, req, &Method::POST, "logout", None).await?;
         dpop::confirm(&token, proven.as_deref())?;
     }
     let sid = token.text("sid").ok_or(LegacyError::Invalid)?;
     let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
-    if oidc.core.sessions.find(&asked.realm, sid, kind).await?.is_none() {
+    if oidc.core.sessions.find(&req.realm, sid, kind).await?.is_none() {
         return Ok(Vec::new());
     }
-    let realm = (&*asked.realm, asked.issuer.as_str());
+    let realm = (&*req.realm, req.issuer.as_str());
     if kind == SessionKind::Offline {
         let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
-        let mut ended = keyraft_core::logout::end_several(&oidc.core, realm, &both).await?;
+        let mut ended = keyraft_core::auth::logout::end_several(&oidc.core, realm, &both).await?;
         ended.retain(|session| session.kind == kind);
         return Ok(ended);
     }
-    Ok(keyraft_core::logout::end(&oidc.core, realm, (sid, kind)).await?)
+    Ok(keyraft_core::auth::logout::end(&oidc.core, realm, (sid, kind)).await?)
 }

@@ -22,28 +22,28 @@ pub(super) enum Reserved {
     /// All of `realm_access` or `resource_access`.
     Roles(&'static str),
     /// A claim that no mapper may write, such as a token's expiry, issuer or session.
-    Untouchable,
+    ServerOnly,
 }
 
 impl ClaimPath {
     pub(super) fn parse(text: &str) -> Self {
-        let (mut words, mut rest) = (Vec::new(), text);
+        let (mut segments, mut rest) = (Vec::new(), text);
         while let Some(end) = first_end(rest) {
-            words.push(unescaped(&rest[..end]));
+            segments.push(unescaped(&rest[..end]));
             rest = &rest[end + 1..];
         }
         if !rest.is_empty() {
-            words.push(unescaped(rest));
+            segments.push(unescaped(rest));
         }
-        Self(words)
+        Self(segments)
     }
 
-    pub(super) fn words(&self) -> &[String] {
+    pub(super) fn segments(&self) -> &[String] {
         &self.0
     }
 
-    pub(super) fn is(&self, words: &[&str]) -> bool {
-        self.0 == words
+    pub(super) fn is(&self, segments: &[&str]) -> bool {
+        self.0 == segments
     }
 
     /// Whether it is `resource_access.${client_id}.roles`, or names one client there.
@@ -53,7 +53,7 @@ impl ClaimPath {
 
     /// The path with `${client_id}` filled in.
     pub(super) fn for_client(&self, client_id: &str) -> Vec<String> {
-        self.0.iter().map(|word| filled(word, client_id).into_owned()).collect()
+        self.0.iter().map(|segment| filled(segment, client_id).into_owned()).collect()
     }
 
     /// Returns the second segment with `${client_id}` expanded, which names the roles' client if
@@ -61,8 +61,8 @@ impl ClaimPath {
     pub(super) fn owner<'a>(&'a self, client_id: Option<&'a str>) -> Text<'a> {
         match (self.0.get(1).map_or(CLIENT_ID, String::as_str), client_id) {
             (CLIENT_ID, Some(client_id)) => client_id.into(),
-            (word, Some(client_id)) => filled(word, client_id),
-            (word, None) => word.into(),
+            (segment, Some(client_id)) => filled(segment, client_id),
+            (segment, None) => segment.into(),
         }
     }
 }
@@ -111,11 +111,11 @@ impl Reserved {
             // These include the claims that bind a token to a key, a session or another token.
             "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
             | "c_hash" | "s_hash" | "allowed-origins" | "cnf" | "events" | "aud_x" | "prov" | "reuse_id"
-            | "sid" => Self::Untouchable,
+            | "sid" => Self::ServerOnly,
             _ => return None,
         };
         // A reserved claim has no nested fields.
-        Some(if path.len() == 1 { reserved } else { Self::Untouchable })
+        Some(if path.len() == 1 { reserved } else { Self::ServerOnly })
     }
 
     pub(super) fn put<'a>(self, claims: &mut Claims<'a>, claim: Claim<'a>) {
@@ -151,24 +151,24 @@ mod tests {
 
     #[test]
     fn dots_nest_and_a_backslash_keeps_a_dot() {
-        assert_eq!(ClaimPath::parse("a.b.c").words(), ["a", "b", "c"]);
-        assert_eq!(ClaimPath::parse(r"d\.e").words(), ["d.e"]);
-        for (text, words) in
+        assert_eq!(ClaimPath::parse("a.b.c").segments(), ["a", "b", "c"]);
+        assert_eq!(ClaimPath::parse(r"d\.e").segments(), ["d.e"]);
+        for (text, segments) in
             [(".a.b", &[".a.b"][..]), ("a..b", &["a", ".b"]), ("a.", &["a"]), ("..", &[".."])]
         {
-            assert_eq!(ClaimPath::parse(text).words(), words, "{text}");
+            assert_eq!(ClaimPath::parse(text).segments(), segments, "{text}");
         }
-        assert!(ClaimPath::parse("").words().is_empty());
-        assert_eq!(ClaimPath::parse(r"https://x\.y/z").words(), ["https://x.y/z"]);
+        assert!(ClaimPath::parse("").segments().is_empty());
+        assert_eq!(ClaimPath::parse(r"https://x\.y/z").segments(), ["https://x.y/z"]);
         assert!(ClaimPath::parse("resource_access.${client_id}.roles").is_client_roles());
         assert_eq!(ClaimPath::parse("c.${client_id}").for_client("a.b"), ["c", "a.b"]);
     }
 
     #[test]
-    fn a_mapper_never_moves_the_end_of_a_token() {
+    fn mapper_cannot_change_a_tokens_expiry() {
         let mut claims = Claims { exp: Some(1), ..Claims::default() };
         for name in ["exp", "iss", "typ", "jti", "scope", "cnf"] {
-            Reserved::of(ClaimPath::parse(name).words()).unwrap().put(&mut claims, Claim::Number(9));
+            Reserved::of(ClaimPath::parse(name).segments()).unwrap().put(&mut claims, Claim::Number(9));
         }
         assert_eq!(claims, Claims { exp: Some(1), ..Claims::default() });
     }

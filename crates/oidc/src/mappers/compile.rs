@@ -1,6 +1,6 @@
 //! Compiles a mapper from its configuration, which uses Keycloak's keys.
 
-use keyraft_core::mappers::{
+use keyraft_core::admin::mappers::{
     bounds::{self, MAX_DEPTH},
     pairwise,
 };
@@ -10,7 +10,7 @@ use crate::notes;
 
 use super::organizations::Details;
 use super::user::{AddressNames, Property};
-use super::{ClaimPath, JsonType, Mapper, Places, Source};
+use super::{ClaimPath, JsonType, Mapper, Source, Targets};
 
 /// Extends the organization claim.
 const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
@@ -44,14 +44,14 @@ impl Mapper {
                 | Source::RealmRoles { .. }
                 | Source::ClientRoles { .. }
         );
-        if needs_claim && !(1..=MAX_DEPTH).contains(&claim.words().len()) {
+        if needs_claim && !(1..=MAX_DEPTH).contains(&claim.segments().len()) {
             return None;
         }
         Some(Self {
             claim,
             json_type: JsonType::parse(mapper.config("jsonType.label")),
             multivalued: mapper.is_config("multivalued"),
-            places: places(mapper, &source),
+            targets: targets(mapper, &source),
             priority: priority(&source),
             source,
         })
@@ -63,10 +63,10 @@ impl Mapper {
         compiled.sort_by_key(|mapper| mapper.priority);
         // Groups are written into the organization claim, or not at all.
         let organizations = compiled.iter().find(|mapper| matches!(mapper.source, Source::Organizations(_)));
-        let place = organizations.map(|mapper| mapper.claim.clone());
-        compiled.retain_mut(|mapper| match (&mapper.source, &place) {
-            (Source::OrganizationGroups { .. }, Some(place)) => {
-                mapper.claim = place.clone();
+        let claim = organizations.map(|mapper| mapper.claim.clone());
+        compiled.retain_mut(|mapper| match (&mapper.source, &claim) {
+            (Source::OrganizationGroups { .. }, Some(claim)) => {
+                mapper.claim = claim.clone();
                 true
             }
             (Source::OrganizationGroups { .. }, None) => false,
@@ -155,13 +155,13 @@ const fn priority(source: &Source) -> u8 {
 
 /// Returns the configured targets that the mapper type supports. Userinfo defaults to the ID token's option, and
 /// introspection to the access token's.
-fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
+fn targets(mapper: &ProtocolMapper, source: &Source) -> Targets {
     let is = |name| mapper.is_config(name);
     let or = |name, otherwise| if mapper.config(name).is_some() { is(name) } else { otherwise };
     // These two had no options in earlier Keycloak releases, so their exports omit them.
     let is_usual = matches!(source, Source::AllowedOrigins | Source::AudienceResolve);
     let (access, id) = (or("access.token.claim", is_usual), is("id.token.claim"));
-    let all = Places {
+    let all = Targets {
         access,
         lightweight: is("lightweight.claim"),
         id,
@@ -171,13 +171,13 @@ fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
     };
     match source {
         Source::Sub | Source::AllowedOrigins | Source::AudienceResolve => {
-            Places { id: false, userinfo: false, ..all }
+            Targets { id: false, userinfo: false, ..all }
         }
-        Source::Acr | Source::Audience(_) => Places { userinfo: false, ..all },
-        Source::Amr => Places { userinfo: false, introspection: false, ..all },
-        Source::SessionState => Places { introspection: is("introspection.token.claim"), ..all },
+        Source::Acr | Source::Audience(_) => Targets { userinfo: false, ..all },
+        Source::Amr => Targets { userinfo: false, introspection: false, ..all },
+        Source::SessionState => Targets { introspection: is("introspection.token.claim"), ..all },
         // It has no options: a single token with the real subject would defeat pairwise subjects.
-        Source::PairwiseSub { .. } => Places {
+        Source::PairwiseSub { .. } => Targets {
             access: true,
             lightweight: true,
             id: true,
@@ -186,8 +186,8 @@ fn places(mapper: &ProtocolMapper, source: &Source) -> Places {
             response: false,
         },
         // It has no options: its only purpose is to appear in the access token.
-        Source::Nonce => Places { access: true, ..Places::default() },
-        Source::HardcodedRole { .. } | Source::RoleName { .. } => Places::default(),
+        Source::Nonce => Targets { access: true, ..Targets::default() },
+        Source::HardcodedRole { .. } | Source::RoleName { .. } => Targets::default(),
         _ => all,
     }
 }
@@ -199,7 +199,7 @@ mod tests {
     use crate::mappers::claim_path::CLIENT_ID;
 
     #[test]
-    fn texts_that_multiply_in_a_token_are_bounded() {
+    fn mapper_values_that_repeat_in_a_token_are_bounded() {
         for (kind, name) in [
             ("oidc-usermodel-client-role-mapper", "usermodel.clientRoleMapping.rolePrefix"),
             ("oidc-usermodel-client-role-mapper", "claim.name"),

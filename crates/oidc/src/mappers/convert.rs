@@ -1,6 +1,6 @@
 //! The JSON type that a mapper gives its value (`jsonType.label`).
 
-use keyraft_core::mappers::bounds::MAX_JSON;
+use keyraft_core::admin::mappers::bounds::MAX_JSON;
 use keyraft_wire::oidc::claims::{Claim, Text};
 use serde_json::Value;
 
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_read_as_its_type_is_left_out() {
+    fn value_that_does_not_parse_as_its_type_is_omitted() {
         assert_eq!(JsonType::Long.convert("-3"), Some(Claim::Number(-3)));
         assert_eq!(JsonType::Long.convert("abc"), None);
         assert_eq!(JsonType::Int.convert("99999999999"), None);

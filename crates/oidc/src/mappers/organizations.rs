@@ -1,6 +1,6 @@
 //! The claims for a user's organizations and organization groups.
 
-use keyraft_core::{RealmView, UserRecord, organizations};
+use keyraft_core::{RealmView, UserRecord, admin::organizations};
 use keyraft_model::{Group, Organization, ProtocolMapper, Role};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
@@ -44,12 +44,12 @@ fn matching_domain<'a>(organization: &'a Organization, email: &str) -> Option<&'
 
 /// Organizations by their aliases, each with the configured details. `email` is the user's email address.
 pub(super) fn described<'a>(
-    his: &[&'a Organization],
+    memberships: &[&'a Organization],
     details: Details,
     email: Option<&str>,
 ) -> Option<Claim<'a>> {
     let mut all = Object::default();
-    for one in his {
+    for one in memberships {
         let mut members = Object::default();
         for (name, values) in one.attributes.iter().filter(|_| details.attributes) {
             let values = values.iter().map(|value| Claim::Text(value.as_str().into()));
@@ -63,7 +63,7 @@ pub(super) fn described<'a>(
         }
         all.put(one.alias.as_str(), Claim::Object(members));
     }
-    (!his.is_empty()).then_some(Claim::Object(all))
+    (!memberships.is_empty()).then_some(Claim::Object(all))
 }
 
 /// Returns the roles from the user's groups in each organization, if a mapper includes them. Only direct group
@@ -78,8 +78,8 @@ pub(crate) fn roles<'a>(
         return Vec::new();
     }
     let roles = |one| groups(realm, user, one).into_iter().flat_map(|group| &group.roles);
-    let his = realm.organizations.of_user(&user.user).into_iter();
-    his.map(|one| (one, realm.roles.effective(roles(one)))).collect()
+    let memberships = realm.organizations.of_user(&user.user).into_iter();
+    memberships.map(|one| (one, realm.roles.effective(roles(one)))).collect()
 }
 
 /// Returns the organization's groups that the user is a direct member of.
@@ -97,15 +97,15 @@ impl Mapper {
         context: &TokenContext<'a>,
         with_roles: bool,
     ) {
-        let claim = self.claim.words();
-        let his = context.scopes.organizations(context.realm, context.user);
-        if super::Reserved::of(self.claim.words()).is_some() {
+        let claim = self.claim.segments();
+        let memberships = context.scopes.organizations(context.realm, context.user);
+        if super::Reserved::of(self.claim.segments()).is_some() {
             return;
         }
-        if his.is_empty() {
+        if memberships.is_empty() {
             claims.other.put_at(claim.to_vec(), Claim::Object(Object::default()));
         }
-        for one in his {
+        for one in memberships {
             let place = [claim, std::slice::from_ref(&one.alias)].concat();
             let mut members = match claims.other.get_at(&place) {
                 Some(Claim::Object(known)) => known.clone(),

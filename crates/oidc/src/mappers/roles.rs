@@ -25,13 +25,13 @@ impl<'a> Access<'a> {
     ) -> Self {
         let mut access = Self::default();
         // An administrator in `master` has roles of one client per realm: too many to search the list for each role.
-        let mut places = BTreeMap::new();
+        let mut indexes = BTreeMap::new();
         for role in granted {
             match &role.client {
                 None => access.add(None, role.name.as_str().into()),
                 Some(owner) => {
                     if let Some(owner) = client_id(owner) {
-                        let place = *places.entry(owner).or_insert(access.clients.len());
+                        let place = *indexes.entry(owner).or_insert(access.clients.len());
                         if place == access.clients.len() {
                             access.clients.push((owner.to_owned(), Vec::new()));
                         }
@@ -125,7 +125,7 @@ impl Mapper {
         if self.multivalued && is_access(target) && self.put_access(claims, None, &access.realm, prefix) {
             return;
         }
-        self.put_roles(claims, self.claim.words().to_vec(), &access.realm, prefix);
+        self.put_roles(claims, self.claim.segments().to_vec(), &access.realm, prefix);
     }
 
     pub(super) fn put_client_roles<'a>(

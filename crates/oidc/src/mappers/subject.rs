@@ -1,6 +1,6 @@
 //! Subject identifiers (OpenID Connect Core 1.0 section 8).
 
-use keyraft_core::{ClientView, RealmView, mappers::pairwise};
+use keyraft_core::{ClientView, RealmView, admin::mappers::pairwise};
 use keyraft_model::{Client, UserId};
 use keyraft_wire::oauth::redirect_uri;
 

@@ -1,5 +1,5 @@
 use keyraft_cluster::session::Notes;
-use keyraft_core::authz;
+use keyraft_core::realm::authz;
 use keyraft_model::{ProtocolMapper, UnixMs};
 use serde_json::{Value, json};
 
@@ -72,7 +72,7 @@ const PERSON: &str = concat!(
 );
 
 #[test]
-fn an_access_token_of_the_default_scopes_is_keycloaks_to_the_letter() {
+fn access_token_with_default_scopes_matches_keycloak_exactly() {
     let expected = concat!(
         r#"{"exp":43500,"iat":43200,"auth_time":43000,"jti":"onrtac:ID","iss":"http://id/realms/tok","#,
         r#""aud":["rolesapp","account"],"sub":"alice-id","typ":"Bearer","azp":"app","sid":"SID","acr":"1","#,
@@ -86,7 +86,7 @@ fn an_access_token_of_the_default_scopes_is_keycloaks_to_the_letter() {
 }
 
 #[test]
-fn an_id_token_is_for_the_client_and_carries_the_nonce() {
+fn id_token_has_the_client_as_audience_and_the_nonce() {
     let expected = concat!(
         r#"{"exp":43500,"iat":43200,"auth_time":43000,"jti":"I","iss":"http://id/realms/tok","aud":"app","#,
         r#""sub":"alice-id","typ":"ID","azp":"app","nonce":"nn","sid":"SID","at_hash":"AH","acr":"1","#
@@ -96,7 +96,7 @@ fn an_id_token_is_for_the_client_and_carries_the_nonce() {
 }
 
 #[test]
-fn a_refresh_token_is_for_us_and_remembers_the_audience() {
+fn refresh_token_has_the_issuer_as_audience_and_keeps_aud_x() {
     let expected = concat!(
         r#"{"exp":45000,"iat":43200,"jti":"R","iss":"http://id/realms/tok","aud":"http://id/realms/tok","#,
         r#""sub":"alice-id","typ":"Refresh","azp":"app","sid":"SID","#,
@@ -108,7 +108,7 @@ fn a_refresh_token_is_for_us_and_remembers_the_audience() {
 }
 
 #[test]
-fn a_lightweight_token_says_next_to_nothing() {
+fn lightweight_access_token_has_minimal_claims() {
     let lightweight = |client: &mut keyraft_model::Client| {
         client.attributes.insert("client.use.lightweight.access.token.enabled".into(), "true".into());
     };
@@ -141,7 +141,7 @@ fn a_client_without_full_scope_sees_only_the_roles_of_its_scopes() {
 }
 
 #[test]
-fn mappers_write_what_they_are_told_and_nothing_reserved() {
+fn mappers_write_configured_claims_but_no_reserved_ones() {
     let hard = |name: &str, value: &str, kind: &str| {
         mapper(
             "oidc-hardcoded-claim-mapper",
@@ -238,7 +238,7 @@ fn roles_are_renamed_then_added_then_counted_then_written() {
 }
 
 #[test]
-fn roles_of_clients_join_those_of_the_realm_where_a_mapper_says_so() {
+fn client_roles_merge_into_realm_roles_if_a_mapper_writes_there() {
     let client_roles = |config: Value| mapper("oidc-usermodel-client-role-mapper", config);
     let tokens = tokens(
         vec![
@@ -270,7 +270,7 @@ fn roles_of_clients_join_those_of_the_realm_where_a_mapper_says_so() {
 }
 
 #[test]
-fn userinfo_has_no_place_for_the_protocols_own_claims() {
+fn userinfo_omits_reserved_protocol_claims() {
     let userinfo = value(&tokens(vec![], |_| ()).userinfo);
 
     assert_eq!(userinfo["sub"], "alice-id");
@@ -292,9 +292,9 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
     };
     let all = [("acme", true), ("beta", true), ("gone", false)].map(named).to_vec();
     let mut realm = std::sync::Arc::into_inner(realm()).unwrap();
-    realm.organizations = keyraft_core::organization_index::Organizations::new(all);
-    let settings = std::sync::Arc::get_mut(&mut realm.realm).unwrap();
-    settings.rest.insert("organizationsEnabled".into(), json!(true));
+    realm.organizations = keyraft_core::realm::organization_index::Organizations::new(all);
+    let settings = std::sync::Arc::get_mut(&mut realm.settings).unwrap();
+    settings.extra.insert("organizationsEnabled".into(), json!(true));
     let mut own = json!({ "claim.name": "organization", "multivalued": "true", "jsonType.label": "String" });
     own.as_object_mut().unwrap().extend(config.as_object().unwrap().clone());
     let scope =
@@ -337,7 +337,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
 }
 
 #[test]
-fn a_token_names_the_organizations_that_were_asked_for() {
+fn organization_claim_lists_the_requested_organizations() {
     let ask = |of: &[&str], requested: &str| organizations(of, &json!({}), requested).unwrap();
     let both = ["acme", "beta", "gone"];
 
@@ -352,7 +352,7 @@ fn a_token_names_the_organizations_that_were_asked_for() {
 }
 
 #[test]
-fn nobody_asks_for_organizations_that_are_not_there_or_in_two_ways() {
+fn unknown_or_mixed_organization_scopes_are_rejected() {
     for requested in [
         "organization:nope",
         "organization:gone",
@@ -366,7 +366,7 @@ fn nobody_asks_for_organizations_that_are_not_there_or_in_two_ways() {
 }
 
 #[test]
-fn organizations_are_objects_where_more_is_wanted_of_them() {
+fn organization_claim_uses_objects_if_details_are_configured() {
     let ask = |config: Value| organizations(&["acme"], &config, "organization:*").unwrap().1.unwrap();
 
     assert_eq!(ask(json!({ "jsonType.label": "JSON" })), json!({ "acme": {} }));
@@ -376,7 +376,7 @@ fn organizations_are_objects_where_more_is_wanted_of_them() {
 }
 
 #[test]
-fn a_claim_that_is_nested_without_end_is_left_out() {
+fn excessively_nested_claim_is_omitted() {
     let config = json!({ "claim.name": "a.".repeat(100_000), "claim.value": "x" });
 
     let tokens = tokens(vec![mapper("oidc-hardcoded-claim-mapper", config)], |_| {});

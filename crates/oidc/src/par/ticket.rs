@@ -43,7 +43,7 @@ impl Ticket {
         if self.is_expired(now) {
             return Ok(false);
         }
-        let realm = &browser.realm.realm;
+        let realm = &browser.realm.settings;
         // Prevents replay: the marker outlives the stored request and every ticket for it.
         let lifespan = DurationMs::from_secs(LOGIN_TIME_SECS.saturating_add(super::lifespan_secs(realm)));
         core.sessions.take_issued(self.key(realm, &browser.client.client.id), self.opened, lifespan).await

@@ -10,29 +10,29 @@ use keyraft_wire::oauth::token_request::GrantType;
 
 use super::TokenError;
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::client_auth;
 use crate::code::Code;
+use crate::events::{self, client_auth_method};
 use crate::grants::GrantError;
+use crate::realm_request::RealmRequest;
 use crate::tokens::issue::{Issued, TokenSet};
-use crate::told::{self, client_auth_method};
 
 /// Emits the events of one token request.
 #[derive(Clone, Copy)]
-pub(super) struct Told<'a> {
+pub(super) struct GrantEvents<'a> {
     pub(super) oidc: &'a Oidc,
-    pub(super) asked: &'a Asked,
+    pub(super) req: &'a RealmRequest,
     pub(super) grant: GrantType,
     pub(super) params: &'a Params,
     /// The user, once known.
     pub(super) about: &'a OnceLock<UserId>,
 }
 
-impl Told<'_> {
+impl GrantEvents<'_> {
     /// Emits the event for issued tokens.
     pub(super) fn issued(&self, client: &ClientView, tokens: &TokenSet) {
         let event = || self.of_tokens(client, tokens);
-        self.oidc.core.events.passed(&self.asked.realm.realm, self.kind(), event);
+        self.oidc.core.events.passed(&self.req.realm.settings, self.kind(), event);
     }
 
     fn of_tokens(&self, client: &ClientView, tokens: &TokenSet) -> Event {
@@ -71,7 +71,7 @@ impl Told<'_> {
     }
 
     /// Emits the error event.
-    pub(super) fn refused(&self, client: Option<&ClientView>, error: &TokenError) {
+    pub(super) fn emit_error(&self, client: Option<&ClientView>, error: &TokenError) {
         // Keycloak emits no event for a bearer-only client.
         if matches!(error, TokenError::BearerOnly) {
             return;
@@ -108,7 +108,7 @@ impl Told<'_> {
         if let TokenError::Policy(_, violation) = error {
             details.extend(violation.details());
         }
-        let error = Some(word(error, self.about.get().is_some()));
+        let error = Some(event_error(error, self.about.get().is_some()));
         let event = self.event(self.kind().error(), client);
         let event = Event { session_id, error, details, ..event };
         self.oidc.core.events.emit(&event);
@@ -128,7 +128,7 @@ impl Told<'_> {
     /// Returns the details of every event: the grant type and the client authentication method.
     fn details(&self, client: Option<&ClientView>) -> Attributes {
         let grant = self.params.standard("grant_type").map(|grant| ("grant_type", grant));
-        told::details(grant.into_iter().chain(client.map(|client| client_auth_method(&client.client))))
+        events::details(grant.into_iter().chain(client.map(|client| client_auth_method(&client.client))))
     }
 
     /// Returns the details of the presented refresh token, which must have been verified.
@@ -137,20 +137,22 @@ impl Told<'_> {
         let Ok(token) = jose::decode_unverified(presented) else { return Attributes::default() };
         let names =
             [("refresh_token_id", "jti"), ("refresh_token_sub", "sub"), ("refresh_token_type", "typ")];
-        told::details(
+        events::details(
             names.iter().filter_map(|(name, claim)| Some((*name, token.claims.get(*claim)?.as_str()?))),
         )
     }
 
     /// Returns the details of an exchange: the subject token's client, once verified, and the requested parameters.
     fn of_exchange(&self, is_good: bool) -> Attributes {
-        let mut details = told::details([("auth_method", "token_exchange")]);
+        let mut details = events::details([("auth_method", "token_exchange")]);
         let presented = self.params.get("subject_token").filter(|_| is_good);
         if let Some(token) = presented.and_then(|token| jose::decode_unverified(token).ok()) {
             let client = token.claims.get("azp").and_then(serde_json::Value::as_str).unwrap_or_default();
             let kind = self.params.get("requested_token_type").unwrap_or(Issued::AccessToken.as_str());
-            details
-                .extend(told::details([("subject_token_client_id", client), ("requested_token_type", kind)]));
+            details.extend(events::details([
+                ("subject_token_client_id", client),
+                ("requested_token_type", kind),
+            ]));
         }
         details
     }
@@ -166,8 +168,8 @@ impl Told<'_> {
     }
 
     fn event(&self, kind: EventType, client: Option<&ClientView>) -> Event {
-        let mut event = told::event(self.asked, kind, client.map(|client| client.client.client_id.as_str()));
-        event.client_id = event.client_id.or_else(|| client_auth::named(self.asked, self.params));
+        let mut event = events::event(self.req, kind, client.map(|client| client.client.client_id.as_str()));
+        event.client_id = event.client_id.or_else(|| client_auth::claimed_client_id(self.req, self.params));
         event.user_id = self.about.get().map(ToString::to_string);
         event
     }
@@ -195,20 +197,20 @@ fn has_reason(error: &TokenError) -> bool {
 }
 
 /// Returns the event's `error`, which may distinguish cases that the response must not.
-fn word(error: &TokenError, knows_user: bool) -> String {
+fn event_error(error: &TokenError, knows_user: bool) -> String {
     let grant = match error {
         TokenError::Grant(grant) => grant,
-        TokenError::Client(error) => return error.word(),
+        TokenError::Client(error) => return error.event_error(),
         TokenError::Unprotected(_) => return "not_allowed".to_owned(),
         TokenError::Policy(_, violation) => return violation.error.to_owned(),
         TokenError::BearerOnly => return "invalid_client".to_owned(),
         TokenError::Proof(_) => return "invalid_dpop_proof".to_owned(),
-        TokenError::Plain
+        TokenError::HttpsRequired
         | TokenError::RealmDisabled
-        | TokenError::Unreadable(_)
+        | TokenError::ParseError(_)
         | TokenError::Failure(_) => return error.to_string(),
     };
-    let word = match grant {
+    let error_name = match grant {
         GrantError::CodeMissing
         | GrantError::CodeNotValid
         | GrantError::CodeOfOtherClient
@@ -252,12 +254,12 @@ fn word(error: &TokenError, knows_user: bool) -> String {
         GrantError::ConsentRequired => "consent_denied",
         GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
         GrantError::Scope(_) => "invalid_request",
-        GrantError::Exchange(error) => error.word(),
+        GrantError::Exchange(error) => error.event_error(),
         GrantError::RefreshWithoutProof
         | GrantError::RefreshByOtherKey
         | GrantError::CodeWithoutProof
         | GrantError::CodeOfOtherKey => "invalid_dpop_proof",
         GrantError::Failure(error) => return error.to_string(),
     };
-    word.to_owned()
+    error_name.to_owned()
 }

@@ -1,6 +1,6 @@
 //! The client policy events of each grant.
 
-use keyraft_core::client_policies::{Event, Violation};
+use keyraft_core::realm::client_policies::{Event, Violation};
 use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::ErrorCode;
 use keyraft_wire::oauth::token_request::GrantType;

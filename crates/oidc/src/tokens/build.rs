@@ -89,34 +89,34 @@ impl<'a> TokenBuilder<'a> {
         mappers::apply(self.context.mappers, &self.context, target, &mut claims);
         // These claims determine the token's permissions, so mappers must not set them.
         claims.azp = Some(self.context.client.client.client_id.as_str().into());
-        if claims.sid.is_none() && kind.grant == GrantType::TokenExchange.letters() {
+        if claims.sid.is_none() && kind.grant == GrantType::TokenExchange.short_code() {
             claims.sub = Some(self.context.user.user.id.as_str().into());
         }
         claims
     }
 
     /// Returns the fields that mappers add to the token response.
-    pub fn beside_tokens(&self) -> Object<'a> {
-        mappers::beside_tokens(self.context.mappers, &self.context)
+    pub fn response_fields(&self) -> Object<'a> {
+        mappers::response_fields(self.context.mappers, &self.context)
     }
 
     /// Builds an ID token that is bound to the accompanying values.
-    pub fn id_token(&self, id: String, beside: Hashes, end: UnixMs) -> Claims<'a> {
-        let mut claims = self.detached_signature(id, beside, end);
+    pub fn id_token(&self, id: String, hashes: Hashes, end: UnixMs) -> Claims<'a> {
+        let mut claims = self.detached_signature(id, hashes, end);
         mappers::apply(self.context.mappers, &self.context, Target::IdToken, &mut claims);
         claims
     }
 
     /// Builds an ID token as a detached signature, with no user claims except `sub` (Financial-grade API part 2 section
     /// 5.1).
-    pub fn detached_signature(&self, id: String, beside: Hashes, end: UnixMs) -> Claims<'a> {
+    pub fn detached_signature(&self, id: String, hashes: Hashes, end: UnixMs) -> Claims<'a> {
         let mut claims = self.base("ID", id.into(), end);
         claims.aud = vec![self.context.client.client.client_id.as_str().into()];
         claims.sub = Some(self.context.user.user.id.as_str().into());
         claims.nonce = self.context.nonce.map(Into::into);
-        claims.at_hash = beside.access_token.map(Into::into);
-        claims.c_hash = beside.code.map(Into::into);
-        claims.s_hash = beside.state.map(Into::into);
+        claims.at_hash = hashes.access_token.map(Into::into);
+        claims.c_hash = hashes.code.map(Into::into);
+        claims.s_hash = hashes.state.map(Into::into);
         claims
     }
 

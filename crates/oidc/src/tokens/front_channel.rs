@@ -6,20 +6,21 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{ClientView, Error, RealmView, UserRecord, limits};
+use keyraft_core::{ClientView, Error, RealmView, UserRecord, realm::limits};
 use keyraft_crypto::{jose, random};
 use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::ResponseType;
 
 use super::issue::signing_realm;
 use super::{
-    AccessTokenType, GrantedScopes, Hashes, Moment, Sources, Subject, TokenBuilder, Use, bearer_type, sign,
+    AccessTokenType, GrantedScopes, Hashes, RequestValues, Sources, Subject, TokenBuilder, Use, bearer_type,
+    sign,
 };
 use crate::notes;
 
 /// A request for front-channel tokens.
 #[derive(Clone, Copy, Debug)]
-pub struct Wanted<'a> {
+pub struct FrontChannelRequest<'a> {
     /// The realm.
     pub realm: &'a Arc<RealmView>,
     /// The realm's issuer.
@@ -48,7 +49,7 @@ pub struct Wanted<'a> {
 
 /// The issued front-channel tokens.
 #[derive(Debug)]
-pub struct FrontTokens {
+pub struct FrontChannelTokens {
     /// The ID token.
     pub id_token: Option<String>,
     /// The access token.
@@ -68,23 +69,26 @@ pub struct FrontTokens {
 /// # Errors
 ///
 /// [`Error::Unavailable`], or [`Error::Internal`] if the realm has no key for the client's algorithm.
-pub async fn issue(sources: Sources<'_>, wanted: Wanted<'_>) -> Result<FrontTokens, Error> {
-    let Wanted { client, user, session, kind, now, .. } = wanted;
-    let realm = &signing_realm(sources.core, wanted.realm, client).await?;
-    let scopes = GrantedScopes::of(realm, client, Some(wanted.scope)).permitted(realm, user);
+pub async fn issue(
+    sources: Sources<'_>,
+    request: FrontChannelRequest<'_>,
+) -> Result<FrontChannelTokens, Error> {
+    let FrontChannelRequest { client, user, session, kind, now, .. } = request;
+    let realm = &signing_realm(sources.core, request.realm, client).await?;
+    let scopes = GrantedScopes::of(realm, client, Some(request.scope)).permitted(realm, user);
     let subject = Subject::gather(sources, realm, client, user, scopes).await?;
     let held = session.clients.get(&client.client.id);
-    let builder = TokenBuilder::new(subject.context(Moment {
-        issuer: wanted.issuer,
-        base_url: wanted.base_url,
+    let builder = TokenBuilder::new(subject.context(RequestValues {
+        issuer: request.issuer,
+        base_url: request.base_url,
         sid: Some(&session.sid),
         session_notes: &session.notes,
         acr: held.and_then(|held| held.notes.get(notes::ACR)).map(String::as_str),
-        nonce: wanted.nonce,
+        nonce: request.nonce,
         now,
     }));
     let life = if kind.code { limits::access_token_end } else { limits::implicit_token_end };
-    let end = life(&realm.realm, &client.client, held.map(|held| (session, held)), now);
+    let end = life(&realm.settings, &client.client, held.map(|held| (session, held)), now);
     let scope = subject.scopes().visible();
     // Always online, whatever the scope: no offline session starts without a refresh token.
     let named = AccessTokenType { session: "on", grant: "na" };
@@ -97,8 +101,8 @@ pub async fn issue(sources: Sources<'_>, wanted: Wanted<'_>) -> Result<FrontToke
         let half = |text: &str| jose::half_hash(algorithm, text);
         let hashes = Hashes {
             access_token: access_token.as_deref().map(half),
-            code: wanted.code.map(half),
-            state: wanted.state.filter(|state| !state.is_empty()).map(half),
+            code: request.code.map(half),
+            state: request.state.filter(|state| !state.is_empty()).map(half),
         };
         let claims = if client.client.is_attribute(client_attribute::ID_TOKEN_AS_DETACHED_SIGNATURE) {
             builder.detached_signature(random::uuid(), hashes, end)
@@ -110,5 +114,5 @@ pub async fn issue(sources: Sources<'_>, wanted: Wanted<'_>) -> Result<FrontToke
         None
     };
     let (token_type, expires_in) = (bearer_type(client), end.secs() - now.secs());
-    Ok(FrontTokens { id_token, access_token, token_type, expires_in, scope, id })
+    Ok(FrontChannelTokens { id_token, access_token, token_type, expires_in, scope, id })
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, Notes, UserSession};
-use keyraft_core::client_policies::Effects;
-use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, limits};
+use keyraft_core::realm::client_policies::Effects;
+use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::limits};
 use keyraft_crypto::{jose, random};
 use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::token_request::GrantType;
@@ -14,12 +14,12 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{
-    AccessTokenType, GrantedScopes, Hashes, Moment, RefreshClaims, Subject, TokenBuilder, Use, bearer_type,
-    sign,
+    AccessTokenType, GrantedScopes, Hashes, RefreshClaims, RequestValues, Subject, TokenBuilder, Use,
+    bearer_type, sign,
 };
 use crate::Oidc;
-use crate::asked::Asked;
 use crate::notes;
+use crate::realm_request::RealmRequest;
 
 /// The result of redeeming a grant.
 #[derive(Debug)]
@@ -130,7 +130,7 @@ pub struct TokenSet {
     #[serde(flatten)]
     beside: serde_json::Map<String, Value>,
     #[serde(skip)]
-    pub(crate) made: Made,
+    pub(crate) made: IssuedDetails,
 }
 
 impl TokenSet {
@@ -158,7 +158,7 @@ impl TokenSet {
 
 /// The details of the issued tokens, for the event.
 #[derive(Debug)]
-pub(crate) struct Made {
+pub(crate) struct IssuedDetails {
     /// `jti` of the access token.
     pub(crate) access: String,
     /// `jti` of the refresh token.
@@ -176,12 +176,12 @@ pub(crate) struct Made {
 /// See [`IssueError`]; [`Error::Internal`] if the realm has no key for the client's algorithm.
 pub async fn issue(
     oidc: &Oidc,
-    asked: &Asked,
+    req: &RealmRequest,
     client: &Arc<ClientView>,
     authorization: Authorization,
     effects: &Effects,
 ) -> Result<TokenSet, IssueError> {
-    let realm = &signing_realm(&oidc.core, &asked.realm, client).await?;
+    let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
     let user = &authorization.user;
     let granted = GrantedScopes::of(realm, client, Some(&authorization.scope)).permitted(realm, user);
     let granted = match &effects.allowed_scopes {
@@ -199,9 +199,9 @@ pub async fn issue(
     let subject = Subject::gather(oidc.sources(), realm, client, user, scopes).await?;
     let session = authorization.session.as_ref();
     let held = session.and_then(|session| session.clients.get(&client.client.id));
-    let moment = Moment {
-        issuer: &asked.issuer,
-        base_url: asked.base_url(),
+    let moment = RequestValues {
+        issuer: &req.issuer,
+        base_url: req.base_url(),
         sid: session.map(|session| session.sid.as_str()),
         session_notes: session.map_or(&authorization.notes, |session| &session.notes),
         acr: held
@@ -212,11 +212,11 @@ pub async fn issue(
         now: authorization.now,
     };
     let visible = subject.scopes().visible();
-    let ends = Ends::new(realm, client, session, authorization.now);
+    let expiries = Expiries::new(realm, client, session, authorization.now);
     let access_key = authorization.key.as_deref().filter(|_| !effects.bind_refresh_token_only);
     let mut builder = TokenBuilder::new(subject.context(moment)).bound_to(access_key);
     builder.is_lightweight |= effects.lightweight_access_token;
-    let tokens = Maker {
+    let tokens = TokenFactory {
         realm,
         client,
         authorization: &authorization,
@@ -224,16 +224,16 @@ pub async fn issue(
         omits_refresh_token: effects.omit_refresh_token,
         builder,
     };
-    let beside = match serde_json::to_value(tokens.builder.beside_tokens()) {
+    let beside = match serde_json::to_value(tokens.builder.response_fields()) {
         Ok(Value::Object(beside)) => beside,
         _ => serde_json::Map::new(),
     };
-    let Tokens { access_token, id_token, refresh_token, made } = tokens.make(&visible, &all, &ends)?;
+    let Tokens { access_token, id_token, refresh_token, made } = tokens.make(&visible, &all, &expiries)?;
     let now = authorization.now;
     Ok(TokenSet {
         access_token,
-        expires_in: ends.access.secs() - now.secs(),
-        refresh_expires_in: match (&refresh_token, ends.refresh) {
+        expires_in: expiries.access.secs() - now.secs(),
+        refresh_expires_in: match (&refresh_token, expiries.refresh) {
             (Some(_), Some(end)) => end.secs() - now.secs(),
             _ => 0,
         },
@@ -275,18 +275,18 @@ pub fn uses_refresh_tokens(client: &ClientView) -> bool {
 
 /// Returns the latest not-before time of the realm, the client and the user.
 pub fn not_before(realm: &RealmView, client: &ClientView, user: &UserRecord) -> i64 {
-    realm.realm.not_before.max(client.client.not_before).max(user.user.not_before)
+    realm.not_before.max(client.client.not_before).max(user.user.not_before)
 }
 
 /// The expiry times of a response's tokens.
-struct Ends {
+struct Expiries {
     access: UnixMs,
     refresh: Option<UnixMs>,
 }
 
-impl Ends {
+impl Expiries {
     fn new(realm: &RealmView, client: &ClientView, session: Option<&UserSession>, now: UnixMs) -> Self {
-        let (realm, client) = (&realm.realm, &client.client);
+        let (realm, client) = (&realm.settings, &client.client);
         let held = session.and_then(|session| Some((session, session.clients.get(&client.id)?)));
         Self {
             access: limits::access_token_end(realm, client, held, now),
@@ -300,10 +300,10 @@ struct Tokens {
     access_token: String,
     id_token: Option<String>,
     refresh_token: Option<String>,
-    made: Made,
+    made: IssuedDetails,
 }
 
-struct Maker<'a> {
+struct TokenFactory<'a> {
     realm: &'a RealmView,
     client: &'a ClientView,
     authorization: &'a Authorization,
@@ -312,9 +312,9 @@ struct Maker<'a> {
     builder: TokenBuilder<'a>,
 }
 
-impl<'a> Maker<'a> {
+impl<'a> TokenFactory<'a> {
     /// Builds the access token and, if they apply, the ID token and refresh token.
-    fn make(&self, visible: &'a str, all: &'a str, ends: &Ends) -> Result<Tokens, IssueError> {
+    fn make(&self, visible: &'a str, all: &'a str, expiries: &Expiries) -> Result<Tokens, IssueError> {
         let session = self.authorization.session.as_ref();
         let kind = AccessTokenType {
             session: match session.map(|session| (session.kind, self.is_guest())) {
@@ -324,23 +324,23 @@ impl<'a> Maker<'a> {
                 Some((Kind::Offline, true)) => "ft",
                 None => "tr",
             },
-            grant: self.authorization.grant.letters(),
+            grant: self.authorization.grant.short_code(),
         };
-        let mut claims = self.builder.access_token(kind, &random::uuid(), visible, ends.access);
+        let mut claims = self.builder.access_token(kind, &random::uuid(), visible, expiries.access);
         restrict(&mut claims, &self.authorization.audience)?;
         let access_token = sign(Use::AccessToken, self.realm, &self.client.client, &claims)?;
-        let mut made = Made {
+        let mut made = IssuedDetails {
             access: claims.jti.as_deref().unwrap_or_default().to_owned(),
             refresh: None,
             is_offline: session.is_some_and(|session| session.kind == Kind::Offline),
             username: self.authorization.user.user.username.clone(),
         };
         if self.issued() == Some(Issued::IdToken) {
-            let id_token = self.id_token(None, ends.access)?;
+            let id_token = self.id_token(None, expiries.access)?;
             return Ok(Tokens { access_token: id_token, id_token: None, refresh_token: None, made });
         }
         let id_token =
-            if self.is_openid { Some(self.id_token(Some(&access_token), ends.access)?) } else { None };
+            if self.is_openid { Some(self.id_token(Some(&access_token), expiries.access)?) } else { None };
         let refresh_token = match session {
             Some(session) if self.issues_refresh_tokens() && !self.omits_refresh_token => {
                 let (jti, reuse_id) = self.refresh_ids();
@@ -348,7 +348,7 @@ impl<'a> Maker<'a> {
                 let is_offline = session.kind == Kind::Offline;
                 let refresh = RefreshClaims { jti, scope: all, is_offline, reuse_id };
                 let builder = self.builder.bound_to(self.authorization.key.as_deref());
-                let mut claims = builder.refresh_token(&claims, refresh, ends.refresh);
+                let mut claims = builder.refresh_token(&claims, refresh, expiries.refresh);
                 claims.req_aud =
                     self.authorization.audience.iter().map(|client| client.as_str().into()).collect();
                 Some(sign(Use::RefreshToken, self.realm, &self.client.client, &claims)?)
@@ -380,7 +380,7 @@ impl<'a> Maker<'a> {
         if let Some(next) = &self.authorization.rotation {
             return (next.jti.clone(), Some(next.reuse_id.clone()));
         }
-        let revokes = self.realm.realm.revoke_refresh_token;
+        let revokes = self.realm.revoke_refresh_token;
         (random::uuid(), revokes.then(random::uuid))
     }
 
@@ -412,7 +412,7 @@ fn restrict(claims: &mut Claims<'_>, audience: &[String]) -> Result<(), IssueErr
     if !missing.is_empty() {
         return Err(IssueError::Audience(missing.join(", ")));
     }
-    let is_asked = |client: &str| audience.iter().any(|asked| asked == client);
+    let is_asked = |client: &str| audience.iter().any(|requested| requested == client);
     claims.aud.retain(|client| is_asked(client));
     claims.client_roles.retain(|(client, _)| is_asked(client));
     Ok(())

@@ -5,13 +5,14 @@
 
 use keyraft_core::{
     RealmView,
-    organizations::{self, are_asked_by},
+    admin::organizations::{self, is_organization_scope},
 };
 use keyraft_model::{ClientScope, Organization, User};
 
 /// Whether a scope value selects organizations with this scope's name.
-pub(super) fn is_word_of(scope: &ClientScope, word: &str) -> bool {
-    word.strip_prefix(scope.name.as_str()).is_some_and(|rest| rest.starts_with(':')) && are_asked_by(scope)
+pub(super) fn is_selector_of(scope: &ClientScope, word: &str) -> bool {
+    word.strip_prefix(scope.name.as_str()).is_some_and(|rest| rest.starts_with(':'))
+        && is_organization_scope(scope)
 }
 
 /// Returns the part after the colon: an alias, `*` or `None`.
@@ -21,14 +22,15 @@ pub(super) fn value(word: &str) -> Option<&str> {
 
 /// Whether the selected organizations exist, and `*` is not mixed with aliases.
 pub(super) fn are_known<'w>(realm: &RealmView, words: impl Iterator<Item = &'w str>) -> bool {
-    if !organizations::are_on(realm) {
+    if !organizations::are_enabled(realm) {
         return true;
     }
-    let is_asked =
-        |of: &ClientScope, word: &str| (word == of.name && are_asked_by(of)) || is_word_of(of, word);
-    let mut asked = words.filter(|word| realm.scopes.values().any(|of| is_asked(of, word)));
+    let is_asked = |of: &ClientScope, word: &str| {
+        (word == of.name && is_organization_scope(of)) || is_selector_of(of, word)
+    };
+    let mut requested = words.filter(|word| realm.scopes.values().any(|of| is_asked(of, word)));
     let mut first = None;
-    asked.all(|word| {
+    requested.all(|word| {
         let kind = match value(word) {
             None => 0,
             Some("") => 1,
@@ -43,15 +45,15 @@ pub(super) fn are_known<'w>(realm: &RealmView, words: impl Iterator<Item = &'w s
 /// Returns the user's organizations that the scope values select, sorted by name. Without a selector, returns the
 /// user's only organization.
 pub(super) fn of_user<'a>(realm: &'a RealmView, user: &User, words: &[String]) -> Vec<&'a Organization> {
-    let mut his = realm.organizations.of_user(user);
-    his.retain(|one| one.enabled);
+    let mut memberships = realm.organizations.of_user(user);
+    memberships.retain(|one| one.enabled);
     let is_asked = |one: &Organization| {
         words.iter().filter_map(|word| value(word)).any(|value| value == "*" || value == one.alias)
     };
     let asks_for_the_one = words.is_empty() || words.iter().any(|word| value(word) == Some(""));
-    let is_the_one = asks_for_the_one && his.len() == 1;
-    his.retain(|one| is_the_one || is_asked(one));
-    his
+    let is_the_one = asks_for_the_one && memberships.len() == 1;
+    memberships.retain(|one| is_the_one || is_asked(one));
+    memberships
 }
 
 #[cfg(test)]
@@ -61,12 +63,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_names_an_organization_behind_a_colon() {
+    fn organization_selector_follows_a_colon() {
         let mapper =
             |kind: &str| ProtocolMapper { protocol_mapper: kind.to_owned(), ..ProtocolMapper::default() };
         let mut scope = ClientScope { name: "team".to_owned(), ..ClientScope::default() };
-        let are_words =
-            |scope: &ClientScope| ["team", "team:", "team:*", "teams:a"].map(|word| is_word_of(scope, word));
+        let are_words = |scope: &ClientScope| {
+            ["team", "team:", "team:*", "teams:a"].map(|word| is_selector_of(scope, word))
+        };
 
         assert_eq!(are_words(&scope), [false; 4], "nothing tells of organizations");
         scope.protocol_mappers.push(mapper("oidc-organization-membership-mapper"));

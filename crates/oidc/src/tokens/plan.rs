@@ -58,7 +58,7 @@ impl Plans {
         }
         let plan = Arc::new(Plan::new(client, scopes));
         let mut realms = self.0.write().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let id = &realm.realm.id;
+        let id = &realm.id;
         if !realms.get(id).is_some_and(|known| is(&known.realm, realm)) {
             realms.retain(|other, known| other != id && known.realm.strong_count() > 0);
         }
@@ -73,7 +73,7 @@ impl Plans {
 
     fn find(&self, realm: &Arc<RealmView>, client: &Arc<ClientView>, key: &Key) -> Option<Arc<Plan>> {
         let realms = self.0.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let of_realm = realms.get(&realm.realm.id).filter(|known| is(&known.realm, realm))?;
+        let of_realm = realms.get(&realm.id).filter(|known| is(&known.realm, realm))?;
         let (known, plan) = of_realm.plans.get(key)?;
         is(known, client).then(|| Arc::clone(plan))
     }

@@ -1,8 +1,9 @@
 //! Determines the client scopes that a request is granted.
 
 use keyraft_core::{
-    ClientView, RealmView, UserRecord, authz,
-    organizations::{are_asked_by, are_on},
+    ClientView, RealmView, UserRecord,
+    admin::organizations::{are_enabled, is_organization_scope},
+    realm::authz,
 };
 use keyraft_model::{ClientScope, Organization, ScopeId};
 use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
@@ -60,14 +61,14 @@ impl<'a> GrantedScopes<'a> {
         let mut scopes: Vec<&ClientScope> =
             Vec::with_capacity(client.default_client_scopes.len() + words.len());
         for scope in realm.scopes_of(&client.default_client_scopes).chain(optional) {
-            let is_off = realm.organization_scopes.contains(&scope.id) && !are_on(realm);
+            let is_off = realm.organization_scopes.contains(&scope.id) && !are_enabled(realm);
             // All scopes come from one realm view, so comparing pointers is enough.
             let is_known = scopes.iter().any(|known| std::ptr::eq(*known, scope));
             if is_openid_connect(scope) && !is_off && !is_known {
                 scopes.push(scope);
             }
         }
-        let organizations = certain(&scopes, requested);
+        let organizations = selectors(&scopes, requested);
         Self { openid: words.contains(&OPENID), scopes, organizations }
     }
 
@@ -79,8 +80,8 @@ impl<'a> GrantedScopes<'a> {
         let is_member = |word: &&String| {
             !organizations::of_user(realm, &user.user, std::slice::from_ref(*word)).is_empty()
         };
-        let his = self.organizations.iter().filter(is_member).cloned().collect();
-        self.at(his)
+        let memberships = self.organizations.iter().filter(is_member).cloned().collect();
+        self.with_selectors(memberships)
     }
 
     /// Whether the user is still a member of every requested organization.
@@ -90,7 +91,7 @@ impl<'a> GrantedScopes<'a> {
 
     /// Returns the organizations that tokens with these scopes include, sorted by name.
     pub fn organizations<'r>(&self, realm: &'r RealmView, user: &UserRecord) -> Vec<&'r Organization> {
-        let is_asked = self.scopes.iter().any(|scope| are_asked_by(scope));
+        let is_asked = self.scopes.iter().any(|scope| is_organization_scope(scope));
         if is_asked { organizations::of_user(realm, &user.user, &self.organizations) } else { Vec::new() }
     }
 
@@ -105,9 +106,9 @@ impl<'a> GrantedScopes<'a> {
                 || scope::words(requested).any(|word| names(scope, word))
         });
         let has_all = self.organizations.iter().any(|word| organizations::value(word) == Some("*"));
-        let mut narrowed = certain(&self.scopes, requested);
+        let mut narrowed = selectors(&self.scopes, requested);
         narrowed.retain(|word| has_all || self.organizations.contains(word));
-        self.at(narrowed)
+        self.with_selectors(narrowed)
     }
 
     /// Only the scopes that `allowed` names. Unlike [`Self::narrowed`], this removes default scopes too.
@@ -115,18 +116,18 @@ impl<'a> GrantedScopes<'a> {
     pub fn restricted(self, allowed: &[String]) -> Self {
         let organizations: Vec<String> =
             self.organizations.iter().filter(|word| allowed.contains(word)).cloned().collect();
-        let mut kept = self.at(organizations.clone());
+        let mut kept = self.with_selectors(organizations.clone());
         kept.openid &= allowed.iter().any(|word| word == OPENID);
-        kept.scopes.retain(|scope| allowed.contains(&scope.name) || is_certain(scope, &organizations));
+        kept.scopes.retain(|scope| allowed.contains(&scope.name) || has_selector(scope, &organizations));
         kept
     }
 
     /// Replaces the organization selectors. A scope that was requested only through selectors is removed with the last
     /// of them.
-    fn at(mut self, words: Vec<String>) -> Self {
+    fn with_selectors(mut self, words: Vec<String>) -> Self {
         let before = std::mem::replace(&mut self.organizations, words);
         let is_left =
-            |scope: &&ClientScope| !is_certain(scope, &before) || is_certain(scope, &self.organizations);
+            |scope: &&ClientScope| !has_selector(scope, &before) || has_selector(scope, &self.organizations);
         self.scopes.retain(is_left);
         self
     }
@@ -169,13 +170,13 @@ impl<'a> GrantedScopes<'a> {
     fn join(&self, shows: impl Fn(&ClientScope) -> bool) -> String {
         let mut words = String::with_capacity(USUAL_LENGTH);
         let shown = || self.scopes.iter().filter(|scope| shows(scope));
-        let names = shown().filter(|scope| !is_certain(scope, &self.organizations));
+        let names = shown().filter(|scope| !has_selector(scope, &self.organizations));
         let names = names.map(|scope| scope.name.as_str());
-        let is_shown = |word: &&String| shown().any(|scope| organizations::is_word_of(scope, word));
-        let certain = self.organizations.iter().filter(is_shown).map(String::as_str);
+        let is_shown = |word: &&String| shown().any(|scope| organizations::is_selector_of(scope, word));
+        let selectors = self.organizations.iter().filter(is_shown).map(String::as_str);
         // A realm may have a client scope named `openid`.
         let names = names.filter(|name| !self.openid || *name != OPENID);
-        for word in self.openid.then_some(OPENID).into_iter().chain(names).chain(certain) {
+        for word in self.openid.then_some(OPENID).into_iter().chain(names).chain(selectors) {
             if !words.is_empty() {
                 words.push(' ');
             }
@@ -196,25 +197,26 @@ fn is_known(realm: &RealmView, client: &ClientView, word: &str) -> bool {
 
 /// Whether a scope value requests this scope, by its name or as an organization selector.
 fn names(scope: &ClientScope, word: &str) -> bool {
-    word == scope.name || organizations::is_word_of(scope, word)
+    word == scope.name || organizations::is_selector_of(scope, word)
 }
 
 /// Whether any of the values is an organization selector of this scope.
-fn is_certain(scope: &ClientScope, words: &[String]) -> bool {
-    words.iter().any(|word| organizations::is_word_of(scope, word))
+fn has_selector(scope: &ClientScope, words: &[String]) -> bool {
+    words.iter().any(|word| organizations::is_selector_of(scope, word))
 }
 
 /// Returns the distinct organization selectors.
-fn certain(scopes: &[&ClientScope], requested: &str) -> Vec<String> {
-    let mut certain: Vec<String> = Vec::new();
-    let is_one =
-        |word: &&str| word.contains(':') && scopes.iter().any(|scope| organizations::is_word_of(scope, word));
+fn selectors(scopes: &[&ClientScope], requested: &str) -> Vec<String> {
+    let mut selectors: Vec<String> = Vec::new();
+    let is_one = |word: &&str| {
+        word.contains(':') && scopes.iter().any(|scope| organizations::is_selector_of(scope, word))
+    };
     for word in scope::words(requested).filter(is_one) {
-        if certain.iter().all(|known| known != word) {
-            certain.push(word.to_owned());
+        if selectors.iter().all(|known| known != word) {
+            selectors.push(word.to_owned());
         }
     }
-    certain
+    selectors
 }
 
 fn is_openid_connect(scope: &ClientScope) -> bool {
@@ -227,7 +229,7 @@ mod tests {
     use crate::fixture::{alice, client, realm};
 
     #[test]
-    fn default_scopes_come_unasked_and_optional_ones_by_name() {
+    fn default_scopes_are_always_granted_and_optional_ones_on_request() {
         let (realm, client) = (realm(), client(vec![]));
         let granted = |requested| GrantedScopes::request(&realm, &client, requested);
 
@@ -240,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scope_that_names_roles_is_for_their_holders() {
+    fn scope_with_role_mappings_requires_one_of_its_roles() {
         let (realm, client, mut user) = (realm(), client(vec![]), alice());
         let granted = GrantedScopes::of(&realm, &client, Some("offline_access"));
         assert!(granted.clone().permitted(&realm, &user).is_offline());
@@ -251,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn narrowing_takes_optional_scopes_only_and_gives_none() {
+    fn narrowing_removes_only_optional_scopes_and_adds_none() {
         let (realm, client) = (realm(), client(vec![]));
         let granted = GrantedScopes::of(&realm, &client, Some("openid offline_access"));
 

@@ -51,7 +51,7 @@ impl Use {
     pub fn algorithm(self, realm: &RealmView, client: &Client) -> Algorithm {
         let Some(attribute) = self.attribute() else { return Algorithm::HS512 };
         let named = client.attribute(attribute).and_then(|name| name.parse().ok());
-        named.or_else(|| realm.realm.default_signature_algorithm.parse().ok()).unwrap_or(Algorithm::RS256)
+        named.or_else(|| realm.default_signature_algorithm.parse().ok()).unwrap_or(Algorithm::RS256)
     }
 
     /// Returns the signing key.
@@ -63,7 +63,7 @@ impl Use {
     pub fn key<'r>(self, realm: &'r RealmView, client: &Client) -> Result<&'r SigningKey, Error> {
         let algorithm = self.algorithm(realm, client);
         realm.keys.active(algorithm).ok_or_else(|| {
-            Error::Internal(format!("realm {:?} has no active key for {algorithm}", realm.realm.realm))
+            Error::Internal(format!("realm {:?} has no active key for {algorithm}", realm.name))
         })
     }
 }

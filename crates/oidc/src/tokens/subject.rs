@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::Notes;
-use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, authz};
+use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::authz};
 use keyraft_model::{ClientUuid, Organization, UnixMs};
 
 use super::{GrantedScopes, Plan, Plans, TokenContext};
@@ -32,7 +32,7 @@ pub struct Sources<'a> {
 
 /// The parts of a [`TokenContext`] that differ from request to request.
 #[derive(Clone, Copy, Debug)]
-pub struct Moment<'a> {
+pub struct RequestValues<'a> {
     /// The realm's issuer.
     pub issuer: &'a str,
     /// The server's base URL for this realm.
@@ -68,7 +68,7 @@ impl<'a> Subject<'a> {
         let of_organizations = organizations::roles(realm, user, &plan.mappers);
         let elsewhere = of_organizations.iter().flat_map(|(_, roles)| roles);
         let owners = Access::owners(granted.iter().chain(elsewhere).copied());
-        sources.core.preload_clients(&realm.realm.id, &owners).await;
+        sources.core.preload_clients(&realm.id, &owners).await;
         for owner in owners {
             if let Some(view) = sources.core.client_by_id(realm, owner).await? {
                 names.push((owner, view));
@@ -91,22 +91,22 @@ impl<'a> Subject<'a> {
     }
 
     /// Returns the input of token builders for one request.
-    pub fn context<'s>(&'s self, moment: Moment<'s>) -> TokenContext<'s> {
+    pub fn context<'s>(&'s self, values: RequestValues<'s>) -> TokenContext<'s> {
         TokenContext {
             realm: self.realm,
-            issuer: moment.issuer,
-            base_url: moment.base_url,
+            issuer: values.issuer,
+            base_url: values.base_url,
             client: self.client,
             user: self.user,
             access: &self.access,
             organization_access: &self.organization_access,
             scopes: &self.scopes,
             mappers: &self.plan.mappers,
-            sid: moment.sid,
-            session_notes: moment.session_notes,
-            acr: moment.acr,
-            nonce: moment.nonce,
-            now: moment.now,
+            sid: values.sid,
+            session_notes: values.session_notes,
+            acr: values.acr,
+            nonce: values.nonce,
+            now: values.now,
         }
     }
 }

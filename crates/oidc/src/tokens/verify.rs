@@ -58,7 +58,7 @@ impl Kind {
         }
     }
 
-    const fn lives(self) -> bool {
+    const fn must_be_unexpired(self) -> bool {
         !matches!(self, Self::IdHint | Self::RefreshHint)
     }
 }
@@ -118,7 +118,7 @@ impl Signatures {
         if token.text("iss") != Some(issuer) {
             return Err(Invalid::Issuer);
         }
-        if kind.lives() && !token.is_active(now) {
+        if kind.must_be_unexpired() && !token.is_active(now) {
             return Err(Invalid::NotActive);
         }
         Ok(token)

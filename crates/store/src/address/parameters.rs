@@ -59,7 +59,7 @@ impl Parameters {
 
 /// The values of a URL while its query is read. A later value replaces an earlier one, and an empty one is unset.
 #[derive(Default)]
-pub(super) struct Given {
+pub(super) struct RawParts {
     pub(super) user: String,
     pub(super) password: String,
     pub(super) host: String,
@@ -76,7 +76,7 @@ pub(super) struct Given {
     standby: Option<String>,
 }
 
-impl Given {
+impl RawParts {
     /// Reads a query string without its `?`.
     pub(super) fn read_query(&mut self, query: &str, syntax: Syntax) -> Result<(), String> {
         let mut follows_secret = false;

@@ -110,7 +110,7 @@ fn credentials_are_decoded_by_the_rules_of_their_syntax() {
 }
 
 #[test]
-fn a_separate_password_is_literal_and_its_decoded_reading_is_tried_too() {
+fn separate_password_is_literal_and_its_decoded_form_is_tried_too() {
     let printable: String = ('!'..='~').chain(" äß€".chars()).collect();
     let table: [(&str, &[&str]); 5] = [
         (" a b\n", &["a b", " a b\n"]),
@@ -119,9 +119,9 @@ fn a_separate_password_is_literal_and_its_decoded_reading_is_tried_too() {
         ("ab%41cd", &["ab%41cd", "abAcd"]),
         ("ab%2541cd", &["ab%41cd", "ab%2541cd"]),
     ];
-    for (given, expected) in table {
+    for (raw, expected) in table {
         let mut url = parsed("postgres://me@db/k?password=other");
-        url.set_password(given);
+        url.set_password(raw);
         assert_eq!(address(&url.expose()).hosts.iter().map(password).collect::<Vec<_>>(), expected);
     }
 }
@@ -150,7 +150,7 @@ fn schemas_are_taken_out_of_the_options() {
 }
 
 #[test]
-fn the_schema_setting_finds_a_schema_in_any_case() {
+fn schema_setting_finds_a_schema_in_any_case() {
     for (setting, schema, options) in [
         ("my-sso", "my-sso", None),
         ("My SSO", "My SSO", None),

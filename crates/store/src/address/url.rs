@@ -77,22 +77,22 @@ impl PostgresUrl {
         let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
         let (names, ports): (Vec<_>, Vec<_>) = authority.split(',').map(split_port).unzip();
 
-        let mut given = parameters::Given::default();
-        (given.user, given.password) = (decode(user, false)?, decode(password, false)?);
-        (given.host, given.port) = (decode(&names.join(","), false)?, ports.join(","));
-        given.database = decode(path, syntax == Syntax::Jdbc)?;
-        given.read_query(query, syntax)?;
-        let hosts = hosts(&given.host, &given.hostaddr, &given.port)?;
-        given.finish(hosts.len())?;
+        let mut raw = parameters::RawParts::default();
+        (raw.user, raw.password) = (decode(user, false)?, decode(password, false)?);
+        (raw.host, raw.port) = (decode(&names.join(","), false)?, ports.join(","));
+        raw.database = decode(path, syntax == Syntax::Jdbc)?;
+        raw.read_query(query, syntax)?;
+        let hosts = hosts(&raw.host, &raw.hostaddr, &raw.port)?;
+        raw.finish(hosts.len())?;
 
         let present = |text: String| Some(text).filter(|text| !text.is_empty());
         Ok(Self {
-            user: present(given.user),
-            password: present(given.password),
+            user: present(raw.user),
+            password: present(raw.password),
             hosts,
-            database: present(given.database),
-            parameters: given.parameters,
-            warnings: given.warnings,
+            database: present(raw.database),
+            parameters: raw.parameters,
+            warnings: raw.warnings,
         })
     }
 

@@ -95,7 +95,7 @@ pub(super) async fn find_position(on: &impl Source) -> Result<Option<Version>, E
 
 async fn put_sessions(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
     #[cfg(debug_assertions)]
-    if is_an_end_a_delete() {
+    if has_end_deletes_row_bug() {
         return put_or_delete(tx, rows).await;
     }
     let mut rest = rows;
@@ -112,8 +112,8 @@ async fn put_sessions(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
 /// Whether the injected bug `end-deletes-row` is on: ending a session deletes its row. It exists only in builds with
 /// debug assertions.
 #[cfg(debug_assertions)]
-fn is_an_end_a_delete() -> bool {
-    std::env::var("KEYRAFT_TEST_PLANT").is_ok_and(|plant| plant == "end-deletes-row")
+fn has_end_deletes_row_bug() -> bool {
+    std::env::var("KEYRAFT_TEST_PLANT").is_ok_and(|bug| bug == "end-deletes-row")
 }
 
 #[cfg(debug_assertions)]

@@ -37,7 +37,7 @@ pub(super) async fn delete(tx: &crate::Tx, sid: &str, offline: bool, expires: Un
 /// The time for which an expired row is kept: clocks differ, and a flush that extends it may be in progress.
 const GRACE: DurationMs = DurationMs(60_000);
 /// The minimum lifetime of a fence, because a session that it ended may not have been flushed yet.
-const FENCE_STAYS: DurationMs = DurationMs(24 * 3_600_000);
+const FENCE_RETENTION: DurationMs = DurationMs(24 * 3_600_000);
 
 /// The numbers of deleted rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,15 +60,15 @@ pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<Reaped, Error> {
     for bucket in 0..BUCKETS {
         for row in &db.rows(DUE, args![bucket, before.0, limit]).await? {
             let (sid, offline) = (row.text(DUE, 0)?, row.bool(DUE, 1)?);
-            reaped.sessions += db.exec_alone(DELETE, args![&sid, offline, row.int(DUE, 2)?]).await?;
-            db.exec_alone(DELETE_CLIENTS, args![&sid, offline]).await?;
+            reaped.sessions += db.exec_autocommit(DELETE, args![&sid, offline, row.int(DUE, 2)?]).await?;
+            db.exec_autocommit(DELETE_CLIENTS, args![&sid, offline]).await?;
         }
     }
     for row in &db.rows(DUE_DELIVERIES, args![before.0, limit]).await? {
         let (id, expires) = (row.text(DUE_DELIVERIES, 0)?, row.int(DUE_DELIVERIES, 1)?);
-        reaped.deliveries += db.exec_alone(DELETE_DELIVERY, args![id, expires]).await?;
+        reaped.deliveries += db.exec_autocommit(DELETE_DELIVERY, args![id, expires]).await?;
     }
-    reaped.fences = reap_fences(db, now.minus(FENCE_STAYS), limit).await?;
+    reaped.fences = reap_fences(db, now.minus(FENCE_RETENTION), limit).await?;
     Ok(reaped)
 }
 
@@ -85,7 +85,7 @@ async fn reap_fences(db: &Db, before: UnixMs, limit: i64) -> Result<u64, Error> 
             let (realm, user, client, offline) = fence_key(row)?;
             let sql: Sql = if user.is_empty() { DELETE_FENCE } else { DELETE_FENCE_OF_USER };
             let at = row.int(LIST_FENCES, 4)?;
-            deleted += db.exec_alone(sql, args![realm, user, client, offline, at]).await?;
+            deleted += db.exec_autocommit(sql, args![realm, user, client, offline, at]).await?;
         }
         after = next;
     }

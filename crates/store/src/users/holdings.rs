@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The number of users that one statement queries.
-const ASKED: usize = 64;
+const USERS_PER_QUERY: usize = 64;
 
 macro_rules! of_users {
     ($columns:literal, $table:literal, $order:literal) => {
@@ -79,10 +79,10 @@ async fn by_user<T>(
 ) -> Result<Vec<Vec<T>>, Error> {
     let indexes: HashMap<&str, usize> = users.iter().map(|user| user.id.as_str()).zip(0..).collect();
     let mut found: Vec<Vec<T>> = users.iter().map(|_| Vec::new()).collect();
-    for some in users.chunks(ASKED) {
+    for some in users.chunks(USERS_PER_QUERY) {
         let mut args = vec![Arg::from(realm.as_str())];
         args.extend(some.iter().map(|user| Arg::from(user.id.as_str())));
-        args.resize(1 + ASKED, Arg::from(""));
+        args.resize(1 + USERS_PER_QUERY, Arg::from(""));
         for row in on.rows(sql, args).await? {
             if let Some(&index) = indexes.get(row.text(sql, owner)?.as_str()) {
                 found[index].push(read(&users[index], &row)?);

@@ -20,30 +20,30 @@ macro_rules! range {
 }
 
 // The email address is not implied by the username. The condition must match that of the index exactly.
-macro_rules! untold_email {
+macro_rules! email_is_distinct {
     () => {
         " AND substr(email_key || '@', 1, length(username) + 1) <> username || '@'"
     };
 }
 
 // The same for the first or last name.
-macro_rules! untold_name {
+macro_rules! name_is_distinct {
     ($column:literal) => {
         concat!(" AND substr(username_key, 1, length(", $column, ")) <> ", $column)
     };
 }
 
 // Users whose email address has the prefix and is not implied by their username.
-macro_rules! email_else {
+macro_rules! by_distinct_email {
     ($from:literal, $to:literal) => {
-        concat!(range!("email_key", $from, $to), untold_email!())
+        concat!(range!("email_key", $from, $to), email_is_distinct!())
     };
 }
 
 // The same for the first or last name.
-macro_rules! name_else {
+macro_rules! by_distinct_name {
     ($column:literal, $from:literal, $to:literal) => {
-        concat!(range!($column, $from, $to), untold_name!($column))
+        concat!(range!($column, $from, $to), name_is_distinct!($column))
     };
 }
 
@@ -65,7 +65,7 @@ macro_rules! mailbox {
 
 // At least the first `$count` users that match by username. The index is in username order, except for the few
 // usernames that differ from their search key.
-macro_rules! told {
+macro_rules! by_username {
     ($count:literal, $mailbox:literal) => {
         concat!(
             "SELECT username FROM (",
@@ -99,22 +99,22 @@ macro_rules! entries {
     () => {
         concat!(
             "(",
-            in_order!(email_else!("$2", "$3"), "email_key"),
+            in_order!(by_distinct_email!("$2", "$3"), "email_key"),
             " UNION ALL ",
-            in_order!(name_else!("first_key", "$2", "$3"), "first_key"),
+            in_order!(by_distinct_name!("first_key", "$2", "$3"), "first_key"),
             " UNION ALL ",
-            in_order!(name_else!("last_key", "$2", "$3"), "last_key"),
+            in_order!(by_distinct_name!("last_key", "$2", "$3"), "last_key"),
             " LIMIT $4) AS entries"
         )
     };
 }
 
 /// Returns the upper bound of the strings with that prefix.
-pub(super) fn after(start: &str) -> String {
-    format!("{start}\u{10ffff}")
+pub(super) fn upper_bound(prefix: &str) -> String {
+    format!("{prefix}\u{10ffff}")
 }
 
 /// Returns the local part of an email address prefix, which may be a username.
-pub(super) fn mailbox(start: &str) -> &str {
-    start.rsplit_once('@').map_or(start, |(mailbox, _)| mailbox)
+pub(super) fn mailbox(prefix: &str) -> &str {
+    prefix.rsplit_once('@').map_or(prefix, |(mailbox, _)| mailbox)
 }

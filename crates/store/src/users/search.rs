@@ -77,10 +77,10 @@ macro_rules! conditions {
 }
 
 pub(crate) mod first_pages;
-pub(crate) mod sift;
-pub(crate) mod starts;
+pub(crate) mod post_filter;
+pub(crate) mod prefixes;
 
-pub use sift::matches;
+pub use post_filter::matches;
 
 macro_rules! has_attribute {
     ($name:literal, $value:literal, $pattern:literal) => {
@@ -153,8 +153,8 @@ pub async fn search(
     first: i64,
     max: i64,
 ) -> Result<Vec<Versioned<User>>, Error> {
-    if query.is_sifted() {
-        return sift::search(on, realm, query, (first, max)).await;
+    if query.needs_post_filter() {
+        return post_filter::search(on, realm, query, (first, max)).await;
     }
     page(on, realm, query, first, max).await
 }
@@ -170,11 +170,11 @@ async fn page(
     let (first, max) = (first.max(0), max.max(0));
     let (sql, mut args) = if query.is_empty() {
         (LIST, args![realm.as_str()])
-    } else if let Some(start) = query.start() {
-        return starts::page(on, realm, query, &start, (first, max)).await;
+    } else if let Some(prefix) = query.prefix() {
+        return prefixes::page(on, realm, query, &prefix, (first, max)).await;
     } else {
         let plan = Plan::of(realm, query);
-        (plan.page.planned_anew(), plan.args)
+        (plan.page.uncached(), plan.args)
     };
     args.extend([Arg::Int(max), Arg::Int(first)]);
     read(on, sql, args).await
@@ -189,21 +189,21 @@ async fn read(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versione
 /// # Errors
 /// As [`search`].
 pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
-    if query.is_sifted() {
-        return sift::count(on, realm, query).await;
+    if query.needs_post_filter() {
+        return post_filter::count(on, realm, query).await;
     }
     if query.is_empty() {
-        return people(on, realm).await;
+        return count_all(on, realm).await;
     }
-    if let Some(start) = query.start() {
-        return starts::count(on, realm, query, &start).await;
+    if let Some(prefix) = query.prefix() {
+        return prefixes::count(on, realm, query, &prefix).await;
     }
     let plan = Plan::of(realm, query);
-    number(on, plan.count.planned_anew(), plan.args).await
+    number(on, plan.count.uncached(), plan.args).await
 }
 
 /// Returns the number of users in the realm, excluding service accounts.
-pub(super) async fn people(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
+pub(super) async fn count_all(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
     number(on, COUNT, args![realm.as_str()]).await
 }
 
@@ -214,14 +214,14 @@ async fn number(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<i64, Error
 
 impl UserQuery {
     /// Whether the query has more conditions than one statement can take.
-    fn is_sifted(&self) -> bool {
+    fn needs_post_filter(&self) -> bool {
         let words = words(self.search.as_deref().unwrap_or_default()).len();
         self.linked.is_some() || words > SLOTS || self.attributes.len() > SLOTS
     }
 
     /// Returns the prefix if `search` is a single prefix word. The prefix indexes exclude service accounts, and an
     /// attribute is more selective, so such queries have none.
-    fn start(&self) -> Option<String> {
+    fn prefix(&self) -> Option<String> {
         match words(self.search.as_deref()?).as_slice() {
             [word] if self.attributes.is_empty() && !self.service_accounts => {
                 word.prefix().map(str::to_owned)
@@ -266,7 +266,7 @@ fn conditions(realm: &RealmId, query: &UserQuery) -> Vec<Arg> {
     let field = |text: &Option<String>| match text.as_deref().map(key).filter(|text| !text.is_empty()) {
         None => String::new(),
         Some(text) if is_exact => escape(&text, true),
-        Some(text) => part(&text),
+        Some(text) => substring_pattern(&text),
     };
     let flag = |flag: Option<bool>| flag.map_or(-1, i64::from);
     let mut args = args![
@@ -293,7 +293,7 @@ fn attributes(query: &UserQuery, args: &mut Vec<Arg>) -> (Sql, Sql) {
     slots.resize(SLOTS, (String::new(), String::new()));
     let leads = is_exact && slots.first().is_some_and(|(name, _)| !name.is_empty());
     for (slot, (name, value)) in slots.iter().enumerate() {
-        args.extend(args![name, if is_exact { whole(value) } else { NOTHING.into() }]);
+        args.extend(args![name, if is_exact { exact_key(value) } else { NOTHING.into() }]);
         if slot > 0 || !leads {
             args.push(Arg::Text(if is_exact { NOTHING.into() } else { infix(value) }));
         }
@@ -305,18 +305,18 @@ fn attributes(query: &UserQuery, args: &mut Vec<Arg>) -> (Sql, Sql) {
 #[derive(Debug, PartialEq)]
 enum Word {
     /// An exact match.
-    Whole(String),
+    Exact(String),
     /// A prefix match, with `*` as a wildcard.
-    Start(String),
+    Prefix(String),
 }
 
 impl Word {
     fn pattern(&self) -> String {
         match self {
             // No name is empty, and an empty pattern would disable the condition.
-            Self::Whole(text) if text.is_empty() => NOTHING.into(),
-            Self::Whole(text) => escape(text, true),
-            Self::Start(text) => {
+            Self::Exact(text) if text.is_empty() => NOTHING.into(),
+            Self::Exact(text) => escape(text, true),
+            Self::Prefix(text) => {
                 let pattern = escape(text, true).replace('*', "%");
                 if text.ends_with('*') { pattern } else { format!("{pattern}%") }
             }
@@ -326,9 +326,9 @@ impl Word {
     /// Returns the prefix if the word is a plain prefix without inner wildcards.
     fn prefix(&self) -> Option<&str> {
         match self {
-            Self::Start(text) => Some(text.strip_suffix('*').unwrap_or(text))
+            Self::Prefix(text) => Some(text.strip_suffix('*').unwrap_or(text))
                 .filter(|text| !text.is_empty() && !text.contains('*')),
-            Self::Whole(_) => None,
+            Self::Exact(_) => None,
         }
     }
 }
@@ -339,10 +339,10 @@ fn words(search: &str) -> Vec<Word> {
     while !rest.is_empty() {
         let quoted = rest.strip_prefix('"').and_then(|inside| inside.split_once('"'));
         let (word, after) = if let Some((inside, after)) = quoted {
-            (Word::Whole(key(inside)), after)
+            (Word::Exact(key(inside)), after)
         } else {
             let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-            (Word::Start(key(word)), after)
+            (Word::Prefix(key(word)), after)
         };
         words.push(word);
         rest = after.trim_start();
@@ -351,7 +351,7 @@ fn words(search: &str) -> Vec<Word> {
 }
 
 /// Returns a substring pattern for `text`, keeping its wildcards. The pattern never matches an empty name.
-pub(crate) fn part(text: &str) -> String {
+pub(crate) fn substring_pattern(text: &str) -> String {
     let is_any = text.chars().all(|character| character == '%');
     if is_any { "%_%".to_owned() } else { format!("%{}%", escape(text, false)) }
 }
@@ -363,7 +363,7 @@ fn infix(text: &str) -> String {
 
 /// Returns a case-insensitive pattern for `text`: exact, or a substring with `*` as a wildcard. An empty pattern
 /// matches everything.
-pub(crate) fn holding(text: &str, is_exact: bool) -> String {
+pub(crate) fn search_pattern(text: &str, is_exact: bool) -> String {
     let pattern = escape(&key(text), true);
     if pattern.is_empty() || is_exact { pattern } else { format!("%{}%", pattern.replace('*', "%")) }
 }
@@ -390,7 +390,7 @@ pub(crate) fn key(text: &str) -> String {
 
 /// Returns the key for an exact search of an attribute value. It is folded, because case is ignored; a long value must
 /// match as written.
-fn whole(value: &str) -> String {
+fn exact_key(value: &str) -> String {
     if value.len() <= LONG { key(value) } else { value_key(value) }
 }
 
@@ -408,19 +408,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_match_starts_wholes_and_anything() {
+    fn search_words_become_prefix_exact_and_wildcard_patterns() {
         let found: Vec<_> = words(" Ali  *lic* \"Bob\" f*o 50%").iter().map(Word::pattern).collect();
 
         assert_eq!(found, ["ali%", "%lic%", "bob", "f%o%", "50!%%"]);
     }
 
     #[test]
-    fn nobody_is_called_nothing() {
+    fn empty_names_never_match() {
         assert_eq!(words("\"\"").iter().map(Word::pattern).collect::<Vec<_>>(), [NOTHING]);
     }
 
     #[test]
-    fn only_a_plain_start_is_searched_by_range() {
+    fn only_a_plain_prefix_is_searched_by_range() {
         let prefix = |text: &str| words(text).first().and_then(Word::prefix).map(str::to_owned);
 
         assert_eq!(prefix("Foo"), Some("foo".into()));
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_value_is_found_by_its_hash() {
+    fn long_attribute_value_is_found_by_its_hash() {
         assert_eq!(value_key("Short"), "Short");
         assert_eq!(value_key(&"x".repeat(300)).len(), "sha256:".len() + 64);
     }

@@ -36,7 +36,7 @@ async fn insert(db: &Db, table: &str, number: usize, values: &str) {
 
 /// Inserts a realm with `number` users.
 async fn realm(db: &Db, id: &str, number: usize) -> RealmId {
-    let realm = Realm { id: id.into(), realm: id.into(), ..Realm::default() };
+    let realm = Realm { id: id.into(), name: id.into(), ..Realm::default() };
     db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
     insert(db, "usr", number, &format!("'{id}', u, u, '', '', u, '', '', '', '', 1, true, true, '{{}}', 1"))
         .await;
@@ -101,7 +101,7 @@ async fn dependent_rows_go_in_batches_that_invalidate_caches_and_can_start_over(
 }
 
 #[tokio::test]
-async fn a_role_is_deleted_with_many_holders_in_one_transaction() {
+async fn role_with_many_holders_is_deleted_in_one_transaction() {
     for fresh in support::each().await {
         let db = &fresh.db;
         let id = &realm(db, "r", 20_001).await;
@@ -177,7 +177,7 @@ async fn full_realm(db: &Db, id: &str, number: usize) -> RealmId {
 }
 
 #[tokio::test]
-async fn a_large_realm_is_deleted_completely_and_alone() {
+async fn large_realm_is_deleted_completely_without_affecting_others() {
     for fresh in support::each().await {
         let db = &fresh.db;
         full_realm(db, "kept", 3).await;
@@ -186,7 +186,7 @@ async fn a_large_realm_is_deleted_completely_and_alone() {
 
         db.write(async |tx| {
             realms::delete(&tx, swept).await?;
-            realms::delete_whole(&tx, replaced).await?;
+            realms::delete_with_rows(&tx, replaced).await?;
             Ok::<_, Error>(())
         })
         .await

@@ -18,32 +18,32 @@ use keyraft_store::{
 };
 use sqlx::{Connection as _, PgConnection};
 
-use crate::fault_proxy::{Fault, FaultProxy, Point, Upstream, Weather};
+use crate::fault_proxy::{Condition, Fault, FaultProxy, Point, Upstream};
 use crate::support;
 
 /// The time within which a caller gets `Unavailable`, with a margin for a busy machine.
-const PATIENCE: Duration = Duration::from_millis(2_500);
+const TIME_LIMIT: Duration = Duration::from_millis(2_500);
 const CONNECTIONS: u32 = 4;
 
 /// A store behind the proxy, and one that connects directly to the same database.
-struct House {
+struct Fixture {
     db: Db,
-    direct: support::Fresh,
+    direct: support::TestDb,
     proxy: FaultProxy,
     realm: RealmId,
     runs: AtomicUsize,
 }
 
-impl House {
+impl Fixture {
     /// Returns `None` without PostgreSQL.
     async fn open() -> Option<Self> {
         let Some(direct) = support::postgres().await else {
             eprintln!("SKIPPED: faults: PostgreSQL's programs are not installed");
             return None;
         };
-        let realm = Realm { id: "r".into(), realm: "r".into(), ..Realm::default() };
+        let realm = Realm { id: "r".into(), name: "r".into(), ..Realm::default() };
         direct.db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
-        let (upstream, user, name) = place(&direct.url);
+        let (upstream, user, name) = parse_url(&direct.url);
         let proxy = FaultProxy::start(upstream).await.expect("listens");
         let url = format!("postgres://{user}@127.0.0.1:{}/{name}?sslmode=disable", proxy.port());
         let settings = Settings { max_connections: CONNECTIONS, ..Settings::new(url) };
@@ -75,17 +75,17 @@ impl House {
     }
 
     /// Uses every connection at once, so that a leaked one is detected.
-    async fn is_whole(&self) -> bool {
+    async fn has_all_connections(&self) -> bool {
         let all = (0..CONNECTIONS).map(|_| async {
             self.db.read(async |tx| users::find_by_username(&tx, &self.realm, "nobody").await).await.is_ok()
         });
         all_of(all).await.into_iter().all(|is_ok| is_ok)
     }
 
-    async fn heals_within(&self, patience: Duration) -> Duration {
+    async fn heals_within(&self, limit: Duration) -> Duration {
         let began = Instant::now();
-        while !self.is_whole().await {
-            assert!(began.elapsed() < patience, "still away after {patience:?}");
+        while !self.has_all_connections().await {
+            assert!(began.elapsed() < limit, "still away after {limit:?}");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         assert!(self.proxy.connections() <= CONNECTIONS as usize, "{} connections", self.proxy.connections());
@@ -94,17 +94,17 @@ impl House {
 }
 
 /// Returns the server, user and database name of a URL.
-pub(crate) fn place(url: &str) -> (Upstream, String, String) {
+pub(crate) fn parse_url(url: &str) -> (Upstream, String, String) {
     let rest = url.strip_prefix("postgres://").or_else(|| url.strip_prefix("postgresql://"));
     let (rest, options) =
         rest.and_then(|rest| rest.split_once('?')).or(rest.map(|rest| (rest, ""))).expect("an address");
-    let (place, name) = rest.split_once('/').expect("a database");
-    let (user, place) = place.rsplit_once('@').expect("a user");
+    let (authority, name) = rest.split_once('/').expect("a database");
+    let (user, authority) = authority.rsplit_once('@').expect("a user");
     let socket = options.split('&').find_map(|option| option.strip_prefix("host="));
     let upstream = if let Some(folder) = socket {
         Upstream::Unix(PathBuf::from(folder).join(".s.PGSQL.5432"))
     } else {
-        let (host, port) = place.split_once(':').unwrap_or((place, "5432"));
+        let (host, port) = authority.split_once(':').unwrap_or((authority, "5432"));
         Upstream::Tcp(host.to_owned(), port.parse().expect("a port"))
     };
     (upstream, user.to_owned(), name.to_owned())
@@ -133,36 +133,36 @@ fn is_unavailable<T>(result: &Result<T, Error>) -> bool {
 }
 
 #[tokio::test]
-async fn a_commit_whose_answer_is_lost_is_found_out_about() {
-    let Some(house) = House::open().await else { return };
-    house.proxy.at(Point::Commit, Fault::LoseAnswer);
+async fn commit_with_a_lost_response_is_detected() {
+    let Some(fixture) = Fixture::open().await else { return };
+    fixture.proxy.at(Point::Commit, Fault::LoseAnswer);
 
-    let name = house.add().await.expect("it was committed");
+    let name = fixture.add().await.expect("it was committed");
 
-    assert!(house.proxy.is_done());
-    assert_eq!((house.names().await, house.runs.load(Ordering::SeqCst)), (vec![name], 1));
+    assert!(fixture.proxy.is_done());
+    assert_eq!((fixture.names().await, fixture.runs.load(Ordering::SeqCst)), (vec![name], 1));
 }
 
 #[tokio::test]
-async fn a_commit_that_never_arrived_is_done_again() {
-    let Some(house) = House::open().await else { return };
-    house.proxy.at(Point::Commit, Fault::LoseRequest);
+async fn commit_that_never_arrived_is_retried() {
+    let Some(fixture) = Fixture::open().await else { return };
+    fixture.proxy.at(Point::Commit, Fault::LoseRequest);
 
-    let name = house.add().await.expect("it is done");
+    let name = fixture.add().await.expect("it is done");
 
-    assert_eq!((house.names().await, house.runs.load(Ordering::SeqCst)), (vec![name], 2));
+    assert_eq!((fixture.names().await, fixture.runs.load(Ordering::SeqCst)), (vec![name], 2));
 }
 
 #[tokio::test]
-async fn a_commit_that_arrives_late_is_not_done_twice() {
-    let Some(house) = House::open().await else { return };
+async fn late_commit_is_not_applied_twice() {
+    let Some(fixture) = Fixture::open().await else { return };
     for (late, round) in [0, 20, 60, 150, 600].into_iter().zip(1..) {
-        house.proxy.at(Point::Commit, Fault::Late(Duration::from_millis(late)));
+        fixture.proxy.at(Point::Commit, Fault::Late(Duration::from_millis(late)));
 
-        let added = house.add().await;
+        let added = fixture.add().await;
 
         tokio::time::sleep(Duration::from_millis(late + 300)).await;
-        let names = house.names().await;
+        let names = fixture.names().await;
         assert_eq!(names.len(), round, "{late} ms late: {names:?}");
         match added {
             Ok(name) => assert!(names.contains(&name), "{late} ms late: {name} of {names:?}"),
@@ -172,50 +172,50 @@ async fn a_commit_that_arrives_late_is_not_done_twice() {
 }
 
 #[tokio::test]
-async fn a_lost_commit_that_left_no_trace_is_unknown_and_not_repeated() {
-    let Some(house) = House::open().await else { return };
-    house.proxy.at(Point::Commit, Fault::LoseAnswer);
+async fn lost_commit_without_change_rows_is_unknown_and_not_retried() {
+    let Some(fixture) = Fixture::open().await else { return };
+    fixture.proxy.at(Point::Commit, Fault::LoseAnswer);
     let key = data_keys::WrappedKey { id: "k".into(), wrapped: "w".into() };
 
-    let inserted = data_keys::insert_first(&house.db, &key).await;
+    let inserted = data_keys::insert_first(&fixture.db, &key).await;
 
     assert!(matches!(inserted, Err(Error::OutcomeUnknown)), "{inserted:?}");
-    assert_eq!(data_keys::list(&house.direct.db).await.expect("reads"), [key]);
+    assert_eq!(data_keys::list(&fixture.direct.db).await.expect("reads"), [key]);
 }
 
 #[tokio::test]
-async fn a_connection_cut_in_the_middle_of_a_transaction_is_retried() {
-    let Some(house) = House::open().await else { return };
+async fn connection_cut_during_a_transaction_is_retried() {
+    let Some(fixture) = Fixture::open().await else { return };
     for (statement, round) in (1..=3).zip(1..) {
         for (fault, more) in [(Fault::LoseRequest, 0), (Fault::LoseAnswer, 1)] {
-            house.proxy.at(Point::Statement(statement), fault);
-            house.add().await.expect("it is done");
-            assert!(house.proxy.is_done());
-            assert_eq!(house.names().await.len(), 2 * round - 1 + more, "{fault:?} at {statement}");
+            fixture.proxy.at(Point::Statement(statement), fault);
+            fixture.add().await.expect("it is done");
+            assert!(fixture.proxy.is_done());
+            assert_eq!(fixture.names().await.len(), 2 * round - 1 + more, "{fault:?} at {statement}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_conflict_of_serialization_is_retried_so_often_and_no_more() {
-    let Some(house) = House::open().await else { return };
+async fn serialization_conflict_is_retried_a_limited_number_of_times() {
+    let Some(fixture) = Fixture::open().await else { return };
     for point in [Point::Statement(1), Point::Statement(2), Point::Commit] {
         for code in ["40001", "40P01"] {
             for _ in 0..3 {
-                house.proxy.at(point, Fault::Refuse(code));
+                fixture.proxy.at(point, Fault::Refuse(code));
             }
-            let before = house.runs.load(Ordering::SeqCst);
-            house.add().await.expect("it is done in the end");
-            assert_eq!(house.runs.load(Ordering::SeqCst) - before, 4, "{code} at {point:?}");
+            let before = fixture.runs.load(Ordering::SeqCst);
+            fixture.add().await.expect("it is done in the end");
+            assert_eq!(fixture.runs.load(Ordering::SeqCst) - before, 4, "{code} at {point:?}");
         }
     }
-    let before = (house.runs.load(Ordering::SeqCst), house.names().await.len(), Instant::now());
+    let before = (fixture.runs.load(Ordering::SeqCst), fixture.names().await.len(), Instant::now());
     for _ in 0..8 {
-        house.proxy.at(Point::Statement(1), Fault::Refuse("40001"));
+        fixture.proxy.at(Point::Statement(1), Fault::Refuse("40001"));
     }
-    assert!(is_unavailable(&house.add().await));
-    assert_eq!(house.runs.load(Ordering::SeqCst) - before.0, 8);
-    assert_eq!(house.names().await.len(), before.1);
+    assert!(is_unavailable(&fixture.add().await));
+    assert_eq!(fixture.runs.load(Ordering::SeqCst) - before.0, 8);
+    assert_eq!(fixture.names().await.len(), before.1);
     assert!(before.2.elapsed() < Duration::from_secs(10));
 }
 
@@ -227,8 +227,8 @@ async fn add_to_all(tx: &Tx, realm: &RealmId, name: &str) -> Result<(), Error> {
 }
 
 #[tokio::test]
-async fn what_takes_long_is_not_begun_anew_over_what_others_write() {
-    let Some(House { direct, realm, runs, .. }) = House::open().await else { return };
+async fn long_transaction_is_not_retried_because_of_concurrent_writes() {
+    let Some(Fixture { direct, realm, runs, .. }) = Fixture::open().await else { return };
     for (isolation, expected) in [(Isolation::ReadCommitted, 1), (Isolation::Serializable, 2)] {
         runs.store(0, Ordering::SeqCst);
         let (long, other) = (format!("long {isolation:?}"), format!("other {isolation:?}"));
@@ -245,82 +245,82 @@ async fn what_takes_long_is_not_begun_anew_over_what_others_write() {
 }
 
 #[tokio::test]
-async fn every_code_gets_its_answer() {
-    let Some(house) = House::open().await else { return };
+async fn every_sqlstate_maps_to_the_expected_error() {
+    let Some(fixture) = Fixture::open().await else { return };
     for code in ["57P01", "57P03", "08006", "53300", "0A000"] {
-        house.proxy.at(Point::Statement(1), Fault::Refuse(code));
-        assert!(house.add().await.is_ok(), "{code} is retried");
-        house.proxy.at(Point::Statement(1), Fault::Refuse(code));
-        assert!(house.read().await.is_ok(), "{code} is retried");
+        fixture.proxy.at(Point::Statement(1), Fault::Refuse(code));
+        assert!(fixture.add().await.is_ok(), "{code} is retried");
+        fixture.proxy.at(Point::Statement(1), Fault::Refuse(code));
+        assert!(fixture.read().await.is_ok(), "{code} is retried");
     }
     for code in ["25006", "53100", "53200", "57014", "XXUUU", "XXC02", "58C00"] {
-        let before = house.runs.load(Ordering::SeqCst);
-        house.proxy.at(Point::Statement(1), Fault::Refuse(code));
-        assert!(is_unavailable(&house.add().await), "{code}");
-        assert_eq!(house.runs.load(Ordering::SeqCst) - before, 1, "{code} is not retried");
-        house.heals_within(PATIENCE).await;
+        let before = fixture.runs.load(Ordering::SeqCst);
+        fixture.proxy.at(Point::Statement(1), Fault::Refuse(code));
+        assert!(is_unavailable(&fixture.add().await), "{code}");
+        assert_eq!(fixture.runs.load(Ordering::SeqCst) - before, 1, "{code} is not retried");
+        fixture.heals_within(TIME_LIMIT).await;
     }
-    house.proxy.at(Point::Statement(1), Fault::Refuse("23505"));
-    assert!(matches!(house.add().await, Err(Error::Conflict { stale: false, .. })));
-    let before = house.names().await.len();
+    fixture.proxy.at(Point::Statement(1), Fault::Refuse("23505"));
+    assert!(matches!(fixture.add().await, Err(Error::Conflict { stale: false, .. })));
+    let before = fixture.names().await.len();
     for (code, added) in [("40003", 1), ("XXUUU", 2)] {
-        house.proxy.at(Point::Commit, Fault::Refuse(code));
-        house.add().await.expect("it was not committed, so it is done again");
-        assert_eq!(house.names().await.len(), before + added, "{code}");
+        fixture.proxy.at(Point::Commit, Fault::Refuse(code));
+        fixture.add().await.expect("it was not committed, so it is done again");
+        assert_eq!(fixture.names().await.len(), before + added, "{code}");
     }
 }
 
 #[tokio::test]
-async fn a_silent_database_is_unavailable_in_time_and_leaks_no_connection() {
-    let Some(house) = House::open().await else { return };
-    assert!(house.is_whole().await);
+async fn hung_database_is_unavailable_in_time_and_leaks_no_connection() {
+    let Some(fixture) = Fixture::open().await else { return };
+    assert!(fixture.has_all_connections().await);
     for stranded in [false, true] {
-        house.proxy.set(Weather::Silent);
+        fixture.proxy.set(Condition::Silent);
 
         let began = Instant::now();
-        let reads = all_of((0..20).map(|_| house.read())).await;
-        assert!(reads.iter().all(is_unavailable) && began.elapsed() < PATIENCE, "{:?}", began.elapsed());
+        let reads = all_of((0..20).map(|_| fixture.read())).await;
+        assert!(reads.iter().all(is_unavailable) && began.elapsed() < TIME_LIMIT, "{:?}", began.elapsed());
         let began = Instant::now();
-        let writes = all_of((0..20).map(|_| house.add())).await;
-        assert!(writes.iter().all(is_unavailable) && began.elapsed() < PATIENCE, "{:?}", began.elapsed());
-        assert!(house.db.is_away());
+        let writes = all_of((0..20).map(|_| fixture.add())).await;
+        assert!(writes.iter().all(is_unavailable) && began.elapsed() < TIME_LIMIT, "{:?}", began.elapsed());
+        assert!(fixture.db.is_unavailable());
 
         if stranded {
-            house.proxy.strand();
+            fixture.proxy.strand();
         }
-        house.proxy.set(Weather::Clear);
-        house.heals_within(Duration::from_secs(10)).await;
-        assert!(!house.db.is_away());
+        fixture.proxy.set(Condition::Clear);
+        fixture.heals_within(Duration::from_secs(10)).await;
+        assert!(!fixture.db.is_unavailable());
     }
-    assert_eq!(house.names().await, Vec::<String>::new());
+    assert_eq!(fixture.names().await, Vec::<String>::new());
 }
 
 #[tokio::test]
-async fn silence_in_the_middle_of_a_transaction_ends_it_in_time() {
-    let Some(house) = House::open().await else { return };
-    let began = house
+async fn hang_during_a_transaction_ends_it_in_time() {
+    let Some(fixture) = Fixture::open().await else { return };
+    let began = fixture
         .db
         .write(async |tx| {
-            house.proxy.set(Weather::Silent);
+            fixture.proxy.set(Condition::Silent);
             let began = Instant::now();
             let user = User { id: "u".into(), username: "u".into(), ..User::default() };
-            assert!(is_unavailable(&users::insert(&tx, &house.realm, &user, true).await));
-            Err::<(), _>(Kept(began))
+            assert!(is_unavailable(&users::insert(&tx, &fixture.realm, &user, true).await));
+            Err::<(), _>(StartTime(began))
         })
         .await
         .expect_err("nothing was written");
 
-    assert!(began.0.elapsed() < PATIENCE, "{:?}", began.0.elapsed());
-    house.proxy.set(Weather::Clear);
-    house.heals_within(Duration::from_secs(10)).await;
-    assert_eq!(house.names().await, Vec::<String>::new());
+    assert!(began.0.elapsed() < TIME_LIMIT, "{:?}", began.0.elapsed());
+    fixture.proxy.set(Condition::Clear);
+    fixture.heals_within(Duration::from_secs(10)).await;
+    assert_eq!(fixture.names().await, Vec::<String>::new());
 }
 
 /// A start time, returned as an error because that is the only way out of the closure.
 #[derive(Debug)]
-struct Kept(Instant);
+struct StartTime(Instant);
 
-impl From<Error> for Kept {
+impl From<Error> for StartTime {
     fn from(error: Error) -> Self {
         panic!("{error}")
     }
@@ -328,114 +328,118 @@ impl From<Error> for Kept {
 
 #[tokio::test]
 async fn stranded_connections_are_not_tried_one_after_another() {
-    let Some(house) = House::open().await else { return };
+    let Some(fixture) = Fixture::open().await else { return };
     // Two at once, to open two connections: with only one, a stranded response cannot be distinguished from a slow one.
-    let both = house.db.read(async |_| house.read().await).await;
+    let both = fixture.db.read(async |_| fixture.read().await).await;
     both.expect("both are made");
     // They go back into the pool in the background.
     tokio::time::sleep(Duration::from_millis(500)).await;
-    house.proxy.strand();
+    fixture.proxy.strand();
 
     let began = Instant::now();
-    assert!(is_unavailable(&house.read().await));
-    assert!(house.read().await.is_ok() && house.add().await.is_ok());
-    assert!(began.elapsed() < PATIENCE, "{:?}", began.elapsed());
+    assert!(is_unavailable(&fixture.read().await));
+    assert!(fixture.read().await.is_ok() && fixture.add().await.is_ok());
+    assert!(began.elapsed() < TIME_LIMIT, "{:?}", began.elapsed());
 }
 
 #[tokio::test]
-async fn a_broken_database_is_unavailable_in_time_and_comes_back() {
-    let Some(house) = House::open().await else { return };
-    house.proxy.set(Weather::Broken);
+async fn broken_database_is_unavailable_in_time_and_recovers() {
+    let Some(fixture) = Fixture::open().await else { return };
+    fixture.proxy.set(Condition::Broken);
 
     let began = Instant::now();
-    assert!(is_unavailable(&house.read().await) && is_unavailable(&house.add().await));
-    assert!(began.elapsed() < 2 * PATIENCE, "{:?}", began.elapsed());
+    assert!(is_unavailable(&fixture.read().await) && is_unavailable(&fixture.add().await));
+    assert!(began.elapsed() < 2 * TIME_LIMIT, "{:?}", began.elapsed());
 
-    house.proxy.set(Weather::Clear);
-    house.heals_within(Duration::from_secs(10)).await;
+    fixture.proxy.set(Condition::Clear);
+    fixture.heals_within(Duration::from_secs(10)).await;
 }
 
 #[tokio::test]
-async fn a_slow_statement_is_waited_for_while_the_database_answers_others() {
-    let Some(house) = House::open().await else { return };
-    house.proxy.set(Weather::Slow(Duration::from_millis(250)));
+async fn slow_statement_is_awaited_while_the_database_responds_to_others() {
+    let Some(fixture) = Fixture::open().await else { return };
+    fixture.proxy.set(Condition::Slow(Duration::from_millis(250)));
 
     let began = Instant::now();
-    house.add().await.expect("a slow database is not unavailable");
+    fixture.add().await.expect("a slow database is not unavailable");
     assert!(began.elapsed() > Duration::from_secs(1));
-    assert!(!house.db.is_away());
+    assert!(!fixture.db.is_unavailable());
 }
 
 #[tokio::test]
-async fn who_leaves_in_the_middle_leaves_no_transaction_behind() {
-    let Some(house) = House::open().await else { return };
-    house.proxy.set(Weather::Slow(Duration::from_millis(60)));
-    for patience in (10..300).step_by(20) {
-        let patience = Duration::from_millis(patience);
-        all_of((0..CONNECTIONS).map(async |_| drop(tokio::time::timeout(patience, house.add()).await))).await;
+async fn cancelled_caller_leaves_no_open_transaction() {
+    let Some(fixture) = Fixture::open().await else { return };
+    fixture.proxy.set(Condition::Slow(Duration::from_millis(60)));
+    for limit in (10..300).step_by(20) {
+        let limit = Duration::from_millis(limit);
+        all_of((0..CONNECTIONS).map(async |_| drop(tokio::time::timeout(limit, fixture.add()).await))).await;
     }
-    house.proxy.set(Weather::Clear);
-    house.heals_within(Duration::from_secs(5)).await;
+    fixture.proxy.set(Condition::Clear);
+    fixture.heals_within(Duration::from_secs(5)).await;
 
     // Written outside any transaction: visible to others immediately, or never if a transaction was left open.
     for round in 0..2 * CONNECTIONS {
         let name = format!("state-{round}");
-        assert!(server_state::put(&house.db, &name, "{}", None).await.expect("writes"));
-        assert!(server_state::find(&house.direct.db, &name).await.expect("reads").is_some(), "{name}");
+        assert!(server_state::put(&fixture.db, &name, "{}", None).await.expect("writes"));
+        assert!(server_state::find(&fixture.direct.db, &name).await.expect("reads").is_some(), "{name}");
     }
 }
 
 #[tokio::test]
 async fn cockroach_outages_are_unavailable_in_time_and_unhealthy() {
-    let Some(house) = House::open().await else { return };
+    let Some(fixture) = Fixture::open().await else { return };
     for weather in
-        [Weather::Refusing("XXUUU"), Weather::Refusing("XXC02"), Weather::Stalled, Weather::Draining]
+        [Condition::Refusing("XXUUU"), Condition::Refusing("XXC02"), Condition::Stalled, Condition::Draining]
     {
-        assert!(house.is_whole().await && house.read().await.is_ok());
-        house.proxy.set(weather);
+        assert!(fixture.has_all_connections().await && fixture.read().await.is_ok());
+        fixture.proxy.set(weather);
 
         let began = Instant::now();
         let (read, write, plan, ping) =
-            tokio::join!(house.read(), house.add(), migrate::plan(&house.db), house.db.ping());
+            tokio::join!(fixture.read(), fixture.add(), migrate::plan(&fixture.db), fixture.db.ping());
 
-        assert!(began.elapsed() < PATIENCE, "{weather:?}: {:?}", began.elapsed());
+        assert!(began.elapsed() < TIME_LIMIT, "{weather:?}: {:?}", began.elapsed());
         assert!(is_unavailable(&read) && is_unavailable(&write), "{weather:?}: {read:?} {write:?}");
         assert!(is_unavailable(&plan) && is_unavailable(&ping), "{weather:?}: {plan:?} {ping:?}");
-        assert!(!house.db.is_healthy(), "{weather:?}");
-        house.proxy.set(Weather::Clear);
-        house.heals_within(Duration::from_secs(10)).await;
+        assert!(!fixture.db.is_healthy(), "{weather:?}");
+        fixture.proxy.set(Condition::Clear);
+        fixture.heals_within(Duration::from_secs(10)).await;
     }
-    assert_eq!(house.names().await, Vec::<String>::new());
+    assert_eq!(fixture.names().await, Vec::<String>::new());
 }
 
 #[tokio::test]
 async fn one_hanging_table_is_unavailable_in_time_while_others_are_served() {
-    let Some(house) = House::open().await else { return };
-    let mut other = PgConnection::connect(&house.direct.url).await.expect("connects");
+    let Some(fixture) = Fixture::open().await else { return };
+    let mut other = PgConnection::connect(&fixture.direct.url).await.expect("connects");
     sqlx::raw_sql("BEGIN; LOCK TABLE usr").execute(&mut other).await.expect("locks");
     let served = async {
         loop {
-            server_state::find(&house.db, "anything").await.expect("reads another table");
+            server_state::find(&fixture.db, "anything").await.expect("reads another table");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
 
     let began = Instant::now();
-    let read = tokio::select! { read = house.read() => read, () = served => Ok(()) };
+    let read = tokio::select! { read = fixture.read() => read, () = served => Ok(()) };
 
     // A probe that got its connection late, on a busy machine, is repeated.
-    assert!(is_unavailable(&read) && began.elapsed() < 4 * PATIENCE, "{read:?} after {:?}", began.elapsed());
-    assert!(!house.db.is_healthy() && !house.db.is_away());
+    assert!(
+        is_unavailable(&read) && began.elapsed() < 4 * TIME_LIMIT,
+        "{read:?} after {:?}",
+        began.elapsed()
+    );
+    assert!(!fixture.db.is_healthy() && !fixture.db.is_unavailable());
     other.close().await.expect("closes");
-    house.read().await.expect("reads");
-    assert!(house.db.is_healthy());
+    fixture.read().await.expect("reads");
+    assert!(fixture.db.is_healthy());
 }
 
 #[tokio::test]
 async fn statement_that_waits_for_a_row_lock_is_not_an_outage() {
-    let Some(house) = House::open().await else { return };
-    assert!(house.is_whole().await);
-    let mut other = PgConnection::connect(&house.direct.url).await.expect("connects");
+    let Some(fixture) = Fixture::open().await else { return };
+    assert!(fixture.has_all_connections().await);
+    let mut other = PgConnection::connect(&fixture.direct.url).await.expect("connects");
     let insert = "BEGIN; INSERT INTO server_state (name, ver, doc) VALUES ('held', 1, '{}')";
     sqlx::raw_sql(insert).execute(&mut other).await.expect("inserts");
     let release = async {
@@ -443,16 +447,16 @@ async fn statement_that_waits_for_a_row_lock_is_not_an_outage() {
         sqlx::raw_sql("ROLLBACK").execute(&mut other).await.expect("rolls back");
     };
 
-    let (put, ()) = tokio::join!(server_state::put(&house.db, "held", "{}", None), release);
+    let (put, ()) = tokio::join!(server_state::put(&fixture.db, "held", "{}", None), release);
 
     assert!(put.expect("waits for the lock"));
 }
 
 #[tokio::test]
 async fn read_only_error_replaces_the_connections() {
-    let Some(house) = House::open().await else { return };
-    let (upstream, user, name) = place(&house.direct.url);
-    let mut other = PgConnection::connect(&house.direct.url).await.expect("connects");
+    let Some(fixture) = Fixture::open().await else { return };
+    let (upstream, user, name) = parse_url(&fixture.direct.url);
+    let mut other = PgConnection::connect(&fixture.direct.url).await.expect("connects");
     let mut set = async |value| {
         let statement = format!("ALTER DATABASE {name} SET default_transaction_read_only = {value}");
         sqlx::raw_sql(sqlx::AssertSqlSafe(statement)).execute(&mut other).await.expect("alters");
@@ -473,17 +477,18 @@ async fn read_only_error_replaces_the_connections() {
 
 #[tokio::test]
 async fn another_host_takes_over_from_one_that_hangs_or_drains() {
-    let Some(house) = House::open().await else { return };
-    let (upstream, user, name) = place(&house.direct.url);
-    let proxies = [&house.proxy, &FaultProxy::start(upstream).await.expect("listens")];
+    let Some(fixture) = Fixture::open().await else { return };
+    let (upstream, user, name) = parse_url(&fixture.direct.url);
+    let proxies = [&fixture.proxy, &FaultProxy::start(upstream).await.expect("listens")];
     let hosts = proxies.map(|proxy| format!("127.0.0.1:{}", proxy.port())).join(",");
     let settings = Settings::new(format!("postgres://{user}@{hosts}/{name}?sslmode=disable"));
     let db = Db::open(&settings, Arc::new(support::Marker)).await.expect("opens");
 
-    for (round, weather) in
-        [Weather::Silent, Weather::Silent, Weather::Draining, Weather::Draining].into_iter().enumerate()
+    for (round, weather) in [Condition::Silent, Condition::Silent, Condition::Draining, Condition::Draining]
+        .into_iter()
+        .enumerate()
     {
-        proxies[(round + 1) % 2].set(Weather::Clear);
+        proxies[(round + 1) % 2].set(Condition::Clear);
         proxies[round % 2].set(weather);
 
         let began = Instant::now();

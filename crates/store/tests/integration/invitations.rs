@@ -21,7 +21,7 @@ async fn insert(db: &Db, realm: &RealmId, invitation: &Invitation) -> Result<(),
 }
 
 #[tokio::test]
-async fn an_address_has_one_invitation_to_an_organization_and_it_is_taken_once() {
+async fn invitation_is_unique_per_email_and_organization_and_single_use() {
     for fresh in support::each().await {
         let (db, realm) = (&fresh.db, &RealmId::from("r"));
         let first = invitation("1", "acme", "zoe@x.test", 10);
@@ -44,11 +44,11 @@ async fn an_address_has_one_invitation_to_an_organization_and_it_is_taken_once()
 }
 
 #[tokio::test]
-async fn invitations_are_found_by_what_is_known_of_them_and_go_with_their_organization() {
+async fn invitations_are_searchable_and_deleted_with_their_organization() {
     for fresh in support::each().await {
         let (db, realm) = (&fresh.db, &RealmId::from("r"));
         let acme = Organization { id: "acme".into(), name: "acme".into(), ..Organization::default() };
-        let settings = Realm { id: realm.clone(), realm: "r".into(), ..Realm::default() };
+        let settings = Realm { id: realm.clone(), name: "r".into(), ..Realm::default() };
         db.write(async |tx| realms::insert(&tx, &settings).await).await.expect("the realm is inserted");
         db.write(async |tx| organizations::insert(&tx, realm, &acme).await).await.expect("inserts");
         insert(db, realm, &invitation("2", "acme", "zoe@x.test", 10)).await.expect("inserts");

@@ -5,11 +5,11 @@ use std::time::Duration;
 use keyraft_store::{Db, Flavor, leases, migrate};
 use sqlx::{Connection as _, PgConnection};
 
-use crate::fault_proxy::{FaultProxy, Weather};
-use crate::{faults::place, support};
+use crate::fault_proxy::{Condition, FaultProxy};
+use crate::{faults::parse_url, support};
 
-async fn behind_proxy(url: &str, weather: Weather) -> (Db, FaultProxy) {
-    let (upstream, user, name) = place(url);
+async fn behind_proxy(url: &str, weather: Condition) -> (Db, FaultProxy) {
+    let (upstream, user, name) = parse_url(url);
     let proxy = FaultProxy::start(upstream).await.expect("listens");
     proxy.set(weather);
     let url = format!("postgres://{user}@127.0.0.1:{}/{name}?sslmode=disable", proxy.port());
@@ -47,7 +47,7 @@ async fn lease_beyond(url: &str, time_ms: i64) -> i64 {
 #[tokio::test]
 async fn migration_works_with_schema_locked_tables() {
     let Some(url) = support::empty_postgres(support::CODE_POINT).await else { return };
-    let (db, _proxy) = behind_proxy(&url, Weather::Cockroach).await;
+    let (db, _proxy) = behind_proxy(&url, Condition::Cockroach).await;
 
     assert_eq!(db.flavor(), Flavor::Cockroach);
     assert_eq!(migrate::run(&db, "test").await.expect("migrates"), migrate::steps().len());
@@ -71,16 +71,16 @@ async fn lease_is_renewed_during_a_long_step() {
 }
 
 #[tokio::test]
-async fn migration_goes_on_after_an_outage_in_the_middle_of_a_step() {
+async fn migration_resumes_after_an_outage_during_a_step() {
     let Some(fresh) = support::postgres().await else { return };
-    let (db, proxy) = behind_proxy(&fresh.url, Weather::Clear).await;
+    let (db, proxy) = behind_proxy(&fresh.url, Condition::Clear).await;
     let blocker = block_one_step(&fresh.url).await;
     let outage = async {
         lease_beyond(&fresh.url, 0).await;
-        proxy.set(Weather::Broken);
+        proxy.set(Condition::Broken);
         tokio::time::sleep(Duration::from_secs(3)).await;
         blocker.close().await.expect("closes");
-        proxy.set(Weather::Clear);
+        proxy.set(Condition::Clear);
     };
 
     let (applied, ()) = tokio::join!(migrate::run(&db, "test"), outage);
@@ -100,7 +100,7 @@ async fn node_that_loses_the_lease_waits_for_the_new_holder() {
         // The next renewal notices it.
         tokio::time::sleep(Duration::from_secs(6)).await;
         blocker.close().await.expect("closes");
-        leases::give_back(&fresh.db, "migrate", "other").await.expect("runs");
+        leases::release(&fresh.db, "migrate", "other").await.expect("runs");
     };
 
     let (applied, ()) = tokio::join!(migrate::run(&fresh.db, "test"), take_over);
@@ -111,7 +111,7 @@ async fn node_that_loses_the_lease_waits_for_the_new_holder() {
 #[tokio::test]
 async fn step_whose_response_is_lost_runs_again() {
     let Some(fresh) = support::postgres().await else { return };
-    let (db, proxy) = behind_proxy(&fresh.url, Weather::Clear).await;
+    let (db, proxy) = behind_proxy(&fresh.url, Condition::Clear).await;
     let blocker = block_one_step(&fresh.url).await;
     let strand = async {
         lease_beyond(&fresh.url, 0).await;

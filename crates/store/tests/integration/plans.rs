@@ -23,12 +23,12 @@ use crate::support;
 const LARGE: [&str; 6] = ["usr", "usr_attr", "usr_role", "usr_grp", "credential", "consent"];
 /// Statements that are exempt: substring searches and counts, which may scan the realm, and those planned for their
 /// arguments, which this test does not have.
-const PLANNED_ANEW: [&str; 8] = [
+const EXEMPT: [&str; 8] = [
     "search::SEARCH",
-    "search::starts::PAGE",
-    "search::starts::COUNT",
-    "search::starts::FILTERED",
-    "search::starts::NEAR",
+    "search::prefixes::PAGE",
+    "search::prefixes::COUNT",
+    "search::prefixes::FILTERED",
+    "search::prefixes::NEAR",
     "search::ATTRIBUTES",
     "search::PATTERNS",
     "realms::SWEEP_USER",
@@ -38,7 +38,7 @@ async fn open(url: &str) -> Db {
     Db::open(&Settings::new(url), Arc::new(support::Marker)).await.expect("the database opens")
 }
 
-fn how_many() -> i64 {
+fn user_count() -> i64 {
     std::env::var("KEYRAFT_TEST_USERS").ok().and_then(|number| number.parse().ok()).unwrap_or(40_000)
 }
 
@@ -82,7 +82,7 @@ async fn fill(connection: &mut PgConnection, number: i64) {
 }
 
 /// Returns the number of sequential scans of each large table, once all other connections have ended.
-async fn whole_reads(connection: &mut PgConnection) -> Vec<(String, i64)> {
+async fn sequential_scans(connection: &mut PgConnection) -> Vec<(String, i64)> {
     // A session's statistics are reported when it ends, or after about ten seconds of idleness.
     let others = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
                   AND backend_type = 'client backend' AND pid <> pg_backend_pid()";
@@ -99,21 +99,21 @@ async fn whole_reads(connection: &mut PgConnection) -> Vec<(String, i64)> {
 }
 
 /// Returns a plan line that scans a large table sequentially.
-fn walked(plan: &[String]) -> Option<&String> {
+fn find_large_scan(plan: &[String]) -> Option<&String> {
     let is_large = |line: &str| LARGE.iter().any(|table| line.split(' ').any(|word| word == *table));
     plan.iter().find(|line| line.contains("Seq Scan on") && is_large(line))
 }
 
 #[tokio::test]
-async fn every_statement_about_users_is_planned_by_index() {
+async fn every_user_statement_is_planned_by_index() {
     let Some(fresh) = support::postgres().await else { return };
     let mut connection = PgConnection::connect(&fresh.url).await.expect("connects");
-    fill(&mut connection, how_many()).await;
+    fill(&mut connection, user_count()).await;
     // Force generic plans, which a busy server ends up using.
     connection.execute("SET plan_cache_mode = force_generic_plan").await.expect("sets");
 
     let of_users = |text: &str| LARGE.iter().any(|table| text.split([' ', '(']).any(|word| word == *table));
-    let is_kept = |name: &str| !PLANNED_ANEW.iter().any(|other| name.contains(other));
+    let is_kept = |name: &str| !EXEMPT.iter().any(|other| name.contains(other));
     let mut count = 0;
     for sql in statements().into_iter().filter(|sql| of_users(sql.text) && is_kept(sql.name)) {
         let prepared =
@@ -133,7 +133,7 @@ async fn every_statement_about_users_is_planned_by_index() {
         let explain = AssertSqlSafe(format!("EXPLAIN EXECUTE it{values}"));
         let rows = sqlx::query(explain).fetch_all(&mut connection).await.expect("explains");
         let plan: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
-        assert_eq!(walked(&plan), None, "{}: {plan:#?}", sql.name);
+        assert_eq!(find_large_scan(&plan), None, "{}: {plan:#?}", sql.name);
         connection.execute("DEALLOCATE it").await.expect("forgets");
         count += 1;
     }
@@ -202,28 +202,28 @@ async fn read_everything(db: &Db, realm: &RealmId, number: i64) {
     let page = timed("the first page of a common prefix", || users::search(db, realm, &common, 0, 100)).await;
     assert_eq!((page.len(), page[0].value.username.as_str()), (100, "user0000001"));
 
-    users::shortlists::tend(db).await.expect("tends");
+    users::prefix_cache::refresh(db).await.expect("tends");
     let late = search_for("last000");
     let page = timed("a prefix that the last users have", || users::search(db, realm, &late, 0, 100)).await;
     assert_eq!((page.len(), page[0].value.username.clone()), (100, format!("user{:07}", number - 9_999)));
 }
 
 #[tokio::test]
-async fn no_read_of_users_walks_a_table_and_no_page_is_cut() {
+async fn user_reads_scan_no_table_and_return_full_pages() {
     let Some(fresh) = support::postgres().await else { return };
-    let number = how_many();
+    let number = user_count();
     let mut connection = PgConnection::connect(&fresh.url).await.expect("connects");
     fill(&mut connection, number).await;
     let realm = RealmId::from("r");
     // Creating each index in the migrations scanned its table.
     fresh.db.close().await;
-    let before = whole_reads(&mut connection).await;
+    let before = sequential_scans(&mut connection).await;
     let db = open(&fresh.url).await;
 
     read_everything(&db, &realm, number).await;
 
     db.close().await;
-    assert_eq!(whole_reads(&mut connection).await, before);
+    assert_eq!(sequential_scans(&mut connection).await, before);
 
     // Reads that must scan all users return complete results.
     let db = open(&fresh.url).await;
@@ -236,7 +236,7 @@ async fn no_read_of_users_walks_a_table_and_no_page_is_cut() {
 }
 
 #[tokio::test]
-async fn no_plan_is_compiled() {
+async fn jit_compilation_is_off() {
     let Some(fresh) = support::postgres().await else { return };
     let mut question = statements()[0];
     question.text = "SELECT 1 WHERE current_setting('jit') = 'off'";

@@ -1,8 +1,8 @@
 //! Tests the operations on each kind of entity, on every database.
 
+mod prefix_cache;
 mod records;
 mod search;
-mod shortlists;
 
 use keyraft_model::{
     Client, ClientScope, Consent, Credential, Domain, Group, Membership, Organization, Realm, RealmId, Role,
@@ -14,10 +14,10 @@ use keyraft_store::{
     realm_parts, realms, role_lists, roles, server_state, users,
 };
 
-use crate::support::{self, Fresh};
+use crate::support::{self, TestDb};
 
 fn realm(id: &str) -> Realm {
-    let mut realm = Realm { id: id.into(), realm: id.to_uppercase(), ..Realm::default() };
+    let mut realm = Realm { id: id.into(), name: id.to_uppercase(), ..Realm::default() };
     realm.smtp_server.insert("password".into(), "letmein".into());
     realm
 }
@@ -26,7 +26,7 @@ fn user(id: &str, username: &str) -> User {
     User { id: id.into(), username: username.into(), enabled: true, ..User::default() }
 }
 
-async fn with_realm(fresh: &Fresh) -> RealmId {
+async fn with_realm(fresh: &TestDb) -> RealmId {
     let realm = realm("r");
     fresh.db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("the realm is inserted");
     realm.id
@@ -50,13 +50,13 @@ fn is_taken<T>(result: &Result<T, Error>) -> bool {
 }
 
 #[tokio::test]
-async fn a_realm_is_found_by_name_and_updated_only_at_its_version() {
+async fn realm_is_found_by_name_and_updated_only_at_its_version() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let found = realms::find_by_name(&fresh.db, "R").await.expect("reads").expect("is there");
         assert_eq!(found.value, realm("r"));
 
-        let changed = Realm { realm: "new".into(), ..found.value };
+        let changed = Realm { name: "new".into(), ..found.value };
         let ver =
             fresh.db.write(async |tx| realms::update(&tx, &changed, found.ver).await).await.expect("updates");
         let stale = fresh.db.write(async |tx| realms::update(&tx, &changed, found.ver).await).await;
@@ -68,7 +68,7 @@ async fn a_realm_is_found_by_name_and_updated_only_at_its_version() {
 }
 
 #[tokio::test]
-async fn unique_keys_are_refused_as_taken() {
+async fn duplicate_unique_keys_are_conflicts() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -88,7 +88,7 @@ async fn unique_keys_are_refused_as_taken() {
 }
 
 #[tokio::test]
-async fn a_crowd_comes_in_with_all_that_is_theirs_or_not_at_all() {
+async fn bulk_user_insert_is_complete_and_atomic() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -134,7 +134,7 @@ async fn a_crowd_comes_in_with_all_that_is_theirs_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn a_deleted_user_leaves_nothing_behind() {
+async fn deleting_a_user_removes_all_their_rows() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -168,7 +168,7 @@ async fn fill(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
 }
 
 #[tokio::test]
-async fn credentials_keep_the_order_that_was_asked_for() {
+async fn credentials_keep_the_requested_order() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id, alice) = (&fresh.db, &id, &UserId::from("1"));
@@ -198,7 +198,7 @@ async fn credentials_keep_the_order_that_was_asked_for() {
 }
 
 #[tokio::test]
-async fn parts_of_a_realm_come_together_and_raise_its_version() {
+async fn realm_parts_load_together_and_increase_its_version() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -237,7 +237,7 @@ async fn parts_of_a_realm_come_together_and_raise_its_version() {
 }
 
 #[tokio::test]
-async fn a_client_is_deleted_with_its_roles_and_service_account() {
+async fn deleting_a_client_removes_its_roles_and_service_account() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -270,7 +270,7 @@ async fn a_client_is_deleted_with_its_roles_and_service_account() {
 }
 
 #[tokio::test]
-async fn a_deleted_group_takes_its_subtree_and_memberships() {
+async fn deleting_a_group_removes_its_subtree_and_memberships() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -297,7 +297,7 @@ async fn a_deleted_group_takes_its_subtree_and_memberships() {
 }
 
 #[tokio::test]
-async fn an_organization_has_its_names_domains_and_members() {
+async fn organization_stores_names_domains_and_members() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -356,7 +356,7 @@ async fn an_organization_has_its_names_domains_and_members() {
 }
 
 #[tokio::test]
-async fn a_deleted_realm_is_gone_at_once_and_its_id_is_free_after_the_sweep() {
+async fn deleted_realm_disappears_at_once_and_its_id_is_free_after_the_sweep() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -368,28 +368,28 @@ async fn a_deleted_realm_is_gone_at_once_and_its_id_is_free_after_the_sweep() {
         assert!(is_taken(&db.write(async |tx| realms::insert(&tx, &realm("r")).await).await));
         realms::sweep(db, id).await.expect("sweeps");
         assert!(users::find(db, id, &"1".into()).await.expect("reads").is_none());
-        assert!(realms::list_doomed(db).await.expect("reads").is_empty());
+        assert!(realms::list_pending_sweep(db).await.expect("reads").is_empty());
         assert!(db.write(async |tx| realms::insert(&tx, &realm("r")).await).await.is_ok());
     }
 }
 
 /// Returns all change rows, read two at a time.
-async fn standing(db: &Db) -> Vec<changes::Change> {
-    let (mut found, mut place) = (Vec::new(), Some(changes::Cursor::default()));
-    while let Some(after) = place {
+async fn change_rows(db: &Db) -> Vec<changes::Change> {
+    let (mut found, mut cursor) = (Vec::new(), Some(changes::Cursor::default()));
+    while let Some(after) = cursor {
         let (page, end) = changes::list(db, &after, 2).await.expect("reads");
         found.extend(page.into_iter().map(|row| row.change));
-        place = end;
+        cursor = end;
     }
     found
 }
 
 #[tokio::test]
-async fn every_commit_tells_what_changed_and_a_rollback_tells_nothing() {
+async fn commit_records_its_changes_and_rollback_records_none() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
-        let all = standing(db).await;
+        let all = change_rows(db).await;
         changes::delete(db, &all).await.expect("deletes");
         add(db, id, &user("1", "alice")).await;
         let refused: Result<(), Error> = db
@@ -399,19 +399,19 @@ async fn every_commit_tells_what_changed_and_a_rollback_tells_nothing() {
             })
             .await;
 
-        let told = standing(db).await;
+        let recorded = change_rows(db).await;
 
         assert!(refused.is_err());
-        assert_eq!(told.iter().map(|change| change.entity.as_str()).collect::<Vec<_>>(), ["1"]);
+        assert_eq!(recorded.iter().map(|change| change.entity.as_str()).collect::<Vec<_>>(), ["1"]);
         let ver = users::find(db, id, &"1".into()).await.expect("reads").expect("is there").ver;
-        assert_eq!(told[0].ver, ver);
-        changes::delete(db, &told).await.expect("deletes");
-        assert!(standing(db).await.is_empty());
+        assert_eq!(recorded[0].ver, ver);
+        changes::delete(db, &recorded).await.expect("deletes");
+        assert!(change_rows(db).await.is_empty());
     }
 }
 
 #[tokio::test]
-async fn two_transactions_that_collide_both_happen() {
+async fn conflicting_transactions_both_commit() {
     for fresh in support::each().await {
         let db = &fresh.db;
         assert!(server_state::put(db, "n", "0", None).await.expect("writes"));
@@ -445,7 +445,7 @@ async fn two_transactions_that_collide_both_happen() {
 }
 
 #[tokio::test]
-async fn a_write_waits_behind_a_long_one() {
+async fn write_waits_behind_a_long_write() {
     for fresh in support::each().await {
         let settings = keyraft_store::Settings::new(fresh.url.clone());
         let db = Db::open(&settings, std::sync::Arc::new(support::Marker)).await.expect("opens");
@@ -461,7 +461,7 @@ async fn a_write_waits_behind_a_long_one() {
 }
 
 #[tokio::test]
-async fn thirty_writers_at_once_all_succeed() {
+async fn thirty_concurrent_writers_all_succeed() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let writers = (0..30).map(|number| {
@@ -479,7 +479,7 @@ async fn thirty_writers_at_once_all_succeed() {
 }
 
 #[tokio::test]
-async fn a_nul_character_is_refused_everywhere_alike() {
+async fn nul_character_is_rejected_on_every_database() {
     for fresh in support::each().await {
         let found = realms::find_by_name(&fresh.db, "a\0b").await;
 

@@ -4,17 +4,17 @@ use keyraft_model::{Client, Component, Credential, Realm, User};
 use keyraft_store::{clients, cluster, components, credentials, leases, realms, server_state, users};
 use tokio::task::JoinSet;
 
-use crate::support::{self, Fresh};
+use crate::support::{self, TestDb};
 
 #[tokio::test]
-async fn a_lease_is_held_by_one_and_its_fence_rises_with_the_holder() {
+async fn lease_has_one_holder_and_its_fence_increases_per_holder() {
     for fresh in support::each().await {
         let db = &fresh.db;
         let first = leases::take(db, "job", "a", 60_000).await.expect("runs").expect("is free");
 
         assert_eq!(leases::take(db, "job", "a", 60_000).await.expect("runs"), Some(first));
         assert_eq!(leases::take(db, "job", "b", 60_000).await.expect("runs"), None);
-        leases::give_back(db, "job", "a").await.expect("runs");
+        leases::release(db, "job", "a").await.expect("runs");
         assert_eq!(leases::take(db, "job", "b", 60_000).await.expect("runs"), Some(first + 1));
 
         // Concurrently: the database aborts all but one, and the retries hide that from the callers.
@@ -29,7 +29,7 @@ async fn a_lease_is_held_by_one_and_its_fence_rises_with_the_holder() {
 }
 
 #[tokio::test]
-async fn an_epoch_is_formed_once_and_whoever_comes_second_reads_who_came_first() {
+async fn epoch_is_formed_once_and_later_writers_read_the_first() {
     for fresh in support::each().await {
         let db = &fresh.db;
         assert_eq!(cluster::newest(db).await.expect("reads"), None);
@@ -45,7 +45,7 @@ async fn an_epoch_is_formed_once_and_whoever_comes_second_reads_who_came_first()
 }
 
 #[tokio::test]
-async fn older_news_of_members_and_lower_boots_change_nothing() {
+async fn stale_member_lists_and_lower_boots_are_ignored() {
     for fresh in support::each().await {
         let db = &fresh.db;
         cluster::form(db, 1, "lab", "[a]", "[a]").await.expect("runs");
@@ -54,18 +54,18 @@ async fn older_news_of_members_and_lower_boots_change_nothing() {
         cluster::set_members(db, 1, 6, "[]").await.expect("runs");
         let mut noted = Vec::new();
         for boot in [1, 2, 2, 1, 3] {
-            noted.push(cluster::note_boot(db, 1, 65, boot).await.expect("runs"));
+            noted.push(cluster::record_boot(db, 1, 65, boot).await.expect("runs"));
         }
 
         let row = cluster::newest(db).await.expect("reads").expect("is there");
         assert_eq!((row.members.as_str(), row.members_at), ("[a, b]", 7));
         assert_eq!(noted, [true, true, false, false, true]);
-        assert!(cluster::note_boot(db, 2, 65, 1).await.expect("runs"), "another epoch counts anew");
+        assert!(cluster::record_boot(db, 2, 65, 1).await.expect("runs"), "another epoch counts anew");
     }
 }
 
 #[tokio::test]
-async fn a_document_of_the_server_is_written_by_compare_and_swap() {
+async fn server_document_is_written_by_compare_and_swap() {
     for fresh in support::each().await {
         let db = &fresh.db;
         assert!(server_state::put(db, "formed", "a", None).await.expect("writes"));
@@ -78,9 +78,9 @@ async fn a_document_of_the_server_is_written_by_compare_and_swap() {
 }
 
 #[tokio::test]
-async fn secrets_are_sealed_in_the_rows_and_open_outside() {
+async fn secrets_are_sealed_in_rows_and_opened_on_read() {
     for fresh in support::each().await {
-        let mut realm = Realm { id: "r".into(), realm: "R".into(), ..Realm::default() };
+        let mut realm = Realm { id: "r".into(), name: "R".into(), ..Realm::default() };
         realm.smtp_server.insert("password".into(), "letmein".into());
         let (db, id) = (&fresh.db, &realm.id);
         let client = Client {
@@ -126,7 +126,7 @@ async fn secrets_are_sealed_in_the_rows_and_open_outside() {
     }
 }
 
-async fn docs(fresh: &Fresh, table: &str) -> Vec<String> {
+async fn docs(fresh: &TestDb, table: &str) -> Vec<String> {
     use sqlx::{Connection, Row};
     let text = sqlx::AssertSqlSafe(format!("SELECT doc FROM {table}"));
     if fresh.url.starts_with("sqlite") {
@@ -145,7 +145,7 @@ async fn deletion_is_announced_above_a_version_from_a_clock_that_is_ahead() {
     use sqlx::Connection as _;
     const AHEAD: i64 = i64::MAX / 2;
     let fresh = support::sqlite().await;
-    let realm = Realm { id: "r".into(), realm: "r".into(), ..Realm::default() };
+    let realm = Realm { id: "r".into(), name: "r".into(), ..Realm::default() };
     let user = User { id: "u".into(), username: "u".into(), ..User::default() };
     let client = Client { id: "c".into(), client_id: "c".into(), ..Client::default() };
     let inserted = fresh.db.write(async |tx| {

@@ -65,7 +65,7 @@ async fn only_a_later_version_replaces_a_row() {
 }
 
 #[tokio::test]
-async fn the_late_write_of_a_deposed_leader_does_not_bring_a_session_back() {
+async fn late_write_of_a_deposed_leader_does_not_revive_a_session() {
     for fresh in support::each().await {
         let db = &fresh.db;
         put(db, &[alices("a", 5)]).await;
@@ -85,7 +85,7 @@ async fn the_late_write_of_a_deposed_leader_does_not_bring_a_session_back() {
 }
 
 #[tokio::test]
-async fn a_batch_of_any_size_is_written_whole() {
+async fn batch_of_any_size_is_written_completely() {
     for fresh in support::each().await {
         let db = &fresh.db;
         for count in [1, 7, 31, 500] {
@@ -113,7 +113,7 @@ async fn a_batch_of_any_size_is_written_whole() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_behind_is_found_out_before_anything_is_written() {
+async fn flush_detects_a_database_that_is_behind_before_writing() {
     for fresh in support::each().await {
         let db = &fresh.db;
         put(db, &[alices("a", 5)]).await;
@@ -129,7 +129,7 @@ async fn a_database_that_is_behind_is_found_out_before_anything_is_written() {
 }
 
 #[tokio::test]
-async fn lists_hold_what_is_alive_and_go_on_where_a_page_ended() {
+async fn session_lists_contain_live_sessions_and_resume_after_a_page() {
     for fresh in support::each().await {
         let db = &fresh.db;
         let over = SessionRow { expires: UnixMs(NOON.0 - 1), ..alices("over", 1) };
@@ -157,7 +157,7 @@ async fn lists_hold_what_is_alive_and_go_on_where_a_page_ended() {
 }
 
 #[tokio::test]
-async fn the_reaper_leaves_what_was_prolonged_and_waits_a_minute() {
+async fn reaper_keeps_extended_rows_and_waits_a_minute() {
     for fresh in support::each().await {
         let db = &fresh.db;
         put(db, &[alices("over", 1), alices("used", 1), ended("gone", 1)]).await;
@@ -178,7 +178,7 @@ async fn the_reaper_leaves_what_was_prolonged_and_waits_a_minute() {
 }
 
 #[tokio::test]
-async fn a_fence_stays_while_a_row_stands_behind_it() {
+async fn fence_is_kept_while_it_applies_to_a_row() {
     for fresh in support::each().await {
         let db = &fresh.db;
         let fence = |user: Option<&str>, index| FenceRow {
@@ -214,7 +214,7 @@ async fn a_fence_stays_while_a_row_stands_behind_it() {
 }
 
 #[tokio::test]
-async fn a_notice_is_listed_until_it_is_settled() {
+async fn logout_notification_is_listed_until_it_is_settled() {
     for fresh in support::each().await {
         let db = &fresh.db;
         let notice = |id: &str, doc: Option<&str>, index| DeliveryRow {
@@ -238,7 +238,7 @@ async fn a_notice_is_listed_until_it_is_settled() {
 }
 
 #[tokio::test]
-async fn the_last_sign_in_only_moves_forward_and_goes_with_its_realm() {
+async fn last_sign_in_only_moves_forward_and_is_deleted_with_its_realm() {
     for fresh in support::each().await {
         let db = &fresh.db;
         // 31 users fill one statement of each size.
@@ -265,7 +265,7 @@ async fn the_last_sign_in_only_moves_forward_and_goes_with_its_realm() {
         }
         assert_eq!(times("lab").await, [later; 31]);
 
-        db.write(async |tx| keyraft_store::realms::delete_whole(&tx, &"lab".into()).await)
+        db.write(async |tx| keyraft_store::realms::delete_with_rows(&tx, &"lab".into()).await)
             .await
             .expect("deletes");
         assert_eq!(times("lab").await, []);
@@ -274,7 +274,7 @@ async fn the_last_sign_in_only_moves_forward_and_goes_with_its_realm() {
 }
 
 #[tokio::test]
-async fn an_ended_session_counts_as_a_sign_in_only_if_it_was_never_flushed() {
+async fn ended_session_counts_as_a_sign_in_only_if_it_was_never_flushed() {
     for fresh in support::each().await {
         let db = &fresh.db;
         let alice = async || {

@@ -92,10 +92,10 @@ async fn every_statement_prepares_and_runs_on_postgres() {
         let mut query = sqlx::query(sql.text);
         // A multi-row statement must not have the same key twice.
         let text =
-            |place: usize| if sql.name.ends_with("_SESSIONS") { format!("x{place}") } else { "x".into() };
-        for (place, kind) in types.unwrap_or_default().iter().enumerate() {
+            |index: usize| if sql.name.ends_with("_SESSIONS") { format!("x{index}") } else { "x".into() };
+        for (index, kind) in types.unwrap_or_default().iter().enumerate() {
             query = match kind.name() {
-                "TEXT" | "VARCHAR" => query.bind(text(place)),
+                "TEXT" | "VARCHAR" => query.bind(text(index)),
                 "INT8" => query.bind(1_i64),
                 "INT4" => query.bind(1_i32),
                 "BOOL" => query.bind(true),
@@ -127,7 +127,7 @@ fn is_of_postgres(name: &str) -> bool {
 }
 
 #[tokio::test]
-async fn what_a_login_or_search_reads_is_found_by_an_index() {
+async fn login_and_search_reads_use_an_index() {
     let fresh = support::sqlite().await;
     let mut connection = SqliteConnection::connect(&fresh.url).await.expect("connects");
     let is_hot = |name: &str| {

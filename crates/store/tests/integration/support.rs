@@ -39,13 +39,13 @@ impl Sealer for Marker {
 }
 
 /// A dedicated, migrated database with its URL.
-pub(crate) struct Fresh {
+pub(crate) struct TestDb {
     pub(crate) db: Db,
     pub(crate) url: String,
     folder: Option<PathBuf>,
 }
 
-impl Drop for Fresh {
+impl Drop for TestDb {
     fn drop(&mut self) {
         if let Some(folder) = &self.folder {
             let _ = std::fs::remove_dir_all(folder);
@@ -54,7 +54,7 @@ impl Drop for Fresh {
 }
 
 /// Returns one database of every kind that is available on this machine.
-pub(crate) async fn each() -> Vec<Fresh> {
+pub(crate) async fn each() -> Vec<TestDb> {
     let mut all = vec![sqlite().await];
     match postgres().await {
         Some(fresh) => all.push(fresh),
@@ -67,7 +67,7 @@ pub(crate) async fn each() -> Vec<Fresh> {
 }
 
 /// Creates an SQLite database.
-pub(crate) async fn sqlite() -> Fresh {
+pub(crate) async fn sqlite() -> TestDb {
     let folder = std::env::temp_dir().join(format!("keyraft-store-{}-{}", std::process::id(), number()));
     let url = format!("sqlite:{}", folder.join("test.db").display());
     open(url, Some(folder)).await
@@ -82,7 +82,7 @@ pub(crate) const ENGLISH: &str = "TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROV
 ///
 /// It sorts in English order, so that a statement which depends on the default collation fails its test. The
 /// end-to-end suites use the `C` collation.
-pub(crate) async fn postgres() -> Option<Fresh> {
+pub(crate) async fn postgres() -> Option<TestDb> {
     Some(open(empty_postgres(ENGLISH).await?, None).await)
 }
 
@@ -115,10 +115,10 @@ pub(crate) async fn connect(url: &str) -> Db {
     Db::open(&settings, Arc::new(Marker)).await.expect("the database opens")
 }
 
-async fn open(url: String, folder: Option<PathBuf>) -> Fresh {
+async fn open(url: String, folder: Option<PathBuf>) -> TestDb {
     let db = connect(&url).await;
     migrate::run(&db, "test").await.expect("the migrations run");
-    Fresh { db, url, folder }
+    TestDb { db, url, folder }
 }
 
 fn number() -> u32 {

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_comes_is_read_as_browsers_mean_it() {
+    fn form_decoding_matches_the_whatwg_parser() {
         for text in [
             &b"a=1&b=%C3%A4+x&&a=2&c&=d&e=f=g&"[..],
             b"%61+b=%zz%4&%=%%41&+=+",
@@ -239,13 +239,13 @@ mod tests {
     }
 
     #[test]
-    fn values_never_reach_a_log() {
+    fn field_values_are_redacted_in_debug_output() {
         let fields = Fields::read(b"password=secret").unwrap();
         assert_eq!(format!("{fields:?}"), r#"["password"]"#);
     }
 
     #[tokio::test]
-    async fn a_form_that_says_latin_1_is_read_so() {
+    async fn form_with_latin_1_charset_is_decoded_as_latin_1() {
         for (charset, body) in [("ISO-8859-1", "password=p%E4+ss"), ("UTF-8", "password=p%C3%A4+ss")] {
             let fields = form(&format!("application/x-www-form-urlencoded; charset={charset}"), body).await;
 

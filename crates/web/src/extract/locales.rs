@@ -36,7 +36,7 @@ impl Locales {
     }
 
     /// Returns the language tags in order of precedence.
-    pub fn wishes(&self) -> impl Iterator<Item = &str> {
+    pub fn preferred(&self) -> impl Iterator<Item = &str> {
         let own = [&self.chosen, &self.cookie, &self.user].into_iter().flatten().map(String::as_str);
         let client = self.client.iter().flat_map(|tags| tags.split_whitespace());
         own.chain(client).chain(self.browser.iter().map(String::as_str))

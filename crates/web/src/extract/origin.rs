@@ -17,25 +17,25 @@ pub struct ClientIp(pub IpAddr);
 
 /// A shared handle to the [`OriginInfo`] of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RequestOrigin(Arc<Names>);
+pub struct RequestOrigin(Arc<OriginInfo>);
 
 impl Deref for RequestOrigin {
-    type Target = Names;
+    type Target = OriginInfo;
 
-    fn deref(&self) -> &Names {
+    fn deref(&self) -> &OriginInfo {
         &self.0
     }
 }
 
-impl From<Names> for RequestOrigin {
-    fn from(names: Names) -> Self {
-        Self(Arc::new(names))
+impl From<OriginInfo> for RequestOrigin {
+    fn from(info: OriginInfo) -> Self {
+        Self(Arc::new(info))
     }
 }
 
 /// The client IP address and base URLs of a request. No URL ends with a slash.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Names {
+pub struct OriginInfo {
     /// The caller's IP address.
     pub client_ip: IpAddr,
     /// Whether browsers reach the server over HTTPS, which determines cookie names and `Secure`.
@@ -87,7 +87,7 @@ pub fn query_value(text: &str) -> String {
 /// All characters except the unreserved ones (RFC 3986 section 2.3).
 const VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-impl Names {
+impl OriginInfo {
     /// Returns the base URL of the admin console and admin API.
     pub fn admin(&self) -> &str {
         self.admin.as_deref().unwrap_or(&self.base)
@@ -106,14 +106,14 @@ impl Names {
 
     /// The issuer of a realm: `{base}/realms/{realm}`.
     pub fn issuer(&self, realm: &Realm) -> String {
-        [self.realm_base(realm), "/realms/", &segment(&realm.realm)].concat()
+        [self.realm_base(realm), "/realms/", &segment(&realm.name)].concat()
     }
 
     /// Returns a realm's back-channel URL: the issuer, unless back-channel URLs follow the request.
     pub fn backchannel_issuer(&self, realm: &Realm) -> String {
         match self.backchannel.as_deref() {
             Some(backchannel) if backchannel != self.base => {
-                format!("{backchannel}/realms/{}", segment(&realm.realm))
+                format!("{backchannel}/realms/{}", segment(&realm.name))
             }
             Some(_) | None => self.issuer(realm),
         }
@@ -121,7 +121,7 @@ impl Names {
 
     /// The path of a realm on this server, for cookies and relative links: `/realms/{realm}`.
     pub fn realm_path(&self, realm: &Realm) -> String {
-        format!("{}/realms/{}", self.root, segment(&realm.realm))
+        format!("{}/realms/{}", self.root, segment(&realm.name))
     }
 }
 
@@ -137,7 +137,7 @@ impl<S: Send + Sync> FromRequestParts<S> for RequestOrigin {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Response> {
-        settled(parts).cloned().map_err(|response| *response)
+        resolved(parts).cloned().map_err(|response| *response)
     }
 }
 
@@ -145,11 +145,11 @@ impl<S: Send + Sync> FromRequestParts<S> for ClientIp {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Response> {
-        settled(parts).map(|origin| Self(origin.client_ip)).map_err(|response| *response)
+        resolved(parts).map(|origin| Self(origin.client_ip)).map_err(|response| *response)
     }
 }
 
-fn settled(parts: &Parts) -> Result<&RequestOrigin, Box<Response>> {
+fn resolved(parts: &Parts) -> Result<&RequestOrigin, Box<Response>> {
     parts.extensions.get::<RequestOrigin>().ok_or_else(|| {
         tracing::error!("a route is served without the request origin middleware");
         let mut response = Response::default();
@@ -163,8 +163,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_realms_own_address_is_its_issuer() {
-        let origin = RequestOrigin::from(Names {
+    fn realm_frontend_url_determines_the_issuer() {
+        let origin = RequestOrigin::from(OriginInfo {
             client_ip: IpAddr::from([127, 0, 0, 1]),
             https: true,
             base: "https://id.example".into(),
@@ -174,7 +174,7 @@ mod tests {
             at: UnixMs(0),
             user_agent: None,
         });
-        let mut realm = Realm { realm: "a b/ü".into(), ..Realm::default() };
+        let mut realm = Realm { name: "a b/ü".into(), ..Realm::default() };
         assert_eq!(origin.issuer(&realm), "https://id.example/realms/a%20b%2F%C3%BC");
         realm.attributes.insert("frontendUrl".into(), "https://shop.example/".into());
         assert_eq!(origin.issuer(&realm), "https://shop.example/realms/a%20b%2F%C3%BC");

@@ -23,7 +23,7 @@ fn dev() -> Hostname {
 }
 
 #[test]
-fn in_development_the_names_follow_the_host() {
+fn development_urls_follow_the_host_header() {
     let origin = ask(&dev(), "127.0.0.1:1", &[("host", "LocalHost:8080")]).unwrap();
     assert_eq!((origin.base.as_str(), origin.https), ("http://localhost:8080", false));
     assert_eq!(ask(&dev(), "127.0.0.1:1", &[("host", "a.test:80")]).unwrap().base, "http://a.test");
@@ -31,7 +31,7 @@ fn in_development_the_names_follow_the_host() {
 }
 
 #[test]
-fn in_production_a_foreign_host_changes_nothing() {
+fn production_urls_ignore_the_host_header() {
     let settings = Hostname { frontend: Some("https://id.example".parse().unwrap()), ..Hostname::default() };
     let origin =
         ask(&settings, "192.0.2.7:1", &[("host", "evil.example"), ("x-forwarded-host", "evil.example")]);
@@ -42,7 +42,7 @@ fn in_production_a_foreign_host_changes_nothing() {
 }
 
 #[test]
-fn backchannel_names_may_follow_the_host() {
+fn backchannel_urls_can_follow_the_host_header() {
     let settings = Hostname {
         frontend: Some("https://id.example".parse().unwrap()),
         backchannel_dynamic: true,
@@ -55,7 +55,7 @@ fn backchannel_names_may_follow_the_host() {
 }
 
 #[test]
-fn a_host_that_is_not_one_is_refused() {
+fn malformed_host_header_is_rejected() {
     for host in ["", "a b", "a@b", "a/b", "a:b", "a:99999", "[::1", "a\\b", "a\"><script>", "a,b"] {
         assert!(!is_host(host), "{host}");
     }
@@ -68,7 +68,7 @@ fn a_host_that_is_not_one_is_refused() {
 }
 
 #[test]
-fn a_fixed_host_keeps_the_scheme_and_port_that_were_asked() {
+fn fixed_host_keeps_the_requests_scheme_and_port() {
     let settings = Hostname { host: Some("sso.test".into()), ..dev() };
     let base = |host: &'static str| ask(&settings, "127.0.0.1:1", &[("host", host)]).unwrap().base.clone();
 
@@ -78,10 +78,10 @@ fn a_fixed_host_keeps_the_scheme_and_port_that_were_asked() {
 }
 
 #[test]
-fn who_trusts_everybody_takes_the_first_address() {
+fn trusting_all_proxies_takes_the_first_forwarded_address() {
     let settings = Hostname {
         proxy_headers: ProxyHeaders::XForwarded,
-        trusted: vec![IpRange::EVERYBODY],
+        trusted: vec![IpRange::ALL],
         follow_host: true,
         ..Hostname::default()
     };
@@ -94,7 +94,7 @@ fn who_trusts_everybody_takes_the_first_address() {
 }
 
 #[test]
-fn forwarded_headers_of_a_stranger_count_for_nothing() {
+fn forwarded_headers_from_an_untrusted_peer_are_ignored() {
     let settings = Hostname { proxy_headers: ProxyHeaders::XForwarded, ..dev() };
     let lines =
         [("host", "inner"), ("x-forwarded-for", "198.51.100.1"), ("x-forwarded-host", "evil.example")];
@@ -103,7 +103,7 @@ fn forwarded_headers_of_a_stranger_count_for_nothing() {
 }
 
 #[test]
-fn a_trusted_proxy_is_believed_for_its_own_entry_only() {
+fn trusted_proxy_is_believed_only_for_its_own_entry() {
     let settings = Hostname { proxy_headers: ProxyHeaders::XForwarded, ..dev() };
     let lines = [
         ("host", "inner"),
@@ -118,7 +118,7 @@ fn a_trusted_proxy_is_believed_for_its_own_entry_only() {
 }
 
 #[test]
-fn the_standard_header_is_read_too() {
+fn rfc_7239_forwarded_header_is_read() {
     let settings = Hostname { proxy_headers: ProxyHeaders::Forwarded, ..dev() };
     let lines = [
         ("host", "inner"),
@@ -133,7 +133,7 @@ fn the_standard_header_is_read_too() {
 }
 
 #[test]
-fn a_range_knows_its_members() {
+fn ip_range_contains_only_its_addresses() {
     let holds = |range: &str, ip: &str| range.parse::<IpRange>().unwrap().contains(ip.parse().unwrap());
     assert!(holds("10.0.0.0/8", "10.255.0.1") && holds("10.0.0.0/8", "::ffff:10.1.1.1"));
     assert!(!holds("10.0.0.0/8", "11.0.0.1") && !holds("10.0.0.0/8", "::a00:1"));

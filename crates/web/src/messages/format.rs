@@ -50,7 +50,7 @@ fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &m
             }
             '{' if !quoted
                 && !is_unclosed
-                && let Some((inside, after)) = place(next) =>
+                && let Some((inside, after)) = split_placeholder(next) =>
             {
                 out.text.push_str(&plain(&literal));
                 literal.clear();
@@ -81,7 +81,7 @@ fn unclosed(text: &str) -> Vec<usize> {
 }
 
 /// Splits the text after a `{` into the placeholder and the text after its `}`.
-fn place(text: &str) -> Option<(&str, &str)> {
+fn split_placeholder(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0_u32;
     for (at, letter) in text.char_indices() {
         match letter {
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn places_take_their_arguments() {
+    fn placeholders_are_filled_with_their_arguments() {
         assert_eq!(filled("{1} signs in to {0}", &["Shop", "alice"]), "alice signs in to Shop");
         assert_eq!(filled("{0,number} tries", &["3"]), "3 tries");
         assert_eq!(filled("nothing for {2} and { or {x}", &["a"]), "nothing for {2} and { or {x}");
@@ -158,12 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn arguments_are_never_read_as_places() {
+    fn arguments_are_never_parsed_as_placeholders() {
         assert_eq!(filled("{0} {1}", &["{1}", "b"]), "{1} b");
     }
 
     #[test]
-    fn a_million_braces_are_read_in_one_go() {
+    fn million_braces_are_parsed_in_linear_time() {
         let open = "{".repeat(1_000_000);
         let nested = "{0,choice,0#".repeat(50_000) + &"}".repeat(50_000);
 
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_argument_is_not_read_without_end() {
+    fn substituted_argument_bytes_are_bounded() {
         let long = "1".repeat(MAX_FILLED / 2);
 
         assert_eq!(filled("{0}{0}{0}", &[&long]).len(), MAX_FILLED + "{0}".len());

@@ -8,7 +8,7 @@ fn realm(settings: Value) -> Realm {
     serde_json::from_value(settings).unwrap()
 }
 
-fn wishes(chosen: &str, client: &str, browser: &[&str]) -> Locales {
+fn locales(chosen: &str, client: &str, browser: &[&str]) -> Locales {
     let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     Locales {
         chosen: text(chosen),
@@ -18,18 +18,18 @@ fn wishes(chosen: &str, client: &str, browser: &[&str]) -> Locales {
     }
 }
 
-fn places(text: &str) -> BTreeSet<String> {
+fn placeholders(text: &str) -> BTreeSet<String> {
     (0..4).filter(|at| text.contains(&format!("{{{at}"))).map(|at| at.to_string()).collect()
 }
 
 #[test]
-fn every_language_says_everything_with_the_same_arguments() {
+fn every_language_has_every_key_with_the_same_placeholders() {
     let english = Bundle::of("en");
     for tag in LOCALES {
         let bundle = Bundle::of(tag);
         for key in english.keys() {
             let text = bundle.find(key).unwrap_or_else(|| panic!("{tag} lacks {key}"));
-            assert_eq!(places(text), places(english.find(key).unwrap()), "{tag} {key}");
+            assert_eq!(placeholders(text), placeholders(english.find(key).unwrap()), "{tag} {key}");
             assert!(!text.trim().is_empty(), "{tag} {key}");
         }
         assert_eq!(bundle.keys().count(), english.keys().count(), "{tag} has keys of its own");
@@ -47,7 +47,7 @@ fn translations_are_translated() {
 }
 
 #[test]
-fn the_sentences_that_clients_look_for_are_keycloaks() {
+fn messages_that_clients_look_for_match_keycloak() {
     let t = Messages::of_tag("en");
     for (key, sentence) in [
         ("usernameOrEmail", "Username or email"),
@@ -72,27 +72,27 @@ fn the_sentences_that_clients_look_for_are_keycloaks() {
 }
 
 #[test]
-fn a_choice_of_the_person_beats_the_clients_wish_and_the_browsers() {
+fn users_language_choice_overrides_ui_locales_and_accept_language() {
     let realm = realm(json!({
         "internationalizationEnabled": true, "supportedLocales": ["en", "de", "ar"], "defaultLocale": "en",
     }));
-    let lang = |wishes: &Locales| Messages::for_locale(&realm, wishes).lang().to_owned();
-    assert_eq!(lang(&wishes("ar", "de", &["en"])), "ar");
-    assert_eq!(lang(&wishes("", "fr de-CH", &["en"])), "de");
-    assert_eq!(lang(&wishes("xx", "", &["de-at", "en"])), "de");
-    assert_eq!(lang(&wishes("", "", &["fr"])), "en");
+    let lang = |locales: &Locales| Messages::for_locale(&realm, locales).lang().to_owned();
+    assert_eq!(lang(&locales("ar", "de", &["en"])), "ar");
+    assert_eq!(lang(&locales("", "fr de-CH", &["en"])), "de");
+    assert_eq!(lang(&locales("xx", "", &["de-at", "en"])), "de");
+    assert_eq!(lang(&locales("", "", &["fr"])), "en");
 }
 
 #[test]
-fn a_realm_without_internationalization_speaks_english() {
+fn realm_without_internationalization_uses_english() {
     let realm = realm(
         json!({ "internationalizationEnabled": false, "supportedLocales": ["de"], "defaultLocale": "de" }),
     );
-    assert_eq!(Messages::for_locale(&realm, &wishes("de", "de", &["de"])).lang(), "en");
+    assert_eq!(Messages::for_locale(&realm, &locales("de", "de", &["de"])).lang(), "en");
 }
 
 #[test]
-fn a_realms_own_text_replaces_ours_and_cannot_be_markup() {
+fn realm_text_overrides_the_bundle_and_is_escaped() {
     let realm = realm(json!({ "localizationTexts": { "en": { "loginTitle": "<b>{0}</b> & co" } } }));
     let t = Messages::for_locale(&realm, &Locales::default());
     assert_eq!(t.html("loginTitle", &["<Shop>"]).to_string(), "&lt;b&gt;&lt;Shop&gt;&lt;/b&gt; &amp; co");
@@ -100,14 +100,14 @@ fn a_realms_own_text_replaces_ours_and_cannot_be_markup() {
 }
 
 #[test]
-fn a_name_that_may_run_the_other_way_is_isolated() {
+fn argument_with_another_direction_is_isolated() {
     assert_eq!(Messages::of_tag("en").html("loginTitle", &["Shop"]).to_string(), "Sign in to Shop");
     assert!(Messages::of_tag("en").html("loginTitle", &["متجر"]).to_string().contains("<bdi>متجر</bdi>"));
     assert!(Messages::of_tag("ar").html("loginTitle", &["Shop"]).to_string().contains("<bdi>Shop</bdi>"));
 }
 
 #[test]
-fn an_administrators_text_may_name_a_key() {
+fn configured_text_can_refer_to_a_message_key() {
     let t = Messages::of_tag("en");
     assert_eq!(t.resolve("${client_account}"), "Account");
     assert_eq!(t.resolve("Shop ${client_account}"), "Shop ${client_account}");
@@ -115,7 +115,7 @@ fn an_administrators_text_may_name_a_key() {
 }
 
 #[test]
-fn the_pseudo_language_changes_every_text_and_keeps_its_places() {
+fn pseudo_locale_changes_every_text_and_keeps_placeholders() {
     let t = Messages::pseudo();
     assert_eq!(t.with("loginTitle", &["Shop"]), "Šígñ íñ tö Shop····");
     for key in Bundle::of("en").keys() {
@@ -124,8 +124,11 @@ fn the_pseudo_language_changes_every_text_and_keeps_its_places() {
 }
 
 #[test]
-fn a_language_is_met_by_a_variety_of_it_and_another_variety_is_not() {
+fn language_matches_its_variant_but_not_a_sibling_variant() {
     let offered = RealmLocales { supported: vec!["en", "pt-BR"], default: "en" };
 
-    assert_eq!(["pt", "pt-PT"].map(|wish| offered.choose(&wishes("", wish, &[]))), ["pt-BR", "en"]);
+    assert_eq!(
+        ["pt", "pt-PT"].map(|requested| offered.choose(&locales("", requested, &[]))),
+        ["pt-BR", "en"]
+    );
 }

@@ -37,7 +37,7 @@ pub struct AuthorizationRequest {
 
 /// An unparsable request. The client is not known for certain, so the error must not be redirected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum ParseError {
     /// `client_id` is absent or repeated.
     #[error("client_id is absent or comes twice")]
     ClientId,
@@ -52,19 +52,19 @@ impl AuthorizationRequest {
     /// # Errors
     ///
     /// It is absent or repeated.
-    pub fn client_id(params: &Params) -> Result<&str, Unreadable> {
-        params.get("client_id").filter(|_| !params.is_duplicated("client_id")).ok_or(Unreadable::ClientId)
+    pub fn client_id(params: &Params) -> Result<&str, ParseError> {
+        params.get("client_id").filter(|_| !params.is_duplicated("client_id")).ok_or(ParseError::ClientId)
     }
 
     /// Reads the parameters.
     ///
     /// # Errors
     ///
-    /// See [`Unreadable`].
-    pub fn read(params: &Params) -> Result<Self, Unreadable> {
+    /// See [`ParseError`].
+    pub fn read(params: &Params) -> Result<Self, ParseError> {
         let text = |name| params.standard(name).map(str::to_owned);
         let max_age = params.standard("max_age").map(str::parse::<i32>);
-        let max_age = max_age.transpose().map_err(|_| Unreadable::MaxAge)?;
+        let max_age = max_age.transpose().map_err(|_| ParseError::MaxAge)?;
         Ok(Self {
             client_id: Self::client_id(params)?.to_owned(),
             redirect_uri: text("redirect_uri"),
@@ -98,14 +98,14 @@ impl AuthorizationRequest {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<AuthorizationRequest, Unreadable> {
+    fn read(text: &str) -> Result<AuthorizationRequest, ParseError> {
         let pairs = text.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
         let pairs = pairs.map(|(name, value)| (name.to_owned(), value.replace('+', " ")));
         AuthorizationRequest::read(&Params::new(pairs.collect()))
     }
 
     #[test]
-    fn a_request_is_read_by_its_first_values() {
+    fn repeated_parameters_use_their_first_value() {
         let request = read("client_id=web&state=a&state=b&max_age=-1&prompt=none+login").unwrap();
 
         assert_eq!((request.state.as_deref(), request.max_age), (Some("a"), Some(-1)));
@@ -113,11 +113,11 @@ mod tests {
     }
 
     #[test]
-    fn without_one_client_there_is_no_request() {
-        assert_eq!(read("client_id=web&client_id=pub"), Err(Unreadable::ClientId));
-        assert_eq!(read("state=a"), Err(Unreadable::ClientId));
-        assert_eq!(read("client_id=web&max_age="), Err(Unreadable::MaxAge));
-        assert_eq!(read("client_id=web&max_age=2147483648"), Err(Unreadable::MaxAge));
+    fn request_needs_exactly_one_client_id() {
+        assert_eq!(read("client_id=web&client_id=pub"), Err(ParseError::ClientId));
+        assert_eq!(read("state=a"), Err(ParseError::ClientId));
+        assert_eq!(read("client_id=web&max_age="), Err(ParseError::MaxAge));
+        assert_eq!(read("client_id=web&max_age=2147483648"), Err(ParseError::MaxAge));
         assert!(read("client_id=").is_ok());
     }
 }

@@ -32,22 +32,22 @@ impl ResponseFields {
     ///
     /// Non-ASCII characters are escaped. As in Keycloak, the URI's own fragment is kept and fragment fields follow it
     /// after `&`; only a signed response replaces it.
-    pub fn address(&self, redirect_uri: &str, mode: ResponseMode) -> String {
+    pub fn to_url(&self, redirect_uri: &str, mode: ResponseMode) -> String {
         let escaped = std::borrow::Cow::from(utf8_percent_encode(redirect_uri, CONTROLS));
         match escaped.split_once('#') {
-            Some((uri, "")) if mode == ResponseMode::Fragment => self.behind(uri, mode),
-            Some((uri, _)) if mode == ResponseMode::FragmentJwt => self.behind(uri, mode),
+            Some((uri, "")) if mode == ResponseMode::Fragment => self.append_to(uri, mode),
+            Some((uri, _)) if mode == ResponseMode::FragmentJwt => self.append_to(uri, mode),
             Some(_) if mode == ResponseMode::Fragment => format!("{escaped}&{self}"),
-            Some((uri, fragment)) => format!("{}#{fragment}", self.behind(uri, mode)),
-            None => self.behind(&escaped, mode),
+            Some((uri, fragment)) => format!("{}#{fragment}", self.append_to(uri, mode)),
+            None => self.append_to(&escaped, mode),
         }
     }
 
-    fn behind(&self, redirect_uri: &str, mode: ResponseMode) -> String {
+    fn append_to(&self, redirect_uri: &str, mode: ResponseMode) -> String {
         if self.0.is_empty() {
             return redirect_uri.to_owned();
         }
-        let joint = match mode.way() {
+        let joint = match mode.unsigned() {
             ResponseMode::FormPost => return redirect_uri.to_owned(),
             ResponseMode::Fragment => '#',
             _ if !redirect_uri.contains('?') => '?',
@@ -89,10 +89,10 @@ mod tests {
             .with_some("code", None);
 
         let text = "error=login_required&state=%3Cscript%3E%22%26+x";
-        assert_eq!(fields.address("http://a/cb", ResponseMode::Query), format!("http://a/cb?{text}"));
-        assert_eq!(fields.address("http://a/cb?x=1", ResponseMode::Query), format!("http://a/cb?x=1&{text}"));
-        assert_eq!(fields.address("http://a/cb", ResponseMode::Fragment), format!("http://a/cb#{text}"));
-        assert_eq!(fields.address("http://a/cb", ResponseMode::FormPost), "http://a/cb");
+        assert_eq!(fields.to_url("http://a/cb", ResponseMode::Query), format!("http://a/cb?{text}"));
+        assert_eq!(fields.to_url("http://a/cb?x=1", ResponseMode::Query), format!("http://a/cb?x=1&{text}"));
+        assert_eq!(fields.to_url("http://a/cb", ResponseMode::Fragment), format!("http://a/cb#{text}"));
+        assert_eq!(fields.to_url("http://a/cb", ResponseMode::FormPost), "http://a/cb");
     }
 
     #[test]
@@ -107,7 +107,7 @@ mod tests {
             ("http://a/#/r", ResponseMode::FragmentJwt, "http://a/#state=s"),
             ("http://a/#/r", ResponseMode::FormPost, "http://a/#/r"),
         ] {
-            assert_eq!(fields.address(uri, mode), expected);
+            assert_eq!(fields.to_url(uri, mode), expected);
         }
     }
 }

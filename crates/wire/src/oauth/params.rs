@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_value_is_a_value() {
+    fn empty_parameter_counts_as_present() {
         let form = params(&[("a", ""), ("b", "1")]);
 
         assert_eq!((form.get("a"), form.get("b"), form.get("c")), (Some(""), Some("1"), None));
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_comes_twice_is_noticed_and_its_first_value_holds() {
+    fn repeated_parameter_is_detected_and_its_first_value_is_used() {
         let form = params(&[("state", "a"), ("x", "1"), ("state", "b")]);
         assert!(form.has_duplicates() && form.is_duplicated("state") && !form.is_duplicated("x"));
         assert_eq!(form.get("state"), Some("a"));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_do_not_reach_the_log() {
+    fn parameter_values_are_redacted_in_debug_output() {
         assert_eq!(format!("{:?}", params(&[("client_secret", "s3cret")])), r#"["client_secret"]"#);
     }
 }

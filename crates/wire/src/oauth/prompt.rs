@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_words_combine_and_unknown_ones_are_ignored() {
+    fn known_prompt_values_combine_and_unknown_ones_are_ignored() {
         let prompt = Prompt::parse("login foo consent");
 
         assert_eq!(prompt, Prompt { login: true, consent: true, ..Prompt::default() });

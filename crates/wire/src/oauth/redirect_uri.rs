@@ -140,7 +140,7 @@ pub fn origin(url: &str) -> Option<&str> {
 }
 
 /// The parameter names of a response. A client that sees one twice may use the wrong value.
-const ANSWERS: [&str; 13] = [
+const RESPONSE_PARAMS: [&str; 13] = [
     "code",
     "state",
     "iss",
@@ -165,7 +165,7 @@ fn has_response_parameter(uri: &str) -> bool {
     let names = pairs.map(|pair| pair.split('=').next().unwrap_or_default());
     names
         .map(|name| percent_decode_str(name).decode_utf8_lossy())
-        .any(|name| ANSWERS.iter().any(|answer| name.eq_ignore_ascii_case(answer)))
+        .any(|name| RESPONSE_PARAMS.iter().any(|answer| name.eq_ignore_ascii_case(answer)))
 }
 
 /// Whether text is allowed in a URL. Non-ASCII letters are, because they are escaped on output (RFC 3987 section 3.1).
@@ -296,7 +296,7 @@ mod tests {
         ["http://app.test/cb", "http://app.test/wild/*", "http://localhost/lo/*", "/relative/*"];
 
     #[test]
-    fn a_client_lives_at_its_base_url_below_its_root() {
+    fn home_url_resolves_the_base_url_against_the_root_url() {
         let home = |root: &str, base: &str| home(Some(root), Some(base), "https://id.test/auth/");
 
         assert_eq!(home("https://a.test/", "/base").as_deref(), Some("https://a.test/base"));
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_registered_is_allowed() {
+    fn registered_redirect_uris_are_allowed() {
         for good in [
             "http://app.test/cb",
             "http://app.test/wild/a/b",
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn every_known_trick_is_refused() {
+    fn known_redirect_uri_bypasses_are_rejected() {
         for bad in [
             "",
             "::::",
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_written_in_ascii() {
+    fn non_ascii_host_is_rejected() {
         assert!(!allow(&["*"], "https://äpp.test/") && !allow(&["*"], "https://app.test\u{ff0f}.evil.test/"));
     }
 
@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_with_a_blank_or_an_accent_matches_its_encoded_form() {
+    fn pattern_with_a_space_or_an_accent_matches_its_encoded_form() {
         let patterns = ["/realms/café au lait/account/*"];
         assert!(allow(&patterns, "http://app.test/realms/caf%C3%A9%20au%20lait/account/"));
         assert!(!allow(&patterns, "http://app.test/realms/caf%C3%A9%20au%20lait/other/"));
@@ -464,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_in_the_host_never_lengthens_the_host() {
+    fn wildcard_in_the_host_never_extends_the_host() {
         for good in ["https://a.test", "https://a.test/x", "https://a.test?x", "https://a.test:8443/x"] {
             assert!(allow(&["https://a.test*"], good), "{good}");
         }
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn applications_schemes_work_and_script_never_does() {
+    fn custom_schemes_are_allowed_and_script_schemes_are_not() {
         assert!(allow(&["com.example.app:/cb"], "com.example.app:/cb"));
         assert!(allow(&["myapp://*"], "myapp://signed-in?x=y"));
         for script in ["javascript:alert(1)", "JavaScript:alert(1)", "data:text/html,x", "VBSCRIPT:x"] {
@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn one_pattern_is_enough_where_none_is_named() {
+    fn single_pattern_is_the_default_redirect_uri() {
         let only = |patterns: &[&str]| {
             let patterns: Vec<String> = patterns.iter().map(ToString::to_string).collect();
             RedirectUris { patterns: &patterns, root_url: "http://app.test" }.only()
@@ -501,7 +501,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_an_answer_may_hold_is_found_however_it_is_written() {
+    fn response_parameter_in_a_redirect_uri_is_detected_in_any_encoding() {
         for bad in ["code=1", "mine=1&state=x", "CODE=1", "co%64e=1", "code", "error=", "a=b&iss=x"] {
             assert!(has_response_parameter(&format!("https://a.test/cb?{bad}")), "{bad}");
         }

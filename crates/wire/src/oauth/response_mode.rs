@@ -58,7 +58,7 @@ impl ResponseMode {
     }
 
     /// Returns the name in Keycloak's events.
-    pub const fn event_word(self) -> &'static str {
+    pub const fn event_name(self) -> &'static str {
         match self {
             Self::QueryJwt => "query_jwt",
             Self::FragmentJwt => "fragment_jwt",
@@ -74,7 +74,7 @@ impl ResponseMode {
 
     /// Returns the corresponding unsigned mode.
     #[must_use]
-    pub const fn way(self) -> Self {
+    pub const fn unsigned(self) -> Self {
         match self {
             Self::Query | Self::QueryJwt => Self::Query,
             Self::Fragment | Self::FragmentJwt => Self::Fragment,
@@ -102,11 +102,11 @@ mod tests {
     }
 
     #[test]
-    fn a_signed_answer_travels_as_an_unsigned_one() {
+    fn signed_mode_is_delivered_like_its_unsigned_mode() {
         for mode in ResponseMode::ALL {
             assert_eq!(ResponseMode::named(mode.as_str()), Some(mode));
-            assert!(!mode.way().is_signed());
+            assert!(!mode.unsigned().is_signed());
         }
-        assert_eq!(ResponseMode::FragmentJwt.way(), ResponseMode::Fragment);
+        assert_eq!(ResponseMode::FragmentJwt.unsigned(), ResponseMode::Fragment);
     }
 }

@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_empty_scope_and_blanks_in_a_row_hold_the_empty_word() {
+    fn empty_scope_and_consecutive_spaces_yield_an_empty_value() {
         assert_eq!(words("").collect::<Vec<_>>(), [""]);
         assert_eq!(words("  ").count(), 0);
         assert_eq!(words("openid profile  ").collect::<Vec<_>>(), ["openid", "profile"]);

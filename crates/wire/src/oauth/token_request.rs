@@ -43,7 +43,7 @@ impl GrantType {
     }
 
     /// Returns the grant's two-letter code in the `jti` of access tokens.
-    pub const fn letters(self) -> &'static str {
+    pub const fn short_code(self) -> &'static str {
         match self {
             Self::AuthorizationCode => "ac",
             Self::ClientCredentials => "cc",
@@ -57,7 +57,7 @@ impl GrantType {
 
 /// A malformed token request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum ParseError {
     /// There is no `grant_type` at all.
     #[error("Missing form parameter: grant_type")]
     GrantTypeMissing,
@@ -73,10 +73,10 @@ pub enum Unreadable {
 ///
 /// # Errors
 ///
-/// See [`Unreadable`].
-pub fn grant_type(params: &Params) -> Result<GrantType, Unreadable> {
-    let grant = params.get("grant_type").ok_or(Unreadable::GrantTypeMissing)?;
-    GrantType::parse(grant).ok_or(Unreadable::GrantTypeUnsupported)
+/// See [`ParseError`].
+pub fn grant_type(params: &Params) -> Result<GrantType, ParseError> {
+    let grant = params.get("grant_type").ok_or(ParseError::GrantTypeMissing)?;
+    GrantType::parse(grant).ok_or(ParseError::GrantTypeUnsupported)
 }
 
 /// Rejects a request with a repeated parameter (RFC 6749 §3.2).
@@ -86,19 +86,19 @@ pub fn grant_type(params: &Params) -> Result<GrantType, Unreadable> {
 ///
 /// # Errors
 ///
-/// [`Unreadable::Duplicated`].
-pub fn is_unambiguous(params: &Params, grant: GrantType) -> Result<(), Unreadable> {
+/// [`ParseError::Duplicated`].
+pub fn is_unambiguous(params: &Params, grant: GrantType) -> Result<(), ParseError> {
     let may_repeat =
         |name: &str| grant == GrantType::TokenExchange && ["audience", "resource"].contains(&name);
     let is_repeated = || params.iter().any(|(name, _)| params.is_duplicated(name) && !may_repeat(name));
-    if params.has_duplicates() && is_repeated() { Err(Unreadable::Duplicated) } else { Ok(()) }
+    if params.has_duplicates() && is_repeated() { Err(ParseError::Duplicated) } else { Ok(()) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<GrantType, Unreadable> {
+    fn read(text: &str) -> Result<GrantType, ParseError> {
         let pairs = text.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
         let pairs = pairs.map(|(name, value)| (name.to_owned(), value.replace('+', " ")));
         let params = Params::new(pairs.collect());
@@ -107,15 +107,15 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_is_named_once_among_parameters_that_come_once() {
+    fn token_request_needs_one_grant_type_and_no_repeated_parameters() {
         assert_eq!(read("grant_type=password&username=a"), Ok(GrantType::Password));
-        assert_eq!(read("client_id=web"), Err(Unreadable::GrantTypeMissing));
-        assert_eq!(read("grant_type="), Err(Unreadable::GrantTypeUnsupported));
-        assert_eq!(read("grant_type=implicit"), Err(Unreadable::GrantTypeUnsupported));
-        assert_eq!(read("grant_type=password&foo=a&foo=b"), Err(Unreadable::Duplicated));
+        assert_eq!(read("client_id=web"), Err(ParseError::GrantTypeMissing));
+        assert_eq!(read("grant_type="), Err(ParseError::GrantTypeUnsupported));
+        assert_eq!(read("grant_type=implicit"), Err(ParseError::GrantTypeUnsupported));
+        assert_eq!(read("grant_type=password&foo=a&foo=b"), Err(ParseError::Duplicated));
         let exchange = "grant_type=urn:ietf:params:oauth:grant-type:token-exchange";
         assert_eq!(read(&format!("{exchange}&audience=a&audience=b")), Ok(GrantType::TokenExchange));
-        assert_eq!(read(&format!("{exchange}&scope=a&scope=b")), Err(Unreadable::Duplicated));
-        assert_eq!(read("grant_type=password&audience=a&audience=b"), Err(Unreadable::Duplicated));
+        assert_eq!(read(&format!("{exchange}&scope=a&scope=b")), Err(ParseError::Duplicated));
+        assert_eq!(read("grant_type=password&audience=a&audience=b"), Err(ParseError::Duplicated));
     }
 }

@@ -6,7 +6,7 @@
 
 /// The maximum number of entries that are sorted without allocating. Every token has several lists, and nearly all are
 /// this short.
-const FEW: usize = 16;
+const INLINE_ENTRIES: usize = 16;
 
 /// Sorts entries by the bucket that their name falls into. Stable.
 pub fn sort<T>(entries: &mut [T], name: impl Fn(&T) -> &str) {
@@ -14,11 +14,11 @@ pub fn sort<T>(entries: &mut [T], name: impl Fn(&T) -> &str) {
         return;
     }
     let mask = buckets(entries.len()) - 1;
-    if entries.len() > FEW {
+    if entries.len() > INLINE_ENTRIES {
         entries.sort_by_cached_key(|entry| spread(name(entry)) & mask);
         return;
     }
-    let mut keys = [0; FEW];
+    let mut keys = [0; INLINE_ENTRIES];
     for (key, entry) in keys.iter_mut().zip(&*entries) {
         *key = spread(name(entry)) & mask;
     }
@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn a_short_list_is_sorted_as_a_long_one() {
-        let names: Vec<String> = (0..FEW).map(|number| format!("n{}é{}", number % 3, number * 7)).collect();
+        let names: Vec<String> =
+            (0..INLINE_ENTRIES).map(|number| format!("n{}é{}", number % 3, number * 7)).collect();
         for length in 2..=names.len() {
             let mut short: Vec<&str> = names[..length].iter().map(String::as_str).collect();
             let mut stable = short.clone();
@@ -96,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bigger_table_orders_anew_and_equal_buckets_keep_their_order() {
+    fn larger_table_reorders_claims_and_keeps_insertion_order_in_a_bucket() {
         let many = vec![
             "email",
             "family_name",

@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_makes_objects_and_replaces_what_is_in_its_way() {
+    fn claim_path_creates_objects_and_replaces_other_values() {
         let mut object = Object::default();
         object.put_at(["a"], Claim::Number(1));
         object.put_at(["a", "b"], Claim::Number(2));

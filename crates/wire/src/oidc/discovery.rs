@@ -13,7 +13,7 @@ pub const CLIENT_AUTHENTICATION: [&str; 4] =
 
 /// The realm-specific values of a discovery document.
 #[derive(Clone, Debug)]
-pub struct Offer<'a> {
+pub struct RealmMetadata<'a> {
     /// The realm's issuer.
     pub issuer: &'a str,
     /// The base of the URLs that browsers visit, `{url}/realms/{realm}`.
@@ -113,17 +113,17 @@ const CLAIMS: [&str; 14] = [
 
 impl<'a> Discovery<'a> {
     /// Builds the document of a realm.
-    pub fn new(offer: &Offer<'a>) -> Self {
-        let browser = |path: &str| format!("{}/protocol/openid-connect/{path}", offer.frontend);
-        let server = |path: &str| format!("{}/protocol/openid-connect/{path}", offer.backend);
+    pub fn new(metadata: &RealmMetadata<'a>) -> Self {
+        let browser = |path: &str| format!("{}/protocol/openid-connect/{path}", metadata.frontend);
+        let server = |path: &str| format!("{}/protocol/openid-connect/{path}", metadata.backend);
         let mut prompts = vec!["none", "login", "consent"];
-        prompts.extend(offer.registration.then_some("create"));
+        prompts.extend(metadata.registration.then_some("create"));
         let mut grants: Vec<&str> = GrantType::ALL.map(GrantType::as_str).into();
         // The implicit grant is handled by the authorization endpoint (RFC 6749 section 4.2).
         grants.insert(2, "implicit");
-        let with_none: Vec<&str> = offer.signing.iter().copied().chain(["none"]).collect();
+        let with_none: Vec<&str> = metadata.signing.iter().copied().chain(["none"]).collect();
         Self {
-            issuer: offer.issuer,
+            issuer: metadata.issuer,
             authorization_endpoint: browser("auth"),
             token_endpoint: server("token"),
             introspection_endpoint: server("token/introspect"),
@@ -134,11 +134,11 @@ impl<'a> Discovery<'a> {
             jwks_uri: server("certs"),
             check_session_iframe: browser("login-status-iframe.html"),
             grant_types_supported: grants,
-            acr_values_supported: offer.acr_values,
+            acr_values_supported: metadata.acr_values,
             response_types_supported: RESPONSE_TYPES,
             subject_types_supported: ["public", "pairwise"],
             prompt_values_supported: prompts,
-            id_token_signing_alg_values_supported: offer.signing,
+            id_token_signing_alg_values_supported: metadata.signing,
             userinfo_signing_alg_values_supported: with_none.clone(),
             request_object_signing_alg_values_supported: with_none,
             response_modes_supported: ResponseMode::ALL
@@ -146,24 +146,24 @@ impl<'a> Discovery<'a> {
                 .into_iter()
                 .chain(["jwt"])
                 .collect(),
-            registration_endpoint: format!("{}/clients-registrations/openid-connect", offer.backend),
+            registration_endpoint: format!("{}/clients-registrations/openid-connect", metadata.backend),
             token_endpoint_auth_methods_supported: CLIENT_AUTHENTICATION,
-            token_endpoint_auth_signing_alg_values_supported: offer.signing,
+            token_endpoint_auth_signing_alg_values_supported: metadata.signing,
             introspection_endpoint_auth_methods_supported: CLIENT_AUTHENTICATION,
-            introspection_endpoint_auth_signing_alg_values_supported: offer.signing,
-            authorization_signing_alg_values_supported: offer.signing,
+            introspection_endpoint_auth_signing_alg_values_supported: metadata.signing,
+            authorization_signing_alg_values_supported: metadata.signing,
             claims_supported: CLAIMS,
             claim_types_supported: ["normal"],
             claims_parameter_supported: false,
-            scopes_supported: ["openid"].into_iter().chain(offer.scopes.iter().copied()).collect(),
+            scopes_supported: ["openid"].into_iter().chain(metadata.scopes.iter().copied()).collect(),
             request_parameter_supported: true,
             request_uri_parameter_supported: true,
             require_request_uri_registration: true,
             code_challenge_methods_supported: ["plain", "S256"],
-            dpop_signing_alg_values_supported: offer.proofs,
+            dpop_signing_alg_values_supported: metadata.proofs,
             revocation_endpoint: server("revoke"),
             revocation_endpoint_auth_methods_supported: CLIENT_AUTHENTICATION,
-            revocation_endpoint_auth_signing_alg_values_supported: offer.signing,
+            revocation_endpoint_auth_signing_alg_values_supported: metadata.signing,
             backchannel_logout_supported: true,
             backchannel_logout_session_supported: true,
             device_authorization_endpoint: server("auth/device"),
@@ -179,8 +179,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_document_names_what_is_served_and_says_what_is_not() {
-        let offer = Offer {
+    fn discovery_document_lists_only_supported_features() {
+        let metadata = RealmMetadata {
             issuer: "https://id.test/realms/r",
             frontend: "https://id.test/realms/r",
             backend: "http://internal/realms/r",
@@ -191,7 +191,7 @@ mod tests {
             registration: true,
         };
 
-        let document = serde_json::to_value(Discovery::new(&offer)).unwrap();
+        let document = serde_json::to_value(Discovery::new(&metadata)).unwrap();
 
         assert_eq!(
             document["authorization_endpoint"],

@@ -4,17 +4,17 @@ use anyhow::{Context as _, Result};
 use keycloak::KeycloakAdmin;
 use serde_json::json;
 
-use super::super::{Made, body, id};
+use super::super::{Entities, body, id};
 use super::changes;
 
-pub(super) async fn all(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     keys(admin, it).await?;
     nodes(admin, it).await?;
     scopes(admin, it).await?;
     roles(admin, it).await
 }
 
-async fn keys(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn keys(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, client, key) = (&*it.realm, &*it.client, "jwt.credential");
     let store = json!({
         "format": "PKCS12", "keyAlias": "shop", "keyPassword": "between us", "storePassword": "between us",
@@ -48,7 +48,7 @@ async fn keys(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn nodes(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn nodes(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, client) = (&*it.realm, &*it.client);
     // Nothing listens there, which the server reports.
     let listening = json!({ "clientId": "shop", "adminUrl": "http://127.0.0.1:1/" });
@@ -63,7 +63,7 @@ async fn nodes(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn scopes(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn scopes(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, client, scope) = (&*it.realm, &*it.client, &*it.scope);
     let buyer = || admin.realm_roles_with_role_name_get(r, "buyer");
     let narrow = json!({ "clientId": "shop", "fullScopeAllowed": false });
@@ -83,7 +83,7 @@ async fn scopes(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn roles(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn roles(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, client) = (&*it.realm, &*it.client);
     let buyer = admin.realm_roles_with_role_name_get(r, "buyer").await?;
     for name in ["clerk", "boss"] {

@@ -5,10 +5,10 @@ use keycloak::KeycloakAdmin;
 use keyraft_harness::Realm;
 use serde_json::{Value, json};
 
-use super::super::{Made, body, id, sign_in};
+use super::super::{Entities, body, id, sign_in};
 use super::changes;
 
-pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
+pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
     users(admin, it).await?;
     mail(admin, it, smtp).await?;
     sessions(admin, it, realm).await?;
@@ -16,7 +16,7 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>, smt
     organizations(admin, it).await
 }
 
-async fn users(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn users(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, user) = (&*it.realm, &*it.user);
     let buyer = || admin.realm_roles_with_role_name_get(r, "buyer");
     let refund = || admin.realm_clients_with_client_uuid_roles_with_role_name_get(r, &it.client, "refund");
@@ -47,7 +47,7 @@ async fn users(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn mail(admin: &KeycloakAdmin, it: &Made, smtp: &Value) -> Result<()> {
+async fn mail(admin: &KeycloakAdmin, it: &Entities, smtp: &Value) -> Result<()> {
     let r = &*it.realm;
     admin.realm_put(r, body(json!({ "smtpServer": smtp }))?).await?;
     admin.realm_users_with_user_id_reset_password_email_put(r, &it.user, None, None).await?;
@@ -82,7 +82,7 @@ async fn mail(admin: &KeycloakAdmin, it: &Made, smtp: &Value) -> Result<()> {
     Ok(())
 }
 
-async fn sessions(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>) -> Result<()> {
+async fn sessions(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>) -> Result<()> {
     let (r, user) = (&*it.realm, &*it.user);
     admin.realm_put(r, body(json!({ "bruteForceProtected": true, "eventsEnabled": true }))?).await?;
     for _ in 0..2 {
@@ -112,7 +112,7 @@ async fn sessions(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>) -> Result
     Ok(())
 }
 
-async fn groups(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn groups(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let r = &*it.realm;
     changes! { admin;
         realm_default_groups_with_group_id_put(r, &it.group) in realm_default_groups_get(r);
@@ -121,7 +121,7 @@ async fn groups(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn organizations(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn organizations(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, org, team, client) = (&*it.realm, &*it.organization, &*it.team, &*it.client);
     let buyer = || admin.realm_roles_with_role_name_get(r, "buyer");
     let refund = || admin.realm_clients_with_client_uuid_roles_with_role_name_get(r, client, "refund");

@@ -5,10 +5,10 @@ use keycloak::KeycloakAdmin;
 use keyraft_harness::Realm;
 use serde_json::json;
 
-use super::super::{Made, body, id};
+use super::super::{Entities, body, id};
 use super::changes;
 
-pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>) -> Result<()> {
+pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>) -> Result<()> {
     flows(admin, it).await?;
     actions(admin, it).await?;
     texts(admin, it).await?;
@@ -23,7 +23,7 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>) -> 
     Ok(())
 }
 
-async fn flows(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn flows(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let r = &*it.realm;
     let config = json!({ "alias": "loose", "config": {} });
     let config = id(&admin.realm_authentication_config_post(r, body(config)?).await?)?;
@@ -46,7 +46,7 @@ async fn flows(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn actions(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn actions(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let (r, totp, password) = (&*it.realm, "CONFIGURE_TOTP", "UPDATE_PASSWORD");
     let age = json!({ "config": { "max_auth_age": "60" } });
     changes! { admin;
@@ -59,7 +59,7 @@ async fn actions(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn texts(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
+async fn texts(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
     let r = &*it.realm;
     changes! { admin;
         realm_localization_with_locale_post(r, "no", body(json!({ "hello": "Hei", "bye": "Ha det" }))?) in realm_localization_with_locale_get(r, "no", None);
@@ -70,7 +70,7 @@ async fn texts(admin: &KeycloakAdmin, it: &Made) -> Result<()> {
     Ok(())
 }
 
-async fn providers(admin: &KeycloakAdmin, it: &Made, realm: &Realm<'_>) -> Result<()> {
+async fn providers(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>) -> Result<()> {
     let r = &*it.realm;
     // The realm reads its own description.
     let published = format!("{}/.well-known/openid-configuration", realm.issuer());

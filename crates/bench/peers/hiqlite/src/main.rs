@@ -62,7 +62,7 @@ async fn main() -> Result<()> {
 struct Hiqlite(Client);
 
 impl Replica for Hiqlite {
-    async fn leads(&self) -> bool {
+    async fn is_leader(&self) -> bool {
         self.0.is_leader_cache().await
     }
 

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use super::LogStore;
 use crate::engine::{
-    flushed::Flushed,
+    flushed::FlushCallback,
     layout::Record,
     types::{LogEntry, LogId, Types, Vote},
 };
@@ -57,7 +57,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let (flushed, done) = oneshot::channel();
-        self.write_record(Record::Vote(vote.into()), Flushed::Waiter(flushed))?;
+        self.write_record(Record::Vote(vote.into()), FlushCallback::Waiter(flushed))?;
         done.await.map_err(|_| io::Error::other("the log has stopped"))?
     }
 
@@ -66,15 +66,15 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = LogEntry> + Send,
         I::IntoIter: Send,
     {
-        self.write_entries(entries, Flushed::entries(callback))
+        self.write_entries(entries, FlushCallback::entries(callback))
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.write_record(Record::TruncateAfter(last.as_ref().map(Into::into)), Flushed::Nobody)
+        self.write_record(Record::TruncateAfter(last.as_ref().map(Into::into)), FlushCallback::Discard)
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.write_record(Record::Purge((&upto).into()), Flushed::Nobody)?;
+        self.write_record(Record::Purge((&upto).into()), FlushCallback::Discard)?;
         self.lock_inner().wal()?.purge(upto.index)
     }
 }

@@ -69,7 +69,7 @@ async fn append(log: &LogStore, term: u64, indexes: std::ops::Range<u64>) {
 
 async fn append_one(log: &LogStore, entry: LogEntry) {
     let (flushed, done) = oneshot::channel();
-    log.write_entries([entry], Flushed::Waiter(flushed)).unwrap();
+    log.write_entries([entry], FlushCallback::Waiter(flushed)).unwrap();
     done.await.unwrap().unwrap();
 }
 
@@ -96,7 +96,7 @@ async fn indexes(log: &LogStore, range: impl RangeBounds<u64> + Clone + Debug + 
 }
 
 #[tokio::test]
-async fn what_left_memory_is_read_from_its_file() {
+async fn entries_dropped_from_memory_are_read_from_disk() {
     let folder = Folder::new();
     let log = folder.open();
 
@@ -117,7 +117,7 @@ async fn what_left_memory_is_read_from_its_file() {
 }
 
 #[tokio::test]
-async fn a_log_is_cut_at_both_ends_where_it_is_on_disk_alone() {
+async fn truncate_and_purge_apply_to_entries_only_on_disk() {
     let folder = Folder::new();
     let mut log = folder.open();
     append(&log, 1, 0..ENTRIES).await;
@@ -142,14 +142,14 @@ async fn written(folder: &Folder, size: usize, writes: &[std::ops::Range<u64>]) 
     for indexes in writes {
         let (flushed, done) = oneshot::channel();
         let entries = indexes.clone().map(|index| entry_of(size, 1, index));
-        log.write_entries(entries, Flushed::Waiter(flushed)).unwrap();
+        log.write_entries(entries, FlushCallback::Waiter(flushed)).unwrap();
         done.await.unwrap().unwrap();
     }
     log.close().unwrap();
     let bytes = std::fs::read(file(folder)).unwrap();
     let (mut ends, mut rest) = (Vec::new(), bytes.as_slice());
-    while let Ok(written) = Written::read(&mut rest) {
-        if matches!(written, Written::Change(Record::Append(_))) {
+    while let Ok(written) = WalRecord::read(&mut rest) {
+        if matches!(written, WalRecord::Change(Record::Append(_))) {
             ends.push(bytes.len() - rest.len());
         }
     }
@@ -157,7 +157,7 @@ async fn written(folder: &Folder, size: usize, writes: &[std::ops::Range<u64>]) 
 }
 
 /// Opens a log from these file bytes, and asserts that it holds the first `kept` entries and accepts another.
-async fn goes_on(folder: &Folder, bytes: &[u8], (size, kept): (usize, u64), when: &str) {
+async fn assert_recovers(folder: &Folder, bytes: &[u8], (size, kept): (usize, u64), when: &str) {
     let path = file(folder);
     for left in std::fs::read_dir(&folder.0).unwrap() {
         std::fs::remove_file(left.unwrap().path()).unwrap();
@@ -178,19 +178,19 @@ async fn goes_on(folder: &Folder, bytes: &[u8], (size, kept): (usize, u64), when
 }
 
 #[tokio::test]
-async fn a_log_torn_at_any_byte_of_its_last_entries_keeps_those_before_and_goes_on() {
+async fn torn_write_at_any_byte_keeps_earlier_entries() {
     const SMALL: usize = 40;
     let folder = Folder::new();
     let (whole, ends) = written(&folder, SMALL, &[0..1, 1..2, 2..3, 3..4]).await;
 
     for length in ends[0]..=ends[3] {
         let kept = ends.iter().filter(|end| **end <= length).count() as u64;
-        goes_on(&folder, &whole[..length], (SMALL, kept), &format!("cut at {length}")).await;
+        assert_recovers(&folder, &whole[..length], (SMALL, kept), &format!("cut at {length}")).await;
     }
 }
 
 #[tokio::test]
-async fn whichever_sectors_of_a_write_a_loss_of_power_leaves_what_was_synced_before_is_there() {
+async fn power_loss_with_any_subset_of_sectors_keeps_synced_entries() {
     const SECTOR: usize = 512;
     const SIZE: usize = 700;
     let folder = Folder::new();
@@ -207,12 +207,12 @@ async fn whichever_sectors_of_a_write_a_loss_of_power_leaves_what_was_synced_bef
         }
         let kept = ends.iter().take_while(|end| bytes[..**end] == whole[..**end]).count() as u64;
         assert!(kept >= 2);
-        goes_on(&folder, &bytes, (SIZE, kept), &format!("{arrived:b}")).await;
+        assert_recovers(&folder, &bytes, (SIZE, kept), &format!("{arrived:b}")).await;
     }
 }
 
 #[tokio::test]
-async fn a_sector_that_a_disk_loses_after_its_sync_is_damage() {
+async fn sector_lost_after_sync_is_corruption() {
     let folder = Folder::new();
     let (mut bytes, ends) = written(&folder, 2_000, &[0..1, 1..2, 2..3, 3..4]).await;
     let path = file(&folder);
@@ -226,7 +226,7 @@ async fn a_sector_that_a_disk_loses_after_its_sync_is_damage() {
 }
 
 #[tokio::test]
-async fn a_file_that_was_begun_when_the_power_went_is_nothing() {
+async fn file_started_during_power_loss_is_ignored() {
     let folder = Folder::new();
     let log = folder.open();
     append(&log, 1, 0..ENTRIES).await;

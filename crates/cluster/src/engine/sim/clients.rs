@@ -18,17 +18,17 @@ use super::world::{Running, World};
 use crate::{
     Error, View,
     command::{Command, OnceKey, OnceKind, Outcome, StartSession},
-    engine::word::SILENCE,
+    engine::leader_contact::CONTACT_TIMEOUT,
     handle,
     machine::Body,
     session::{Kind, Limits, Notes},
 };
 
 /// The number of single-use keys.
-const THINGS: u64 = 200;
+const KEYS: u64 = 200;
 
 /// The maximum delay between a response and its recording here.
-const HINDSIGHT: Duration = Duration::from_millis(1);
+const RECORDING_DELAY: Duration = Duration::from_millis(1);
 
 /// The record of responses.
 #[derive(Debug, Default)]
@@ -41,7 +41,7 @@ pub(super) struct History {
 #[derive(Debug, Default)]
 struct Facts {
     /// The state of each requested single-use key.
-    things: BTreeMap<u64, Thing>,
+    things: BTreeMap<u64, SingleUseKey>,
     /// Sessions whose start was acknowledged and whose end was not requested, with the time.
     live: BTreeMap<String, Instant>,
     /// Sessions whose end was acknowledged, with the time.
@@ -57,9 +57,9 @@ struct Sessions {
 
 /// A single-use key.
 #[derive(Clone, Copy, Debug, Default)]
-struct Thing {
+struct SingleUseKey {
     /// The number of times it was granted.
-    given: u64,
+    grants: u64,
     /// Whether a request for it got no response and may have succeeded.
     is_unsure: bool,
 }
@@ -97,11 +97,11 @@ impl History {
     /// The key that was never granted.
     fn check_things(&self) -> Result<(), String> {
         let facts = self.lock();
-        let lost = facts.things.iter().find(|(_, thing)| thing.given == 0 && !thing.is_unsure);
+        let lost = facts.things.iter().find(|(_, thing)| thing.grants == 0 && !thing.is_unsure);
         lost.map_or(Ok(()), |(thing, _)| Err(format!("done once: all who asked for {thing} were refused")))
     }
 
-    fn blame(&self, what: String) {
+    fn report_violation(&self, what: String) {
         self.lock().violation.get_or_insert(what);
     }
 }
@@ -109,15 +109,15 @@ impl History {
 /// Sends requests until stopped.
 pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
     while !history.is_over.load(Ordering::Relaxed) {
-        tokio::time::sleep(world.dice.millis(1, 120)).await;
-        let Some(node) = world.dice.pick(&world.running()) else { continue };
-        match world.dice.below(16) {
+        tokio::time::sleep(world.rng.millis(1, 120)).await;
+        let Some(node) = world.rng.pick(&world.running()) else { continue };
+        match world.rng.below(16) {
             0..4 => take(&world, &history, &node).await,
             4..8 => start(&world, &history, &node).await,
             8..12 => end(&world, &history, &node).await,
             // A burst, larger than the usual number of commands in flight.
             12 => drop(join_all((0..16).map(|_| take(&world, &history, &node))).await),
-            13 => look(&history, &node).await,
+            13 => read_locally(&history, &node).await,
             _ => read(&world, &history, &node).await,
         }
     }
@@ -127,10 +127,10 @@ async fn ask(world: &World, history: &History, node: &Running, command: Command)
     let (id, what) = (node.proposer.id, name(&command));
     world.note(&format!("{id} is asked to {what}"));
     let answer = node.proposer.propose(Body::Command(Box::new(command))).await;
-    world.note(&format!("{id} was asked to {what}: {}", answer.as_ref().map_or("not known", said)));
+    world.note(&format!("{id} was asked to {what}: {}", answer.as_ref().map_or("not known", describe)));
     match answer {
         Ok(Outcome::Failed) => {
-            history.blame(format!("a command failed: {what}"));
+            history.report_violation(format!("a command failed: {what}"));
             None
         }
         Ok(outcome) => {
@@ -139,7 +139,7 @@ async fn ask(world: &World, history: &History, node: &Running, command: Command)
         }
         Err(Error::NoQuorum | Error::Timeout | Error::Stopped) => None,
         Err(error) => {
-            history.blame(format!("an error that nobody expects: {error}"));
+            history.report_violation(format!("an error that nobody expects: {error}"));
             None
         }
     }
@@ -158,7 +158,7 @@ fn name(command: &Command) -> String {
 }
 
 /// Describes an outcome for the history.
-fn said(outcome: &Outcome) -> &'static str {
+fn describe(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Taken(true) => "taken",
         Outcome::Taken(false) => "refused",
@@ -168,7 +168,7 @@ fn said(outcome: &Outcome) -> &'static str {
 }
 
 async fn take(world: &World, history: &History, node: &Running) {
-    let thing = world.dice.below(THINGS);
+    let thing = world.rng.below(KEYS);
     let mut id = [0; 32];
     id[..8].copy_from_slice(&thing.to_be_bytes());
     let key = OnceKey { kind: OnceKind::OtpStep, realm: "lab".into(), owner: "alice".into(), id };
@@ -177,17 +177,17 @@ async fn take(world: &World, history: &History, node: &Running) {
     let times = {
         let mut facts = history.lock();
         let known = facts.things.entry(thing).or_default();
-        known.given += u64::from(answer == Some(Outcome::Taken(true)));
+        known.grants += u64::from(answer == Some(Outcome::Taken(true)));
         known.is_unsure |= answer.is_none();
-        known.given
+        known.grants
     };
     if times > 1 {
-        history.blame(format!("taken at most once: {thing} was given away {times} times"));
+        history.report_violation(format!("taken at most once: {thing} was given away {times} times"));
     }
 }
 
 async fn start(world: &World, history: &History, node: &Running) {
-    let (realm, user): (RealmId, UserId) = ("lab".into(), format!("user-{}", world.dice.below(50)).into());
+    let (realm, user): (RealmId, UserId) = ("lab".into(), format!("user-{}", world.rng.below(50)).into());
     let sid = handle::new_sid(&realm, &user);
     let start = StartSession {
         sid: sid.clone(),
@@ -210,7 +210,7 @@ async fn end(world: &World, history: &History, node: &Running) {
     let sid = {
         let mut facts = history.lock();
         let live: Vec<_> = facts.live.keys().cloned().collect();
-        let Some(sid) = world.dice.pick(&live) else { return };
+        let Some(sid) = world.rng.pick(&live) else { return };
         // From now on the session may or may not exist.
         facts.live.remove(&sid);
         sid
@@ -232,12 +232,12 @@ async fn read(world: &World, history: &History, node: &Running) {
 }
 
 /// Reads locally. A node that claims to be current must reflect everything older than the contact timeout.
-async fn look(history: &History, node: &Running) {
+async fn read_locally(history: &History, node: &Running) {
     let mut facts = history.facts();
-    if !node.proposer.informed().await {
+    if !node.proposer.wait_until_current().await {
         return;
     }
-    let is_old = |_: &String, at: &mut Instant| at.elapsed() > SILENCE + HINDSIGHT;
+    let is_old = |_: &String, at: &mut Instant| at.elapsed() > CONTACT_TIMEOUT + RECORDING_DELAY;
     facts.live.retain(is_old);
     facts.ended.retain(is_old);
     compare(history, node, &facts);
@@ -246,12 +246,16 @@ async fn look(history: &History, node: &Running) {
 fn compare(history: &History, node: &Running, facts: &Sessions) {
     let view = View::new(Arc::clone(&node.shared));
     if let Some(sid) = facts.ended.keys().find(|sid| view.session(sid, Kind::Online).is_some()) {
-        history.blame(format!("tombstones win: {sid} was seen at node {} after its end", node.proposer.id));
+        history.report_violation(format!(
+            "tombstones win: {sid} was seen at node {} after its end",
+            node.proposer.id
+        ));
     }
     let lost = facts.live.keys().find(|sid| view.session(sid, Kind::Online).is_none());
     // A client may have requested its end in the meantime.
     if let Some(sid) = lost.filter(|sid| history.lock().live.contains_key(*sid)) {
-        history.blame(format!("acked never lost: {sid} was not seen at node {}", node.proposer.id));
+        history
+            .report_violation(format!("acked never lost: {sid} was not seen at node {}", node.proposer.id));
     }
 }
 

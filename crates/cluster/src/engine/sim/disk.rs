@@ -22,9 +22,9 @@ use tokio::{
     task::AbortHandle,
 };
 
-use super::dice::Dice;
+use super::rng::SimRng;
 use crate::engine::{
-    flushed::Flushed,
+    flushed::FlushCallback,
     index::Index,
     layout::{Entry, Record},
     types::{LogEntry, LogId, Types, Vote},
@@ -32,7 +32,7 @@ use crate::engine::{
 
 /// The sync behavior of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Manner {
+pub(super) enum SyncBehavior {
     /// Syncs in a few milliseconds, rarely more.
     Quick,
     /// Syncs like a disk shared with other workloads.
@@ -57,8 +57,8 @@ pub(super) struct SimLog {
 /// Writes that are not yet synced.
 #[derive(Default)]
 struct Pending {
-    writes: Mutex<VecDeque<(Vec<Record>, Option<Flushed>)>>,
-    rung: Notify,
+    writes: Mutex<VecDeque<(Vec<Record>, Option<FlushCallback>)>>,
+    written: Notify,
     /// Every sync fails from now on, and what was written since the last one is lost.
     is_broken: AtomicBool,
 }
@@ -83,10 +83,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Disk {
     /// Starts a node from the disk's durable contents.
-    pub(super) fn open(&self, dice: Dice, manner: Manner) -> (SimLog, Power) {
+    pub(super) fn open(&self, rng: SimRng, behavior: SyncBehavior) -> (SimLog, Power) {
         let current = Arc::new(Mutex::new(lock(&self.0).clone()));
         let pending = Arc::<Pending>::default();
-        let syncs = tokio::spawn(sync(self.clone(), Arc::clone(&pending), dice, manner)).abort_handle();
+        let syncs = tokio::spawn(sync(self.clone(), Arc::clone(&pending), rng, behavior)).abort_handle();
         let power = Power { disk: self.clone(), pending: Arc::clone(&pending), syncs };
         (SimLog { current, pending }, power)
     }
@@ -99,26 +99,26 @@ impl Disk {
     }
 }
 
-async fn sync(disk: Disk, pending: Arc<Pending>, dice: Dice, manner: Manner) {
+async fn sync(disk: Disk, pending: Arc<Pending>, rng: SimRng, behavior: SyncBehavior) {
     loop {
         let waiting = lock(&pending.writes).len();
         if waiting == 0 {
-            pending.rung.notified().await;
+            pending.written.notified().await;
             continue;
         }
-        if manner == Manner::Lying {
+        if behavior == SyncBehavior::Lying {
             for (_, flushed) in lock(&pending.writes).iter_mut() {
                 if let Some(flushed) = flushed.take() {
                     flushed.send(Ok(()));
                 }
             }
         }
-        tokio::time::sleep(match manner {
-            Manner::Lying => dice.millis(100, 400),
-            Manner::Slow => dice.millis(20, 200),
-            Manner::Worn => Duration::from_millis(500),
-            Manner::Quick if dice.percent(3) => dice.millis(20, 120),
-            Manner::Quick => dice.millis(0, 4),
+        tokio::time::sleep(match behavior {
+            SyncBehavior::Lying => rng.millis(100, 400),
+            SyncBehavior::Slow => rng.millis(20, 200),
+            SyncBehavior::Worn => Duration::from_millis(500),
+            SyncBehavior::Quick if rng.percent(3) => rng.millis(20, 120),
+            SyncBehavior::Quick => rng.millis(0, 4),
         })
         .await;
         let is_broken = pending.is_broken.load(Ordering::Relaxed);
@@ -145,10 +145,10 @@ impl Power {
     }
 
     /// Cuts the power. A prefix of the unsynced writes may reach the disk, unless the disk is broken.
-    pub(super) fn cut(self, dice: &Dice) {
+    pub(super) fn cut(self, rng: &SimRng) {
         self.syncs.abort();
         let mut writes = lock(&self.pending.writes);
-        let kept = if self.has_broken_disk() { 0 } else { dice.below(writes.len() as u64 + 1) };
+        let kept = if self.has_broken_disk() { 0 } else { rng.below(writes.len() as u64 + 1) };
         for _ in 0..kept {
             if let Some((records, _)) = writes.pop_front() {
                 self.disk.keep(&records);
@@ -159,13 +159,13 @@ impl Power {
 }
 
 impl SimLog {
-    fn write(&self, records: Vec<Record>, flushed: Option<Flushed>) -> io::Result<()> {
+    fn write(&self, records: Vec<Record>, flushed: Option<FlushCallback>) -> io::Result<()> {
         let mut current = lock(&self.current);
         for record in &records {
             current.record(record)?;
         }
         lock(&self.pending.writes).push_back((records, flushed));
-        self.pending.rung.notify_one();
+        self.pending.written.notify_one();
         Ok(())
     }
 
@@ -211,7 +211,7 @@ impl RaftLogStorage<Types> for SimLog {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let (flushed, done) = oneshot::channel();
-        self.write(vec![Record::Vote(vote.into())], Some(Flushed::Waiter(flushed)))?;
+        self.write(vec![Record::Vote(vote.into())], Some(FlushCallback::Waiter(flushed)))?;
         done.await.map_err(|_| io::Error::other("the power was cut"))?
     }
 
@@ -222,7 +222,7 @@ impl RaftLogStorage<Types> for SimLog {
     {
         let records = entries.into_iter().map(|entry| Entry::try_from(&entry).map(Record::Append));
         let records = records.collect::<io::Result<_>>()?;
-        self.write(records, Some(Flushed::entries(callback)))
+        self.write(records, Some(FlushCallback::entries(callback)))
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {

@@ -9,9 +9,9 @@
 //! for the file's folder.
 
 mod clients;
-mod dice;
 mod disk;
-mod wires;
+mod network;
+mod rng;
 mod world;
 
 use std::{
@@ -45,7 +45,7 @@ async fn run(world: &Arc<World>) -> Result<u64, String> {
     let clients: Vec<_> =
         (0..4).map(|_| tokio::spawn(clients::run(Arc::clone(world), Arc::clone(&history)))).collect();
     for _ in 0..STEPS {
-        tokio::time::sleep(world.dice.millis(50, 600)).await;
+        tokio::time::sleep(world.rng.millis(50, 600)).await;
         world.disturb().await;
         world.check()?;
         history.check()?;
@@ -66,7 +66,7 @@ async fn run(world: &Arc<World>) -> Result<u64, String> {
 }
 
 /// Writes the history of a failed seed and returns the file's path.
-fn keep(seed: u64, what: &str, world: &World) -> PathBuf {
+fn save_history(seed: u64, what: &str, world: &World) -> PathBuf {
     let folder = std::env::var_os("KEYRAFT_HISTORY").map_or_else(std::env::temp_dir, PathBuf::from);
     let path = folder.join(format!("keyraft-seed-{seed}.txt"));
     drop(std::fs::create_dir_all(&folder));
@@ -76,13 +76,13 @@ fn keep(seed: u64, what: &str, world: &World) -> PathBuf {
 
 /// The totals of a run.
 #[derive(Debug)]
-struct Ran {
+struct RunTotals {
     seeds: u64,
     answered: u64,
 }
 
 /// Runs seeds on simulated time until one fails or the time is up.
-fn run_all(seeds: Range<u64>, until: Option<Instant>, lies: bool) -> Result<Ran, String> {
+fn run_all(seeds: Range<u64>, until: Option<Instant>, lies: bool) -> Result<RunTotals, String> {
     let (next, answered) = (AtomicU64::new(seeds.start), AtomicU64::new(0));
     let ran = AtomicU64::new(0);
     let work = || -> Result<(), String> {
@@ -106,7 +106,7 @@ fn run_all(seeds: Range<u64>, until: Option<Instant>, lies: bool) -> Result<Ran,
                 Ok(count) => answered.fetch_add(count, Ordering::Relaxed),
                 Err(what) => {
                     next.store(seeds.end, Ordering::Relaxed);
-                    let kept = if lies { PathBuf::new() } else { keep(seed, &what, &world) };
+                    let kept = if lies { PathBuf::new() } else { save_history(seed, &what, &world) };
                     return Err(format!("seed {seed}: {what}; its history: {}", kept.display()));
                 }
             };
@@ -116,7 +116,7 @@ fn run_all(seeds: Range<u64>, until: Option<Instant>, lies: bool) -> Result<Ran,
         let threads: Vec<_> = (0..2).map(|_| scope.spawn(work)).collect();
         threads.into_iter().try_for_each(|thread| thread.join().map_err(|_| "a panic".to_owned())?)
     })?;
-    Ok(Ran { seeds: ran.into_inner(), answered: answered.into_inner() })
+    Ok(RunTotals { seeds: ran.into_inner(), answered: answered.into_inner() })
 }
 
 fn from_environment(name: &str) -> Option<u64> {
@@ -124,7 +124,7 @@ fn from_environment(name: &str) -> Option<u64> {
 }
 
 #[test]
-fn whatever_happens_the_invariants_hold() {
+fn invariants_hold_under_random_faults() {
     let first = from_environment("KEYRAFT_FIRST_SEED").unwrap_or(0);
     let until =
         from_environment("KEYRAFT_MINUTES").map(|minutes| Instant::now() + Duration::from_mins(minutes));
@@ -133,7 +133,7 @@ fn whatever_happens_the_invariants_hold() {
     let ran = run_all(first..first + count, until, false);
 
     match ran {
-        Ok(Ran { seeds, answered }) => {
+        Ok(RunTotals { seeds, answered }) => {
             assert!(answered > 10 * seeds, "only {answered} commands were answered");
             #[expect(clippy::print_stdout, reason = "a soak test reports its progress")]
             {
@@ -146,7 +146,7 @@ fn whatever_happens_the_invariants_hold() {
 
 /// The suite must detect an injected bug: disks that acknowledge before they sync.
 #[test]
-fn disks_that_lie_are_found_out() {
+fn simulation_detects_disks_that_acknowledge_before_sync() {
     let found = run_all(0..300, None, true);
 
     assert!(found.is_err(), "nothing was lost");

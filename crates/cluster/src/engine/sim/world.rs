@@ -12,20 +12,20 @@ use openraft::{ServerState, async_runtime::WatchReceiver};
 use tokio::{task::AbortHandle, time::Instant};
 
 use super::{
-    dice::Dice,
-    disk::{Disk, Manner, Power, SimLog},
-    wires::{SimTransport, Weather, Wires},
+    disk::{Disk, Power, SimLog, SyncBehavior},
+    network::{NetworkFaults, SimNetwork, SimTransport},
+    rng::SimRng,
 };
 use crate::{
     Member, NetworkSettings, Timing,
     engine::{
-        Parts,
+        NodeParts,
         applier::Applier,
         assemble,
-        fixed::FixedGate,
+        fixed::FixedAdmission,
         form,
-        growth::Growth,
-        identity::{Identity, Seat},
+        growth::LogGrowth,
+        identity::{DiskIdentity, MemberIdentity},
         incoming::Incoming,
         layout::{Entry, LogId},
         proposer::Proposer,
@@ -40,7 +40,7 @@ use crate::{
 };
 
 /// The start of every simulation: 2026-01-01, 09:00 UTC, in microseconds since 1970.
-const MORNING_US: i64 = 1_767_258_000_000_000;
+const START_US: i64 = 1_767_258_000_000_000;
 
 thread_local! {
     static BEGUN: Cell<Option<Instant>> = const { Cell::new(None) };
@@ -54,7 +54,7 @@ fn sim_us() -> i64 {
 
 /// Returns the wall clock of every node, which is independent of the machine's so that seeds are reproducible.
 fn sim_wall_us() -> i64 {
-    MORNING_US + sim_us()
+    START_US + sim_us()
 }
 
 /// A running node, as its callers see it.
@@ -75,7 +75,7 @@ struct Up {
 }
 
 #[derive(Debug, Default)]
-struct Place {
+struct SimNode {
     disk: Disk,
     boots: u64,
     up: Option<Up>,
@@ -83,7 +83,7 @@ struct Place {
 
 /// The history of leaders. Within a term, a node with a higher ID may succeed one with a lower ID, never the reverse.
 #[derive(Debug, Default)]
-struct Led {
+struct LeaderHistory {
     /// The highest id that has led in a term.
     highest: BTreeMap<u64, u64>,
     /// The term in which each node was leader at the last check.
@@ -93,15 +93,15 @@ struct Led {
 /// The group.
 #[derive(Debug)]
 pub(super) struct World {
-    pub(super) dice: Dice,
-    manner: Manner,
+    pub(super) rng: SimRng,
+    behavior: SyncBehavior,
     /// The one node with a very slow disk, if any.
     worn: Option<u64>,
     folder: PathBuf,
-    wires: Arc<Wires>,
+    network: Arc<SimNetwork>,
     members: BTreeMap<u64, Member>,
-    places: Mutex<BTreeMap<u64, Place>>,
-    led: Mutex<Led>,
+    sim_nodes: Mutex<BTreeMap<u64, SimNode>>,
+    led: Mutex<LeaderHistory>,
     /// The history of faults, requests and responses, one per line.
     history: Mutex<Vec<String>>,
 }
@@ -117,29 +117,29 @@ impl World {
     /// slow disk.
     pub(super) fn new(seed: u64, count: u64, lies: bool) -> Arc<Self> {
         BEGUN.set(Some(Instant::now()));
-        let dice = Dice::new(seed);
-        let manner = match lies {
-            true => Manner::Lying,
-            false if seed % 4 == 3 => Manner::Slow,
-            false => Manner::Quick,
+        let rng = SimRng::new(seed);
+        let behavior = match lies {
+            true => SyncBehavior::Lying,
+            false if seed % 4 == 3 => SyncBehavior::Slow,
+            false => SyncBehavior::Quick,
         };
         let members: BTreeMap<_, _> =
             (1..=count).map(|id| (id, Member::new(format!("node-{id}"), "sim"))).collect();
         Arc::new(Self {
-            wires: Wires::new(dice.clone()),
-            dice,
-            manner,
+            network: SimNetwork::new(rng.clone()),
+            rng,
+            behavior,
             worn: (!lies && seed % 4 == 1).then_some(1 + seed / 4 % count),
             folder: std::env::temp_dir().join(format!("keyraft-sim-{:032x}", rand::random::<u128>())),
-            places: Mutex::new(members.keys().map(|id| (*id, Place::default())).collect()),
+            sim_nodes: Mutex::new(members.keys().map(|id| (*id, SimNode::default())).collect()),
             members,
             led: Mutex::default(),
             history: Mutex::default(),
         })
     }
 
-    fn places(&self) -> MutexGuard<'_, BTreeMap<u64, Place>> {
-        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+    fn sim_nodes(&self) -> MutexGuard<'_, BTreeMap<u64, SimNode>> {
+        self.sim_nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Appends an event to the history, with the simulated time.
@@ -156,22 +156,25 @@ impl World {
 
     /// Returns the running nodes.
     pub(super) fn running(&self) -> Vec<Running> {
-        self.places().values().filter_map(|place| place.up.as_ref().map(|up| up.running.clone())).collect()
+        self.sim_nodes()
+            .values()
+            .filter_map(|sim_node| sim_node.up.as_ref().map(|up| up.running.clone()))
+            .collect()
     }
 
     fn ids(&self, are_up: bool) -> Vec<u64> {
-        let places = self.places();
-        places.iter().filter(|(_, place)| place.up.is_some() == are_up).map(|(id, _)| *id).collect()
+        let sim_nodes = self.sim_nodes();
+        sim_nodes.iter().filter(|(_, sim_node)| sim_node.up.is_some() == are_up).map(|(id, _)| *id).collect()
     }
 
     /// Starts a node on its disk.
     pub(super) async fn start(&self, id: u64) {
         self.note(&format!("start {id}"));
         let (disk, boot) = {
-            let mut places = self.places();
-            let place = places.get_mut(&id).unwrap();
-            place.boots += 1;
-            (place.disk.clone(), place.boots)
+            let mut sim_nodes = self.sim_nodes();
+            let sim_node = sim_nodes.get_mut(&id).unwrap();
+            sim_node.boots += 1;
+            (sim_node.disk.clone(), sim_node.boots)
         };
         let dir = self.folder.join(id.to_string());
         make_dir(&dir).unwrap();
@@ -186,22 +189,30 @@ impl World {
         let clock = state.clock;
         let time = LeaderTime::with(System { wall: sim_wall_us, boot: sim_us }, clock);
         let shared = Arc::new(Shared::at(time, state, Skips::default()));
-        let manner = if self.worn == Some(id) { Manner::Worn } else { self.manner };
-        let (log, power) = disk.open(self.dice.clone(), manner);
-        let applier = Applier::new(Arc::clone(&shared), snapshots.clone(), Arc::<Growth>::default(), meta);
-        let net = Net::new(Arc::new(SimTransport { id, wires: Arc::clone(&self.wires) }));
-        let seat = Seat { id, ..Seat::alone() };
-        let server = Arc::new(Server::new(self.gate(id, boot, &seat), Incoming::new(&snapshots)));
-        let parts = Parts { seat, boot, net, timing: Timing::default(), kept_entries: 20, clock: sim_us };
+        let behavior = if self.worn == Some(id) { SyncBehavior::Worn } else { self.behavior };
+        let (log, power) = disk.open(self.rng.clone(), behavior);
+        let applier = Applier::new(Arc::clone(&shared), snapshots.clone(), Arc::<LogGrowth>::default(), meta);
+        let net = Net::new(Arc::new(SimTransport { id, network: Arc::clone(&self.network) }));
+        let member_identity = MemberIdentity { id, ..MemberIdentity::alone() };
+        let server =
+            Arc::new(Server::new(self.admission(id, boot, &member_identity), Incoming::new(&snapshots)));
+        let parts = NodeParts {
+            member_identity,
+            boot,
+            net,
+            timing: Timing::default(),
+            kept_entries: 20,
+            clock: sim_us,
+        };
         let (proposer, follow) = assemble(parts, log.clone(), applier, Arc::clone(&shared)).await.unwrap();
         server.serve(&proposer);
-        self.wires.attach(id, server);
+        self.network.attach(id, server);
         form(&proposer.raft, &self.members).await.unwrap();
         let running = Running { proposer, shared };
-        self.places().get_mut(&id).unwrap().up = Some(Up { running, log, power, follow, clock });
+        self.sim_nodes().get_mut(&id).unwrap().up = Some(Up { running, log, power, follow, clock });
     }
 
-    fn gate(&self, id: u64, boot: u64, seat: &Seat) -> Arc<FixedGate> {
+    fn admission(&self, id: u64, boot: u64, member_identity: &MemberIdentity) -> Arc<FixedAdmission> {
         let network = NetworkSettings {
             cluster: "blue".to_owned(),
             name: self.members[&id].name.clone(),
@@ -210,85 +221,90 @@ impl World {
             tls: Tls::Derived(Vec::new()),
             formation: Formation::Fixed { id, members: self.members.clone() },
         };
-        let identity = Identity { incarnation: [0; 16], boot, seat: Some(seat.clone()), is_formed: true };
-        Arc::new(FixedGate::new(&network, &identity))
+        let identity = DiskIdentity {
+            incarnation: [0; 16],
+            boot,
+            member_identity: Some(member_identity.clone()),
+            is_formed: true,
+        };
+        Arc::new(FixedAdmission::new(&network, &identity))
     }
 
     /// Cuts a node's power.
     pub(super) fn crash(&self, id: u64) {
-        let Some(up) = self.places().get_mut(&id).and_then(|place| place.up.take()) else { return };
+        let Some(up) = self.sim_nodes().get_mut(&id).and_then(|sim_node| sim_node.up.take()) else { return };
         self.note(&format!("crash {id}"));
-        self.wires.detach(id);
-        up.power.cut(&self.dice);
+        self.network.detach(id);
+        up.power.cut(&self.rng);
         up.follow.abort();
         tokio::spawn(async move { drop(up.running.proposer.raft.shutdown().await) });
     }
 
     fn with_power<T>(&self, id: u64, ask: impl FnOnce(&Power) -> T) -> Option<T> {
-        self.places().get(&id)?.up.as_ref().map(|up| ask(&up.power))
+        self.sim_nodes().get(&id)?.up.as_ref().map(|up| ask(&up.power))
     }
 
     /// Injects one random fault or operation.
     pub(super) async fn disturb(&self) {
-        let dice = &self.dice;
-        match dice.below(11) {
+        let rng = &self.rng;
+        match rng.below(11) {
             0 => {
                 let ids: Vec<_> = self.members.keys().copied().collect();
-                if let (Some(from), Some(to)) = (dice.pick(&ids), dice.pick(&ids)) {
+                if let (Some(from), Some(to)) = (rng.pick(&ids), rng.pick(&ids)) {
                     self.note(&format!("cut {from} to {to}"));
-                    self.wires.cut(from, to);
+                    self.network.cut(from, to);
                 }
             }
             1 => {
                 let ids: Vec<_> = self.members.keys().copied().collect();
-                if let Some(alone) = dice.pick(&ids) {
+                if let Some(alone) = rng.pick(&ids) {
                     self.note(&format!("cut off {alone}"));
                     for other in ids {
-                        self.wires.cut(alone, other);
-                        self.wires.cut(other, alone);
+                        self.network.cut(alone, other);
+                        self.network.cut(other, alone);
                     }
                 }
             }
             2 | 3 => {
                 self.note("heal");
-                self.wires.heal();
+                self.network.heal();
             }
             4 => {
                 let up = self.ids(true);
-                if dice.percent(25) {
+                if rng.percent(25) {
                     for id in up {
                         self.crash(id);
                     }
-                } else if let Some(id) = dice.pick(&up) {
+                } else if let Some(id) = rng.pick(&up) {
                     self.crash(id);
                 }
             }
             5 | 6 => {
-                if let Some(id) = dice.pick(&self.ids(false)) {
+                if let Some(id) = rng.pick(&self.ids(false)) {
                     self.start(id).await;
                 }
             }
             7 => {
-                let (drop, double) = (dice.below(20), dice.below(20));
-                let weather = Weather { drop, double, delay: 1 + dice.below(60) };
-                self.note(&format!("{weather:?}"));
-                self.wires.set_weather(weather);
+                let (drop, double) = (rng.below(20), rng.below(20));
+                let faults = NetworkFaults { drop, double, delay: 1 + rng.below(60) };
+                self.note(&format!("{faults:?}"));
+                self.network.set_faults(faults);
             }
             8 => {
-                if let Some(id) = dice.pick(&self.ids(true)) {
+                if let Some(id) = rng.pick(&self.ids(true)) {
                     self.note(&format!("the disk of {id} breaks"));
                     self.with_power(id, Power::break_disk);
                 }
             }
             9 => {
-                if let Some(node) = dice.pick(&self.running()) {
+                if let Some(node) = rng.pick(&self.running()) {
                     self.note(&format!("snapshot at {}", node.proposer.id));
                     drop(node.proposer.raft.trigger().snapshot().await);
                 }
             }
             _ => {
                 let ids: Vec<_> = self.members.keys().copied().collect();
-                if let (Some(node), Some(to)) = (dice.pick(&self.running()), dice.pick(&ids)) {
+                if let (Some(node), Some(to)) = (rng.pick(&self.running()), rng.pick(&ids)) {
                     self.note(&format!("transfer from {} to {to}", node.proposer.id));
                     drop(node.proposer.raft.trigger().transfer_leader(to).await);
                 }
@@ -299,8 +315,8 @@ impl World {
     /// Ends all faults and starts all nodes.
     pub(super) async fn recover(&self) {
         self.note("recover");
-        self.wires.heal();
-        self.wires.set_weather(Weather::default());
+        self.network.heal();
+        self.network.set_faults(NetworkFaults::default());
         for id in self.ids(true) {
             // Only a restart helps a node whose log has stopped.
             if self.with_power(id, Power::has_broken_disk) == Some(true) {
@@ -350,8 +366,8 @@ impl World {
 
     /// Checks that the clock used for expiry never goes back on any node.
     fn check_expiry_monotone(&self) -> Result<(), String> {
-        for (id, place) in self.places().iter_mut() {
-            if let Some(up) = &mut place.up {
+        for (id, sim_node) in self.sim_nodes().iter_mut() {
+            if let Some(up) = &mut sim_node.up {
                 let clock = up.running.shared.read().clock;
                 if clock < up.clock {
                     return Err(format!("expiry monotone: the clock of {id} went back"));
@@ -365,9 +381,11 @@ impl World {
     /// Checks Raft's Log Matching property: if two logs share an entry's index and term, all earlier entries are
     /// identical.
     fn check_log_matching(&self) -> Result<(), String> {
-        let places = self.places();
-        let logs: Vec<_> =
-            places.iter().filter_map(|(id, place)| Some((*id, place.up.as_ref()?.log.entries()))).collect();
+        let sim_nodes = self.sim_nodes();
+        let logs: Vec<_> = sim_nodes
+            .iter()
+            .filter_map(|(id, sim_node)| Some((*id, sim_node.up.as_ref()?.log.entries())))
+            .collect();
         for (number, (one, of_one)) in logs.iter().enumerate() {
             for (other, of_other) in &logs[number + 1..] {
                 if !match_each_other(of_one, of_other) {

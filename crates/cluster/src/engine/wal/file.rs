@@ -9,14 +9,14 @@ use std::{
     sync::OnceLock,
 };
 
-use crate::engine::{frame::damaged, layout::Record, stored::Place, wal::record::Written};
+use crate::engine::{frame::damaged, layout::Record, stored::RecordLocation, wal::record::WalRecord};
 
 /// The size of a file in bytes. Purging removes whole files.
 const SIZE: u64 = 4 << 20;
 /// The size of records at which a file counts as full, which leaves space for writes in flight.
 pub(super) const FULL: u64 = SIZE / 16 * 15;
 /// The number of zeros synced at once, small enough not to delay the log's own syncs.
-const PIECE: usize = 256 << 10;
+const ZERO_SYNC_BYTES: usize = 256 << 10;
 /// The number of zeros written at once. Linux caches a file in units as large as the writes that created it, and scans
 /// a whole unit for each record later synced into it.
 const PAGE: usize = 4 << 10;
@@ -79,7 +79,7 @@ fn clear(file: &File, from: u64) -> io::Result<()> {
 
 fn write_zeros(file: &File, mut at: u64, end: u64) -> io::Result<()> {
     while at < end {
-        let piece = usize::try_from(end - at).unwrap_or(PIECE).min(PIECE);
+        let piece = usize::try_from(end - at).unwrap_or(ZERO_SYNC_BYTES).min(ZERO_SYNC_BYTES);
         for from in (0..piece).step_by(PAGE) {
             file.write_all_at(&[0; PAGE][..PAGE.min(piece - from)], at + from as u64)?;
         }
@@ -133,24 +133,24 @@ impl LogFile {
     }
 
     /// Reads the record at a location in this file.
-    pub(super) fn read_one(&self, place: Place) -> io::Result<Written> {
-        let mut bytes = vec![0; place.size as usize];
-        self.file()?.read_exact_at(&mut bytes, place.start - self.start)?;
-        Written::read(&mut bytes.as_slice())
+    pub(super) fn read_one(&self, location: RecordLocation) -> io::Result<WalRecord> {
+        let mut bytes = vec![0; location.size as usize];
+        self.file()?.read_exact_at(&mut bytes, location.start - self.start)?;
+        WalRecord::read(&mut bytes.as_slice())
     }
 
     /// Reads all its records. A power loss may leave torn records at the end of the last file; they were never
     /// acknowledged and are skipped.
-    pub(super) fn read(&self, is_last: bool) -> io::Result<Vec<(Place, Written)>> {
+    pub(super) fn read(&self, is_last: bool) -> io::Result<Vec<(RecordLocation, WalRecord)>> {
         let bytes = fs::read(&self.path)?;
         let (mut records, mut at) = (Vec::new(), 0);
         loop {
             let mut rest = &bytes[at..];
-            match Written::read(&mut rest) {
+            match WalRecord::read(&mut rest) {
                 Ok(written) => {
                     let start = self.start + at as u64;
                     let size = u32::try_from(bytes.len() - at - rest.len()).map_err(io::Error::other)?;
-                    records.push((Place { file: self.start, start, size }, written));
+                    records.push((RecordLocation { file: self.start, start, size }, written));
                     at = bytes.len() - rest.len();
                 }
                 Err(_) if bytes[at..].iter().all(|byte| *byte == 0) => return Ok(records),
@@ -170,8 +170,8 @@ impl LogFile {
     /// Whether a later record states that this byte was synced.
     fn was_synced(&self, bytes: &[u8], at: usize) -> bool {
         let offset = self.start + at as u64;
-        (at + 1..bytes.len()).filter(|from| Written::is_change(&bytes[*from..])).any(|from| {
-            matches!(Written::read(&mut &bytes[from..]), Ok(Written::Change(Record::Synced(upto))) if upto > offset)
+        (at + 1..bytes.len()).filter(|from| WalRecord::is_change(&bytes[*from..])).any(|from| {
+            matches!(WalRecord::read(&mut &bytes[from..]), Ok(WalRecord::Change(Record::Synced(upto))) if upto > offset)
         })
     }
 }
@@ -179,7 +179,7 @@ impl LogFile {
 /// Whether the record at this byte is torn rather than corrupt: it is truncated, or one of its sectors still holds only
 /// zeros.
 fn is_unfinished(bytes: &[u8], at: usize) -> bool {
-    let end = at + Written::size(&bytes[at..]);
+    let end = at + WalRecord::size(&bytes[at..]);
     // Every record starts with three zeros, which prove nothing.
     let mut from = at + 3;
     while from < end {

@@ -13,14 +13,14 @@ const CHECKPOINT: [u8; 4] = [0, 0, 0, 5];
 
 /// A record in a log file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
+pub(crate) enum WalRecord {
     /// A change of the log.
     Change(Record),
     /// The state of the log at the start of a file.
     Checkpoint(Checkpoint),
 }
 
-impl Written {
+impl WalRecord {
     /// Appends the encoded record to `to` and returns its size.
     pub(crate) fn write(&self, to: &mut Vec<u8>) -> io::Result<u32> {
         let from = to.len();

@@ -18,7 +18,7 @@ use std::{
 };
 
 use crate::engine::{
-    flushed::Flushed,
+    flushed::FlushCallback,
     wal::file::{self, LogFile},
 };
 
@@ -38,7 +38,7 @@ pub(super) struct Write {
     /// The log offset at which they end.
     pub(super) end: u64,
     /// The completion callback.
-    pub(super) flushed: Flushed,
+    pub(super) flushed: FlushCallback,
 }
 
 /// The state of the writer thread.
@@ -81,7 +81,7 @@ impl Writer {
             if let Err(error) = done {
                 for job in next.into_iter().chain(jobs) {
                     if let Job::Write(write) = job {
-                        write.flushed.send(Err(same(&error)));
+                        write.flushed.send(Err(copy_error(&error)));
                     }
                 }
                 return Err(error);
@@ -113,7 +113,7 @@ impl Writer {
             self.synced.store(end, Ordering::Release);
         }
         for write in group {
-            write.flushed.send(written.as_ref().copied().map_err(same));
+            write.flushed.send(written.as_ref().copied().map_err(copy_error));
         }
         if self.next.is_none() && end - self.file.start >= file::FULL / 2 {
             let dir = self.dir.clone();
@@ -128,7 +128,9 @@ impl Writer {
     /// complete.
     fn begin(&mut self, file: Arc<LogFile>) -> io::Result<()> {
         let made = match self.next.take() {
-            Some(next) => next.join().map_err(|_| io::Error::other("failed to prepare the next log file"))??,
+            Some(next) => {
+                next.join().map_err(|_| io::Error::other("failed to prepare the next log file"))??
+            }
             None => file::make(&self.dir)?,
         };
         file.begin(&self.dir, made)?;
@@ -138,6 +140,6 @@ impl Writer {
 }
 
 /// Copies an error for another waiter.
-fn same(error: &io::Error) -> io::Error {
+fn copy_error(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
 }

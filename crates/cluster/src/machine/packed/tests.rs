@@ -99,7 +99,7 @@ fn session() -> impl Strategy<Value = UserSession> {
 
 proptest! {
     #[test]
-    fn a_session_comes_back_as_it_was_packed(session in session(), other in session()) {
+    fn packed_session_round_trips(session in session(), other in session()) {
         let mut names = Names::default();
         let packed = Packed::of(&session, [1; 4], RowMark::default(), &mut names);
         let beside = Packed::of(&other, [1; 4], RowMark::default(), &mut names);
@@ -116,7 +116,7 @@ proptest! {
     }
 
     #[test]
-    fn a_size_does_not_depend_on_the_numbers_of_texts(session in session(), others in prop::collection::vec(text(), 0..50)) {
+    fn packed_size_is_independent_of_interned_numbers(session in session(), others in prop::collection::vec(text(), 0..50)) {
         let (mut names, mut crowded) = (Names::default(), Names::default());
         for other in &others {
             crowded.hold(other);

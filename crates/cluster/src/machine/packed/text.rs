@@ -88,8 +88,8 @@ fn number(text: &str) -> Option<u64> {
 fn uuid(text: &str) -> Option<[u8; 16]> {
     let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
     let (mut uuid, mut digits) = ([0_u8; 16], 0);
-    for (place, byte) in bytes.iter().enumerate() {
-        if matches!(place, 8 | 13 | 18 | 23) {
+    for (position, byte) in bytes.iter().enumerate() {
+        if matches!(position, 8 | 13 | 18 | 23) {
             if *byte != b'-' {
                 return None;
             }
@@ -109,8 +109,8 @@ fn uuid(text: &str) -> Option<[u8; 16]> {
 pub(super) fn uuid_text(bytes: [u8; 16]) -> String {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = String::with_capacity(36);
-    for (place, byte) in bytes.iter().enumerate() {
-        if matches!(place, 4 | 6 | 8 | 10) {
+    for (position, byte) in bytes.iter().enumerate() {
+        if matches!(position, 4 | 6 | 8 | 10) {
             text.push('-');
         }
         text.push(char::from(DIGITS[usize::from(byte >> 4)]));

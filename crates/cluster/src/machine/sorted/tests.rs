@@ -58,12 +58,12 @@ fn take((sorted, tree): &mut Pair, step: &Step) {
 fn assert_equal((sorted, tree): &Pair) {
     assert!(sorted.iter().eq(tree.iter()));
     assert_eq!(sorted.first(), tree.first_key_value());
-    assert!(sorted.pieces.iter().all(|piece| (1..=MOST).contains(&piece.len())));
+    assert!(sorted.chunks.iter().all(|chunk| (1..=MAX_CHUNK_LEN).contains(&chunk.len())));
 }
 
 proptest! {
     #[test]
-    fn it_is_an_ordered_map_and_copies_stay_as_they_were(
+    fn sorted_map_matches_btreemap_and_clones_are_independent(
         steps in prop::collection::vec(step(), 1..400),
         bounds in prop::collection::vec((0..700_u16, 0..700_u16), 8),
     ) {
@@ -91,7 +91,7 @@ proptest! {
 }
 
 #[test]
-fn a_write_to_a_copy_copies_one_piece() {
+fn write_to_a_clone_copies_one_chunk() {
     let mut sorted = Sorted::default();
     for key in 0..1_000_u32 {
         sorted.insert(key.reverse_bits(), key);
@@ -100,19 +100,19 @@ fn a_write_to_a_copy_copies_one_piece() {
 
     sorted.insert(5_u32.reverse_bits(), 0);
 
-    let shared = sorted.pieces.iter().filter(|piece| copy.pieces.iter().any(|one| Arc::ptr_eq(one, piece)));
-    assert_eq!(shared.count(), sorted.pieces.len() - 1);
+    let shared = sorted.chunks.iter().filter(|chunk| copy.chunks.iter().any(|one| Arc::ptr_eq(one, chunk)));
+    assert_eq!(shared.count(), sorted.chunks.len() - 1);
     assert_eq!(copy.get(&5_u32.reverse_bits()), Some(&5));
 }
 
 #[test]
-fn pieces_are_allocated_to_what_they_hold() {
+fn chunks_are_allocated_to_fit() {
     let mut sorted = Sorted::default();
     for key in 0..20_000_u32 {
         sorted.insert(key.reverse_bits(), [0_u64; 12]);
     }
 
-    let room: usize = sorted.pieces.iter().map(|piece| piece.capacity()).sum();
+    let capacity_for: usize = sorted.chunks.iter().map(|chunk| chunk.capacity()).sum();
 
-    assert!(room * 100 < 20_000 * 118, "{room} places for 20,000 entries");
+    assert!(capacity_for * 100 < 20_000 * 118, "{capacity_for} places for 20,000 entries");
 }

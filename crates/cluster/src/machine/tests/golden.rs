@@ -10,10 +10,10 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::kit::*;
 use crate::{
     command::{
-        AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndUser, EndWithNotice,
-        FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotice, NoticeTo, OnceKey, OnceKind,
-        Outcome, PendingKind, PushRequest, PutPending, RevokeGrant, RevokedToken, RotateRefresh, SessionStep,
-        Settled, SignIn, StartDevice, StartSession, Used,
+        AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
+        FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotification, NotificationTargets,
+        OnceKey, OnceKind, Outcome, PendingKind, PushRequest, PutPending, RevokeGrant, RevokedToken,
+        RotateRefresh, SessionStep, Settled, SignIn, StartDevice, StartSession, Used,
     },
     machine::image::{Globals, SlotImage},
     row::{LoadRow, Row, RowKey, Version},
@@ -44,7 +44,7 @@ fn first_start() -> StartSession {
 }
 
 #[test]
-fn commands_are_encoded_as_they_always_were() {
+fn commands_match_golden_bytes() {
     let (realm, user) = (lab(), alice());
     let policy = three_attempts();
     let key = OnceKey { kind: OnceKind::CredentialAction, realm: lab(), owner: "alice".into(), id: [1; 32] };
@@ -149,7 +149,7 @@ fn others() -> [Command; 14] {
     let (realm, user_code) = (lab(), [3; 32]);
     let (job, holder) = ("reap".to_owned(), "node-1".to_owned());
     let issuer = "https://id.test/lab".to_owned();
-    let notify = NoticeTo { issuer: issuer.clone(), clients: Some(vec![shop()]) };
+    let notify = NotificationTargets { issuer: issuer.clone(), clients: Some(vec![shop()]) };
     let decision = DeviceDecision::Approve {
         sid: SID.into(),
         user: alice(),
@@ -185,7 +185,7 @@ fn others() -> [Command; 14] {
             lifespan: DurationMs(MINUTE),
         }),
         Command::TakePushed { realm: lab(), handle: SID.into(), client: shop() },
-        Command::EndWithNotice(EndWithNotice {
+        Command::EndAndNotify(EndAndNotify {
             sid: SID.into(),
             kind: Kind::Online,
             client: Some(shop()),
@@ -193,7 +193,7 @@ fn others() -> [Command; 14] {
             notify,
         }),
         Command::Notify {
-            notices: vec![NewNotice {
+            notifications: vec![NewNotification {
                 issuer,
                 realm,
                 user: alice(),
@@ -202,8 +202,8 @@ fn others() -> [Command; 14] {
                 clients: vec![shop()],
             }],
         },
-        Command::TakeNotices { max: 5, lifespan: DurationMs(MINUTE) },
-        Command::SettleNotices {
+        Command::TakeNotifications { max: 5, lifespan: DurationMs(MINUTE) },
+        Command::SettleNotifications {
             settled: vec![
                 (1, Settled::Delivered),
                 (2, Settled::Retry { clients: vec![shop()], after: DurationMs(MINUTE) }),
@@ -225,7 +225,7 @@ fn others() -> [Command; 14] {
 
 /// Returns the commands added later, in enum order. They are not part of the state below.
 fn latest() -> [Command; 10] {
-    let notify = NoticeTo { issuer: "https://id.test/lab".into(), clients: None };
+    let notify = NotificationTargets { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify: notify.clone() }),
         Command::SignIn(SignIn {
@@ -234,10 +234,10 @@ fn latest() -> [Command; 10] {
             is_counted: true,
         }),
         Command::RedeemOffline(redeem(SID), offline()),
-        by_code(1, SessionStep::Attach(attach(SID, blog()))),
+        sign_in_with_otp(1, SessionStep::Attach(attach(SID, blog()))),
         Command::Postpone { keys: vec![RowKey::Outbox { id: 9 }] },
         Command::PollOffline { slot: 1023, device_code: [4; 32], client: shop(), grant: offline() },
-        Command::AttachHeir(attach(SID, blog()), shop()),
+        Command::AttachExchangeClient(attach(SID, blog()), shop()),
         Command::RevokeGrant(RevokeGrant {
             sid: SID.into(),
             client: shop(),
@@ -257,13 +257,13 @@ fn latest() -> [Command; 10] {
 
 /// A payload format must stay readable for as long as rows in that format may exist.
 #[test]
-fn the_payload_of_a_row_is_encoded_as_it_always_was() {
-    let mut play = Play::default();
+fn row_payload_matches_golden_bytes() {
+    let mut machine = TestMachine::default();
     let mut begun = first_start();
     begun.user = user_of_slot();
-    play.at(0, Command::StartSession(begun));
-    play.at(2, Command::RotateRefresh(rotate(SID, "a", "b")));
-    let session = play.alive(2, SID, Kind::Online).unwrap();
+    machine.at(0, Command::StartSession(begun));
+    machine.at(2, Command::RotateRefresh(rotate(SID, "a", "b")));
+    let session = machine.alive(2, SID, Kind::Online).unwrap();
 
     let row = Row::of_session(&session, Version { epoch: 1, index: 2 }, NOON);
     check("row-session.bin", &row);
@@ -273,26 +273,27 @@ fn the_payload_of_a_row_is_encoded_as_it_always_was() {
 
 /// Uses a state with one object of every kind and unacknowledged responses.
 #[test]
-fn snapshots_are_encoded_as_they_always_were() {
-    let mut play = Play::default();
-    play.apply(0, crate::machine::Body::Bound(1 << 30));
+fn snapshots_match_golden_bytes() {
+    let mut machine = TestMachine::default();
+    machine.apply(0, crate::machine::Body::Bound(1 << 30));
     let mut begun = first_start();
     begun.user = user_of_slot();
-    play.at(0, Command::StartSession(begun));
-    play.at(1, Command::RedeemCode(redeem(SID)));
-    play.at(2, Command::RotateRefresh(rotate(SID, "a", "b")));
-    play.at(3, Command::Revoke { realm: lab(), jti: "jti".into(), lifespan: DurationMs(MINUTE) });
-    play.at(4, Command::ReserveAttempt { realm: lab(), user: alice(), attempt: 9, policy: three_attempts() });
-    let ended = play.at(5, Command::EndSession { sid: SID.into(), kind: Kind::Online });
-    play.at(6, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Offline] });
-    play.at(7, Command::Durable(Durability { online: true, offline: false, outbox: true }));
+    machine.at(0, Command::StartSession(begun));
+    machine.at(1, Command::RedeemCode(redeem(SID)));
+    machine.at(2, Command::RotateRefresh(rotate(SID, "a", "b")));
+    machine.at(3, Command::Revoke { realm: lab(), jti: "jti".into(), lifespan: DurationMs(MINUTE) });
+    machine
+        .at(4, Command::ReserveAttempt { realm: lab(), user: alice(), attempt: 9, policy: three_attempts() });
+    let ended = machine.at(5, Command::EndSession { sid: SID.into(), kind: Kind::Online });
+    machine.at(6, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Offline] });
+    machine.at(7, Command::Durable(Durability { online: true, offline: false, outbox: true }));
     let begun = StartSession { sid: fixed_sid(&alice(), 5), ..start(&alice()) };
-    play.at(8, Command::StartSession(begun));
+    machine.at(8, Command::StartSession(begun));
     for command in others() {
-        play.at(9, command);
+        machine.at(9, command);
     }
 
-    let image = play.state.image();
+    let image = machine.state.image();
     check::<Globals>("snapshot-globals.bin", &image.globals);
     check::<Vec<SlotImage>>("snapshot-slots.bin", &image.into_slots().collect());
     assert!(matches!(ended, Outcome::Ended { sessions, .. } if sessions.len() == 1));

@@ -23,12 +23,12 @@ pub(super) const VERIFIER: Hash = [8; 32];
 
 /// A state and a log of one origin.
 #[derive(Debug, Default)]
-pub(super) struct Play {
+pub(super) struct TestMachine {
     pub(super) state: State,
     sequence: u64,
 }
 
-impl Play {
+impl TestMachine {
     /// Applies a command at `NOON + after` milliseconds.
     pub(super) fn at(&mut self, after: i64, command: Command) -> Outcome {
         self.apply(after, Body::Command(Box::new(command)))
@@ -225,7 +225,7 @@ pub(super) fn fixed_sid(user: &UserId, number: u8) -> String {
 }
 
 /// Builds a sign-in with the OTP of this time step.
-pub(super) fn by_code(step: u8, session: SessionStep) -> Command {
+pub(super) fn sign_in_with_otp(step: u8, session: SessionStep) -> Command {
     let key = OnceKey { kind: OnceKind::OtpStep, realm: lab(), owner: "alice".into(), id: [step; 32] };
     let then = AfterStep::SignIn(Box::new(SignIn { session, attempt: None, is_counted: true }));
     Command::TakeStep(Box::new(TakeStep { key, lifespan: DurationMs(MINUTE), then }))

@@ -46,18 +46,18 @@ fn a_session_with_two_clients_takes_600_bytes_and_is_accounted_for() {
 }
 
 #[test]
-fn a_slot_that_was_saved_is_copied_for_nobody() {
-    let house = House::new();
-    let mut play = Play::default();
-    (0..5).for_each(|number| house.sign_in(&mut play, number));
+fn saved_slot_is_not_copied_on_write() {
+    let sample = SampleRealm::new();
+    let mut machine = TestMachine::default();
+    (0..5).for_each(|number| sample.sign_in(&mut machine, number));
     let is_shared = |slot: &&Arc<Slot>| !slot.sessions.is_empty() && Arc::strong_count(slot) > 1;
-    let shared = |play: &Play| play.state.slots.iter().filter(is_shared).count();
+    let shared = |machine: &TestMachine| machine.state.slots.iter().filter(is_shared).count();
 
-    let mut saving = play.state.image().into_slots();
+    let mut saving = machine.state.image().into_slots();
 
-    let before = shared(&play);
+    let before = shared(&machine);
     assert!(before > 0 && saving.next().is_some());
-    assert_eq!(shared(&play), before - 1);
+    assert_eq!(shared(&machine), before - 1);
 }
 
 /// Does nothing unless the test above runs it in a child process, where nothing else allocates.
@@ -66,40 +66,40 @@ fn measured_alone() {
     if std::env::var_os(CHILD).is_none() {
         return;
     }
-    let house = House::new();
-    let mut play = Play::default();
+    let sample = SampleRealm::new();
+    let mut machine = TestMachine::default();
     // Warm up, to exclude one-time allocations.
     for number in 0..1_000 {
-        house.sign_in(&mut play, number);
+        sample.sign_in(&mut machine, number);
     }
-    let (before, accounted) = (resident(), play.state.bytes());
+    let (before, accounted) = (resident(), machine.state.bytes());
 
     for number in 1_000..1_000 + SESSIONS {
-        house.sign_in(&mut play, number);
+        sample.sign_in(&mut machine, number);
     }
 
-    assert_eq!(play.state.tally(Map::Sessions).entries, 1_000 + SESSIONS);
+    assert_eq!(machine.state.tally(Map::Sessions).entries, 1_000 + SESSIONS);
     let per_session = |bytes: u64| bytes / SESSIONS;
     println!(
         "resident={} accounted={} ",
         per_session(resident().saturating_sub(before)),
-        per_session(play.state.bytes() - accounted)
+        per_session(machine.state.bytes() - accounted)
     );
 }
 
 /// A typical realm: twenty clients, each with a redirect URI.
-struct House {
+struct SampleRealm {
     realm: RealmId,
     clients: Vec<ClientUuid>,
 }
 
-impl House {
+impl SampleRealm {
     fn new() -> Self {
         Self { realm: RealmId::random(), clients: (0..20).map(|_| ClientUuid::random()).collect() }
     }
 
     /// Signs a user in at two clients, with the notes and IDs that the `login` and `oidc` crates produce.
-    fn sign_in(&self, play: &mut Play, number: u64) {
+    fn sign_in(&self, machine: &mut TestMachine, number: u64) {
         let user = UserId::random();
         let sid = new_sid(&self.realm, &user);
         let after = i64::try_from(number).unwrap();
@@ -131,7 +131,7 @@ impl House {
             notes: Notes::new(),
         };
         for command in [Command::StartSession(start), Command::AttachClient(attach)] {
-            let outcome = play.apply(after, Body::Command(Box::new(command)));
+            let outcome = machine.apply(after, Body::Command(Box::new(command)));
             assert!(matches!(outcome, Outcome::Started { .. }));
         }
     }

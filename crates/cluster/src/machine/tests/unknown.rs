@@ -8,8 +8,8 @@ use crate::{
 };
 
 /// Builds an entry as a later version would write it, with a command that this build does not know.
-fn of_later() -> (Entry, Vec<u8>) {
-    let known = Play::entry(0, 1, Body::Tick);
+fn future_entry() -> (Entry, Vec<u8>) {
+    let known = TestMachine::entry(0, 1, Body::Tick);
     let mut bytes = postcard::to_stdvec(&known).unwrap();
     // The body is the last field: its length, then the bytes.
     bytes.truncate(bytes.len() - 2);
@@ -18,16 +18,16 @@ fn of_later() -> (Entry, Vec<u8>) {
 }
 
 #[test]
-fn an_unknown_command_passes_through_unharmed() {
-    let (entry, bytes) = of_later();
+fn unknown_command_round_trips_unchanged() {
+    let (entry, bytes) = future_entry();
 
     assert_eq!(entry.body, Body::Unknown([0, 120, 7].into()));
     assert_eq!(postcard::to_stdvec(&entry).unwrap(), bytes);
 }
 
 #[test]
-fn more_than_a_known_command_is_unknown() {
-    let known = Play::entry(0, 1, Body::Bound(5));
+fn known_command_with_trailing_bytes_is_unknown() {
+    let known = TestMachine::entry(0, 1, Body::Bound(5));
     let mut bytes = postcard::to_stdvec(&known).unwrap();
     let end = bytes.len();
     assert_eq!(bytes[end - 3..], [2, 2, 5]);
@@ -43,33 +43,33 @@ fn more_than_a_known_command_is_unknown() {
 fn an_unknown_command_stops_the_node_and_changes_nothing() {
     let mut state = State::default();
 
-    let refused = state.apply(7, &of_later().0).unwrap_err();
+    let refused = state.apply(7, &future_entry().0).unwrap_err();
 
     let name = refused.name().unwrap();
     assert!(name.starts_with("7-") && name.len() == 10, "{name}");
     assert!(refused.to_string().contains(&format!("keyraft cluster skip {name}")));
     assert_eq!((state.applied, state.clock.0), (0, 0));
     let shared = Shared::new(state, Skips::default());
-    assert!(shared.apply(7, &of_later().0).is_err());
+    assert!(shared.apply(7, &future_entry().0).is_err());
 }
 
 #[test]
-fn a_version_beyond_this_build_stops_the_node_and_cannot_be_passed_over() {
+fn unsupported_cluster_version_stops_the_node_and_cannot_be_skipped() {
     let mut state = State::default();
     let next = state.cluster_version + 1;
 
-    let refused = state.apply(7, &Play::entry(0, 1, Body::Version(next))).unwrap_err();
+    let refused = state.apply(7, &TestMachine::entry(0, 1, Body::Version(next))).unwrap_err();
 
     assert_eq!((refused.name(), state.cluster_version, state.applied), (None, next - 1, 0));
     assert!(refused.to_string().contains("the cluster has version 2"), "{refused}");
-    assert!(state.apply(7, &Play::entry(0, 1, Body::Version(1))).is_ok());
+    assert!(state.apply(7, &TestMachine::entry(0, 1, Body::Version(1))).is_ok());
 }
 
 #[test]
-fn a_named_entry_is_passed_over_and_others_are_not() {
+fn only_the_named_entry_is_skipped() {
     let dir = std::env::temp_dir().join(format!("keyraft-skip-{:032x}", rand::random::<u128>()));
     std::fs::create_dir_all(&dir).unwrap();
-    let entry = of_later().0;
+    let entry = future_entry().0;
     let name = UnknownCommand::new(7, &[0, 120, 7]).name().unwrap().to_owned();
     assert_eq!(Skips::load(&dir).unwrap(), Skips::default());
     for no_name in ["7", "x-00000000", "7-0000000", "7-0000000z", ""] {
@@ -82,8 +82,11 @@ fn a_named_entry_is_passed_over_and_others_are_not() {
     assert_eq!(*shared.apply(7, &entry).unwrap(), Outcome::Failed);
     assert_eq!(shared.read().applied, 7);
     assert!(shared.apply(8, &entry).is_err(), "another index");
-    let next =
-        Play::entry(1, 9, Body::Command(Box::new(Command::ClearFailures { realm: lab(), user: None })));
+    let next = TestMachine::entry(
+        1,
+        9,
+        Body::Command(Box::new(Command::ClearFailures { realm: lab(), user: None })),
+    );
     assert!(matches!(*shared.apply(9, &next).unwrap(), Outcome::Done { .. }));
     std::fs::remove_dir_all(&dir).unwrap();
 }

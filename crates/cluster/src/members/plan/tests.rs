@@ -3,13 +3,14 @@
 use super::*;
 
 const LOST: Duration = Duration::from_secs(2);
-const PATIENCE: Patience = Patience { replace: Duration::from_secs(30), remove: Duration::from_mins(10) };
+const TIMEOUTS: MemberTimeouts =
+    MemberTimeouts { replace: Duration::from_secs(30), remove: Duration::from_mins(10) };
 
 type Group = &'static [(char, u64)];
 
 /// Creates a member: `v` is a voter and `l` a learner, unresponsive for `silent` seconds.
-fn seen(id: u64, name: &str, kind: char, silent: u64) -> Seen {
-    Seen {
+fn seen(id: u64, name: &str, kind: char, silent: u64) -> MemberView {
+    MemberView {
         id,
         name: name.to_owned(),
         is_voter: kind == 'v',
@@ -18,7 +19,7 @@ fn seen(id: u64, name: &str, kind: char, silent: u64) -> Seen {
     }
 }
 
-fn group(members: &[(char, u64)]) -> Vec<Seen> {
+fn group(members: &[(char, u64)]) -> Vec<MemberView> {
     members
         .iter()
         .enumerate()
@@ -26,16 +27,16 @@ fn group(members: &[(char, u64)]) -> Vec<Seen> {
         .collect()
 }
 
-fn decide(members: &[Seen], replicas: Option<u64>) -> Option<Change> {
+fn decide(members: &[MemberView], replicas: Option<u64>) -> Option<Change> {
     let (moved, unwanted) = (BTreeMap::new(), BTreeSet::new());
-    next(&Outlook {
+    next(&PlanInput {
         me: 1,
         is_joint: false,
         members,
         moved: &moved,
         unwanted: &unwanted,
         replicas,
-        patience: PATIENCE,
+        timeouts: TIMEOUTS,
         lost: LOST,
     })
 }
@@ -69,7 +70,7 @@ fn voters_are_one_three_or_five() {
 }
 
 #[test]
-fn a_dead_voter_gives_its_place_to_a_healthy_learner_only() {
+fn dead_voter_is_replaced_only_by_a_healthy_learner() {
     let table: [(Group, Option<Change>); 5] = [
         (&[('v', 0), ('v', 0), ('v', 45)], None),
         (&[('v', 0), ('v', 0), ('v', 20), ('l', 0)], None),
@@ -89,7 +90,7 @@ fn a_dead_voter_gives_its_place_to_a_healthy_learner_only() {
 }
 
 #[test]
-fn a_new_disk_takes_the_place_of_the_old_one_in_one_change() {
+fn new_disk_replaces_the_old_one_in_one_change() {
     let mut members = group(&[('v', 0), ('v', 0), ('v', 5)]);
     members.push(seen(70, "k-2", 'l', 0));
 
@@ -101,7 +102,7 @@ fn a_new_disk_takes_the_place_of_the_old_one_in_one_change() {
 }
 
 #[test]
-fn a_second_node_of_a_name_that_answers_takes_nothing() {
+fn duplicate_name_does_not_replace_a_responsive_voter() {
     let mut members = group(&[('v', 0), ('v', 0), ('v', 0)]);
     members.push(seen(70, "k-2", 'l', 0));
 
@@ -109,7 +110,7 @@ fn a_second_node_of_a_name_that_answers_takes_nothing() {
 }
 
 #[test]
-fn the_replicas_file_takes_away_who_is_beyond_it_and_silent() {
+fn replicas_file_removes_unresponsive_members_beyond_its_count() {
     let five = |four: u64, five: u64| group(&[('v', 0), ('v', 0), ('v', 0), ('v', four), ('v', five)]);
 
     assert_eq!(decide(&five(0, 10), Some(3)), None, "not yet");
@@ -121,7 +122,7 @@ fn the_replicas_file_takes_away_who_is_beyond_it_and_silent() {
 }
 
 #[test]
-fn without_a_file_ten_minutes_of_silence_decide_while_three_answer() {
+fn without_a_replicas_file_members_are_removed_after_ten_minutes_if_three_respond() {
     let five = |four: u64, five: u64| group(&[('v', 0), ('v', 0), ('v', 0), ('v', four), ('v', five)]);
 
     assert_eq!(decide(&five(300, 300), None), None);
@@ -133,40 +134,40 @@ fn without_a_file_ten_minutes_of_silence_decide_while_three_answer() {
 }
 
 #[test]
-fn the_leader_never_removes_itself_for_silence_and_finishes_what_stopped_half_way() {
+fn leader_never_times_itself_out_and_completes_interrupted_changes() {
     let (mut moved, unwanted) = (BTreeMap::new(), BTreeSet::new());
     let members = group(&[('v', 900), ('v', 0), ('v', 0)]);
-    let outlook = |is_joint, moved: &BTreeMap<u64, Member>| {
-        next(&Outlook {
+    let input = |is_joint, moved: &BTreeMap<u64, Member>| {
+        next(&PlanInput {
             me: 1,
             is_joint,
             members: &members,
             moved,
             unwanted: &unwanted,
             replicas: None,
-            patience: PATIENCE,
+            timeouts: TIMEOUTS,
             lost: LOST,
         })
     };
 
-    assert_eq!(outlook(false, &moved), None);
-    assert_eq!(outlook(true, &moved), Some(Change::Finish));
+    assert_eq!(input(false, &moved), None);
+    assert_eq!(input(true, &moved), Some(Change::Finish));
     moved.insert(2, Member::new("k-1", "10.0.0.9:7"));
-    assert_eq!(outlook(false, &moved), Some(Change::Move(moved.clone())));
+    assert_eq!(input(false, &moved), Some(Change::Move(moved.clone())));
 }
 
 #[test]
-fn whoever_an_operator_removes_goes_to_an_odd_number() {
+fn removal_by_an_operator_leaves_an_odd_number_of_voters() {
     let (moved, unwanted) = (BTreeMap::new(), BTreeSet::from([5]));
     let members = group(&[('v', 0), ('v', 0), ('v', 0), ('v', 0), ('v', 0)]);
-    let change = next(&Outlook {
+    let change = next(&PlanInput {
         me: 1,
         is_joint: false,
         members: &members,
         moved: &moved,
         unwanted: &unwanted,
         replicas: None,
-        patience: PATIENCE,
+        timeouts: TIMEOUTS,
         lost: LOST,
     });
 

@@ -62,7 +62,7 @@ impl Nodes {
     pub fn settings(&self, id: u64) -> Settings {
         let member = &self.members[&id];
         let mut settings = Settings::new(self.folders[&id].path());
-        settings.timing = patient();
+        settings.timing = relaxed_timing();
         (self.adjust)(&mut settings);
         settings.group = Group::Network(Box::new(NetworkSettings {
             cluster: "blue".to_owned(),
@@ -108,7 +108,7 @@ impl Nodes {
         let begun = Instant::now();
         loop {
             for (id, cluster) in &self.running {
-                if cluster.metrics().is_leader && cluster.is_informed() {
+                if cluster.metrics().is_leader && cluster.has_recent_leader_contact() {
                     return *id;
                 }
             }
@@ -128,7 +128,7 @@ impl Nodes {
 }
 
 /// Returns timeouts that are long enough for a machine busy with other tests.
-pub fn patient() -> Timing {
+pub fn relaxed_timing() -> Timing {
     Timing {
         heartbeat: Duration::from_millis(200),
         election_min: Duration::from_millis(800),
@@ -144,8 +144,8 @@ pub fn free_address() -> SocketAddr {
 }
 
 /// Retries a command until it gets a response, as a browser would. An attempt without a response may have been applied.
-pub async fn persist(cluster: &Cluster, command: Command) -> Outcome {
-    insist(cluster, || command.clone()).await
+pub async fn write_with_retries(cluster: &Cluster, command: Command) -> Outcome {
+    retry(cluster, || command.clone()).await
 }
 
 /// Waits for a view. A node that has just started has no leader contact yet.
@@ -164,10 +164,10 @@ pub async fn view(cluster: &Cluster) -> View {
 
 /// Retries starting a session, with a new ID each time because a repeated ID would be rejected.
 pub async fn start_session(cluster: &Cluster, user: &UserId, code: Option<Hash>) -> Outcome {
-    insist(cluster, || Command::StartSession(start(user, code))).await
+    retry(cluster, || Command::StartSession(start(user, code))).await
 }
 
-async fn insist(cluster: &Cluster, ask: impl Fn() -> Command) -> Outcome {
+async fn retry(cluster: &Cluster, ask: impl Fn() -> Command) -> Outcome {
     let begun = Instant::now();
     loop {
         match cluster.write(ask()).await {

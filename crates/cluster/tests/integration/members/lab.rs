@@ -14,24 +14,24 @@ use std::{
 
 use futures::{FutureExt, future::BoxFuture};
 use keyraft_cluster::{
-    CaSeed, Cluster, ClusterRow, Discovery, Error, Formation, Founding, Group, NetworkSettings, Operators,
-    Patience, Registry, RegistryError, Settings, Status, Tls,
+    CaSeed, Cluster, ClusterRow, Discovery, Error, Formation, Founding, Group, MemberTimeouts,
+    NetworkSettings, OperatorHandle, Registry, RegistryError, Settings, Status, Tls,
 };
 
 /// A timeout long enough for a machine busy with other tests. It is reached only on failure.
-const LATEST: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// An in-memory implementation of the cluster's registry.
 #[derive(Debug, Default)]
 pub struct Database {
     rows: Mutex<BTreeMap<u64, (ClusterRow, u64)>>,
     boots: Mutex<BTreeMap<(u64, u64), u64>>,
-    is_away: AtomicBool,
+    is_unavailable: AtomicBool,
 }
 
 impl Database {
-    pub fn go_away(&self, away: bool) {
-        self.is_away.store(away, Ordering::Relaxed);
+    pub fn set_unavailable(&self, unavailable: bool) {
+        self.is_unavailable.store(unavailable, Ordering::Relaxed);
     }
 
     pub fn row(&self) -> Option<ClusterRow> {
@@ -39,8 +39,8 @@ impl Database {
     }
 
     fn check(&self) -> Result<(), RegistryError> {
-        if self.is_away.load(Ordering::Relaxed) {
-            return Err(RegistryError::Away("away".into()));
+        if self.is_unavailable.load(Ordering::Relaxed) {
+            return Err(RegistryError::Unavailable("away".into()));
         }
         Ok(())
     }
@@ -78,7 +78,7 @@ impl Registry for Database {
         .boxed()
     }
 
-    fn note_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>> {
+    fn record_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>> {
         async move {
             self.check()?;
             let mut boots = self.boots.lock().unwrap();
@@ -106,7 +106,7 @@ pub struct Node {
     pub name: String,
     pub addr: String,
     pub dir: PathBuf,
-    pub operators: Operators,
+    pub operators: OperatorHandle,
     pub cluster: Option<Cluster>,
 }
 
@@ -133,11 +133,11 @@ impl Lab {
         );
         let folder = std::env::temp_dir().join(format!("keyraft-members-{:032x}", rand::random::<u128>()));
         let ports = free_ports(count + 2);
-        let node = |place: usize| Node {
-            name: format!("k-{place}"),
-            addr: format!("127.0.0.1:{}", ports[place]),
-            dir: folder.join(format!("{place}/cluster")),
-            operators: Operators::default(),
+        let node = |index: usize| Node {
+            name: format!("k-{index}"),
+            addr: format!("127.0.0.1:{}", ports[index]),
+            dir: folder.join(format!("{index}/cluster")),
+            operators: OperatorHandle::default(),
             cluster: None,
         };
         let nodes = (0..count).map(node).collect();
@@ -149,20 +149,20 @@ impl Lab {
         self.ports[self.nodes.len() + number]
     }
 
-    pub fn settings(&mut self, place: usize) -> Settings {
-        self.nodes[place].operators = Operators::default();
-        let node = &self.nodes[place];
+    pub fn settings(&mut self, index: usize) -> Settings {
+        self.nodes[index].operators = OperatorHandle::default();
+        let node = &self.nodes[index];
         let addresses = self.nodes.iter().map(|node| node.addr.clone()).collect();
         let founding = Founding {
             expect: self.nodes.len().min(3),
             discovery: Discovery::Static(addresses),
             registry: Some(Arc::clone(&self.database) as Arc<dyn Registry>),
             replicas_file: Some(self.folder.join("replicas")),
-            patience: Patience { replace: Duration::from_secs(6), remove: self.remove_after },
+            timeouts: MemberTimeouts { replace: Duration::from_secs(6), remove: self.remove_after },
             operators: node.operators.clone(),
         };
         let mut settings = Settings::new(&node.dir);
-        settings.timing = crate::common::group::patient();
+        settings.timing = crate::common::group::relaxed_timing();
         settings.group = Group::Network(Box::new(NetworkSettings {
             cluster: "lab".to_owned(),
             name: node.name.clone(),
@@ -175,56 +175,56 @@ impl Lab {
     }
 
     /// Starts a node and waits until it is open.
-    pub async fn start(&mut self, place: usize) -> Result<(), Error> {
-        let settings = self.settings(place);
-        self.nodes[place].cluster = Some(Cluster::open(settings).await?);
+    pub async fn start(&mut self, index: usize) -> Result<(), Error> {
+        let settings = self.settings(index);
+        self.nodes[index].cluster = Some(Cluster::open(settings).await?);
         Ok(())
     }
 
     /// Starts several at once and waits until all are ready.
-    pub async fn start_all(&mut self, places: &[usize]) {
-        let settings: Vec<_> = places.iter().map(|place| self.settings(*place)).collect();
+    pub async fn start_all(&mut self, indexes: &[usize]) {
+        let settings: Vec<_> = indexes.iter().map(|index| self.settings(*index)).collect();
         let opened = futures::future::join_all(settings.into_iter().map(Cluster::open)).await;
-        for (place, opened) in places.iter().zip(opened) {
-            self.nodes[*place].cluster = Some(opened.unwrap());
+        for (index, opened) in indexes.iter().zip(opened) {
+            self.nodes[*index].cluster = Some(opened.unwrap());
         }
-        for place in places {
-            self.ready(*place).await;
+        for index in indexes {
+            self.ready(*index).await;
         }
     }
 
     /// Stops a node as a signal would.
-    pub async fn stop(&mut self, place: usize) {
-        if let Some(cluster) = self.nodes[place].cluster.take() {
+    pub async fn stop(&mut self, index: usize) {
+        if let Some(cluster) = self.nodes[index].cluster.take() {
             cluster.shutdown().await.unwrap();
         }
     }
 
     /// Waits until a node is ready.
-    pub async fn ready(&self, place: usize) {
-        eventually(&format!("node {place} is ready"), async || match self.cluster(place).unready() {
+    pub async fn ready(&self, index: usize) {
+        eventually(&format!("node {index} is ready"), async || match self.cluster(index).unready() {
             None => Ok(()),
             Some(why) => Err(why),
         })
         .await;
     }
 
-    pub fn cluster(&self, place: usize) -> &Cluster {
-        self.nodes[place].cluster.as_ref().unwrap()
+    pub fn cluster(&self, index: usize) -> &Cluster {
+        self.nodes[index].cluster.as_ref().unwrap()
     }
 
     /// Returns the status as this node reports it.
-    pub async fn status(&self, place: usize) -> Status {
-        self.cluster(place).status().await.unwrap()
+    pub async fn status(&self, index: usize) -> Status {
+        self.cluster(index).status().await.unwrap()
     }
 
     /// Waits until the status satisfies a condition.
-    pub async fn until(&self, place: usize, what: &str, is_so: impl Fn(&Status) -> bool) -> Status {
+    pub async fn until(&self, index: usize, what: &str, condition: impl Fn(&Status) -> bool) -> Status {
         let mut last = Status::default();
         let began = Instant::now();
-        while began.elapsed() < LATEST {
-            last = self.status(place).await;
-            if is_so(&last) {
+        while began.elapsed() < TIMEOUT {
+            last = self.status(index).await;
+            if condition(&last) {
                 return last;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -232,8 +232,8 @@ impl Lab {
         panic!("timed out waiting until {what}: {last:#?}");
     }
 
-    pub fn wipe(&self, place: usize) {
-        fs::remove_dir_all(&self.nodes[place].dir).unwrap();
+    pub fn wipe(&self, index: usize) {
+        fs::remove_dir_all(&self.nodes[index].dir).unwrap();
     }
 
     pub fn want_replicas(&self, count: usize) {
@@ -254,28 +254,28 @@ pub fn voters(status: &Status) -> Vec<String> {
 }
 
 /// Waits until a condition holds.
-pub async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> Result<(), String>) {
+pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> Result<(), String>) {
     let began = Instant::now();
     let mut why = String::new();
-    while began.elapsed() < LATEST {
-        match is_so().await {
+    while began.elapsed() < TIMEOUT {
+        match condition().await {
             Ok(()) => return,
             Err(now) => why = now,
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    panic!("not in {LATEST:?}: {what}: {why}");
+    panic!("not in {TIMEOUT:?}: {what}: {why}");
 }
 
 /// Copies a folder recursively.
 pub fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let place = to.join(entry.file_name());
+        let index = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
-            copy(&entry.path(), &place);
+            copy(&entry.path(), &index);
         } else {
-            fs::copy(entry.path(), place).unwrap();
+            fs::copy(entry.path(), index).unwrap();
         }
     }
 }

@@ -3,9 +3,9 @@ use keyraft_web::Tone;
 
 use super::*;
 
-fn bar(t: &Messages) -> Bar {
-    let tab = |key: &str, href: &str, current| Tab { text: t.get(key).into(), href: href.into(), current };
-    Bar {
+fn bar(t: &Messages) -> NavBar {
+    let tab = |key: &str, href: &str, current| NavTab { text: t.get(key).into(), href: href.into(), current };
+    NavBar {
         person: "alice@example.com".into(),
         sign_out: "/realms/example/protocol/openid-connect/logout".into(),
         tabs: vec![tab("tabProfile", "/realms/example/account", false), tab("tabDevices", "/devices", true)],
@@ -27,8 +27,9 @@ fn device(id: &str, name: &str, current: bool) -> Device {
 fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     let frame = Frame::new(t, "Example", "");
     let bar = bar(t);
-    let fact = |key: &str, value: &str, state| Fact { name: t.get(key).into(), value: value.into(), state };
-    let confirmed = State { text: t.get("emailConfirmed").into(), good: true };
+    let fact =
+        |key: &str, value: &str, state| ProfileField { name: t.get(key).into(), value: value.into(), state };
+    let confirmed = FieldStatus { text: t.get("emailConfirmed").into(), good: true };
     let facts = [
         fact("username", "alice", None),
         fact("email", "alice@example.com", Some(confirmed)),
@@ -57,7 +58,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn every_form_carries_the_token_and_this_device_has_no_button() {
+fn device_forms_have_a_csrf_token_and_the_current_device_has_no_button() {
     let html = samples(&Messages::of_tag("en")).swap_remove(1).1;
     assert_eq!(html.matches("<form").count(), 2);
     assert_eq!(html.matches("name=\"stateChecker\" value=\"0123abcd\"").count(), 2);
@@ -76,7 +77,7 @@ fn no_account_page_runs_inline_script_or_style() {
 /// If `KEYRAFT_PAGES` names a directory, the pages and their assets are written there for inspection in a browser.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a test may block its thread")]
-fn every_page_is_whole_in_every_language() {
+fn pages_render_completely_in_every_language() {
     let folder = std::env::var("KEYRAFT_PAGES").ok().map(std::path::PathBuf::from);
     for tag in ["en", "ar"] {
         for (name, html) in samples(&Messages::of_tag(tag)) {

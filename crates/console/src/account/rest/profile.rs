@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 
 use http::StatusCode;
 use keyraft_core::{
-    Error, federation,
-    user_profile::{self, Change, Editor, Fault, ROOT, UserProfile},
+    Error,
+    realm::{
+        federation,
+        user_profile::{self, Change, Editor, Fault, ROOT, UserProfile},
+    },
 };
 use keyraft_model::{EventType, Group, MultiAttributes, Role, user_attribute};
 use serde_json::{Map, Value, json};
 
-use super::{Call, MANAGES, READS_GROUPS, READS_PROFILE, Refusal, Reply};
+use super::{ApiContext, ApiError, MANAGES, READS_GROUPS, READS_PROFILE, Reply};
 
 /// The fields of Keycloak's `UserRepresentation` in this API.
-const MEMBERS: [&str; 9] = [
+const FIELDS: [&str; 9] = [
     "id",
     "username",
     "firstName",
@@ -26,37 +29,37 @@ const MEMBERS: [&str; 9] = [
 ];
 
 /// `GET /`.
-pub(super) fn read(call: &Call) -> Result<Reply, Refusal> {
-    call.require(READS_PROFILE)?;
-    let (realm, user) = (&call.bearer.realm, &call.bearer.user.user);
+pub(super) fn read(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.require(READS_PROFILE)?;
+    let (realm, user) = (&cx.bearer.realm, &cx.bearer.user.user);
     let profile = realm.profile();
-    let mut shown = Map::new();
-    shown.insert("id".into(), user.id.as_str().into());
-    shown.insert("username".into(), user.username.clone().into());
+    let mut output = Map::new();
+    output.insert("id".into(), user.id.as_str().into());
+    output.insert("username".into(), user.username.clone().into());
     for (name, value) in
         [("firstName", &user.first_name), ("lastName", &user.last_name), ("email", &user.email)]
     {
         let value = value.clone().filter(|_| profile.may_view(name, Editor::User));
-        shown.extend(value.map(|value| (name.to_owned(), Value::from(value))));
+        output.extend(value.map(|value| (name.to_owned(), Value::from(value))));
     }
-    shown.insert("emailVerified".into(), user.email_verified.into());
-    if call.ask.query.get("userProfileMetadata") != Some("false") {
-        shown.insert("userProfileMetadata".into(), metadata(call, profile));
+    output.insert("emailVerified".into(), user.email_verified.into());
+    if cx.request.query.get("userProfileMetadata") != Some("false") {
+        output.insert("userProfileMetadata".into(), metadata(cx, profile));
     }
     let attributes = profile.visible(user, Editor::User);
     if !attributes.is_empty() {
-        shown.insert("attributes".into(), json!(attributes));
+        output.insert("attributes".into(), json!(attributes));
     }
-    Ok(Reply::Json(shown.into()))
+    Ok(Reply::Json(output.into()))
 }
 
-fn metadata(call: &Call, profile: &UserProfile) -> Value {
-    let realm = &call.bearer.realm.realm;
+fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
+    let realm = &cx.bearer.realm.settings;
     let mut metadata = profile.metadata(Editor::User, realm.edit_username_allowed);
     let Some(attributes) = metadata.get_mut("attributes").and_then(Value::as_array_mut) else {
         return metadata;
     };
-    let is_read_only = federation::is_read_only(&call.bearer.realm, &call.bearer.user.user);
+    let is_read_only = federation::is_read_only(&cx.bearer.realm, &cx.bearer.user.user);
     for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
         if is_read_only
             || (profile.guards_email && attribute.get("name") == Some(&user_attribute::EMAIL.into()))
@@ -74,38 +77,39 @@ fn metadata(call: &Call, profile: &UserProfile) -> Value {
 }
 
 /// `POST /`: expects the full profile.
-pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
-    call.require(MANAGES)?;
+pub(super) async fn update(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.require(MANAGES)?;
     let bad = |error: &str, description: &str| {
-        Refusal::Body(StatusCode::BAD_REQUEST, json!({ "error": error, "error_description": description }))
+        ApiError::Body(StatusCode::BAD_REQUEST, json!({ "error": error, "error_description": description }))
     };
-    let given: Value = serde_json::from_slice(&call.ask.body)
+    let representation: Value = serde_json::from_slice(&cx.request.body)
         .map_err(|_| bad("invalid_request", "Cannot parse the JSON"))?;
-    let given = given.as_object().ok_or_else(|| bad("unknown_error", "Cannot parse the JSON"))?;
-    if let Some(unknown) = given.keys().find(|name| !MEMBERS.contains(&name.as_str())) {
-        let sentence =
+    let representation =
+        representation.as_object().ok_or_else(|| bad("unknown_error", "Cannot parse the JSON"))?;
+    if let Some(unknown) = representation.keys().find(|name| !FIELDS.contains(&name.as_str())) {
+        let message =
             format!("Invalid json representation for UserRepresentation. Unrecognized field \"{unknown}\".");
-        return Err(Refusal::Plain(StatusCode::BAD_REQUEST, sentence));
+        return Err(ApiError::Plain(StatusCode::BAD_REQUEST, message));
     }
-    let (realm, user) = (&call.bearer.realm, &call.bearer.user.user);
+    let (realm, user) = (&cx.bearer.realm, &cx.bearer.user.user);
     let stored = user_profile::values_of(user);
-    let wanted = typed(given, &stored);
+    let wanted = merge_attributes(representation, &stored);
     let profile = realm.profile();
     let change = Change {
         editor: Editor::User,
         stored: Some(&stored),
         submitted: &wanted,
-        username_editable: realm.realm.edit_username_allowed,
-        email_as_username: realm.realm.registration_email_as_username,
-        scopes: &call.bearer.scopes,
+        username_editable: realm.edit_username_allowed,
+        email_as_username: realm.registration_email_as_username,
+        scopes: &cx.bearer.scopes,
     };
     let checked = profile.check(&change);
-    let mut faults = as_told_to_owner(checked.as_ref().err().cloned().unwrap_or_default());
+    let mut faults = with_keycloak_duplicates(checked.as_ref().err().cloned().unwrap_or_default());
     // A login may prompt for a first email address, but a token may not set one.
     if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
         faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
     }
-    let is_taken = call.core.is_free(realm, &wanted, Some(&user.id)).await;
+    let is_taken = cx.core.is_free(realm, &wanted, Some(&user.id)).await;
     let conflict = match is_taken {
         Ok(()) => None,
         Err(Error::Conflict { what: "email", .. }) => Some(fault("email", "emailExistsMessage")),
@@ -115,29 +119,32 @@ pub(super) async fn update(call: &Call) -> Result<Reply, Refusal> {
     let status = if conflict.is_some() { StatusCode::CONFLICT } else { StatusCode::BAD_REQUEST };
     faults.extend(conflict);
     if !faults.is_empty() {
-        return Err(Refusal::Body(status, told(profile, &faults)));
+        return Err(ApiError::Body(status, errors_body(profile, &faults)));
     }
     // Merges again into the latest stored attributes, so that concurrent changes to other attributes are kept.
-    let over = |stored: &MultiAttributes| typed(given, stored);
-    match call.core.update_own_profile(&call.actor, realm, &user.id, &call.bearer.scopes, over).await {
+    let over = |stored: &MultiAttributes| merge_attributes(representation, stored);
+    match cx.core.update_own_profile(&cx.actor, realm, &user.id, &cx.bearer.scopes, over).await {
         Ok(()) => {}
         Err(Error::Profile(faults)) => {
-            return Err(Refusal::Body(StatusCode::BAD_REQUEST, told(profile, &as_told_to_owner(faults))));
+            return Err(ApiError::Body(
+                StatusCode::BAD_REQUEST,
+                errors_body(profile, &with_keycloak_duplicates(faults)),
+            ));
         }
         Err(Error::Conflict { .. }) => {
             let taken = [fault(user_attribute::EMAIL, "emailExistsMessage")];
-            return Err(Refusal::Body(StatusCode::CONFLICT, told(profile, &taken)));
+            return Err(ApiError::Body(StatusCode::CONFLICT, errors_body(profile, &taken)));
         }
         Err(error) => return Err(error.into()),
     }
     let changes = user_profile::changes(&stored, &checked.unwrap_or_default());
     let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-    call.event(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
-    Ok(Reply::Nothing)
+    cx.event(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
+    Ok(Reply::NoContent)
 }
 
 /// Merges a representation into the stored attributes, keeping those that it does not mention.
-fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttributes {
+fn merge_attributes(representation: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttributes {
     let texts = |value: &Value| -> Vec<String> {
         match value {
             Value::String(text) => vec![text.clone()],
@@ -145,7 +152,7 @@ fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttribute
             _ => Vec::new(),
         }
     };
-    let mut typed: MultiAttributes = match given.get("attributes").and_then(Value::as_object) {
+    let mut merged: MultiAttributes = match representation.get("attributes").and_then(Value::as_object) {
         Some(attributes) => attributes.iter().map(|(name, value)| (name.clone(), texts(value))).collect(),
         None => stored
             .iter()
@@ -154,42 +161,42 @@ fn typed(given: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttribute
             .collect(),
     };
     for name in ROOT {
-        match given.get(name) {
+        match representation.get(name) {
             Some(value) => {
-                typed.insert(name.to_owned(), texts(value));
+                merged.insert(name.to_owned(), texts(value));
             }
             // An omitted username is kept.
             None if name == user_attribute::USERNAME => {
-                typed.extend(stored.get(name).map(|values| (name.to_owned(), values.clone())));
+                merged.extend(stored.get(name).map(|values| (name.to_owned(), values.clone())));
             }
             None => {}
         }
     }
-    typed
+    merged
 }
 
 /// Duplicates the errors that Keycloak reports twice: a missing email address and a read-only username.
-fn as_told_to_owner(faults: Vec<Fault>) -> Vec<Fault> {
-    let mut told = Vec::with_capacity(faults.len());
+fn with_keycloak_duplicates(faults: Vec<Fault>) -> Vec<Fault> {
+    let mut reported = Vec::with_capacity(faults.len());
     for found in faults {
         match (found.field.as_str(), found.message.as_str()) {
             (user_attribute::EMAIL, "error-user-attribute-required") => {
-                told.extend([fault(user_attribute::EMAIL, "missingEmailMessage"), found]);
+                reported.extend([fault(user_attribute::EMAIL, "missingEmailMessage"), found]);
             }
             (user_attribute::USERNAME, "error-user-attribute-read-only") => {
-                told.extend([found, fault(user_attribute::USERNAME, "readOnlyUsernameMessage")]);
+                reported.extend([found, fault(user_attribute::USERNAME, "readOnlyUsernameMessage")]);
             }
-            _ => told.push(found),
+            _ => reported.push(found),
         }
     }
-    told
+    reported
 }
 
 fn fault(field: &str, message: &str) -> Fault {
     Fault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
 }
 
-fn told(profile: &UserProfile, faults: &[Fault]) -> Value {
+fn errors_body(profile: &UserProfile, faults: &[Fault]) -> Value {
     let one = |fault: &Fault| {
         let attribute = profile.attribute(&fault.field);
         let name = attribute.and_then(|attribute| attribute.display_name.clone());
@@ -209,18 +216,18 @@ fn told(profile: &UserProfile, faults: &[Fault]) -> Value {
 }
 
 /// `GET /groups`.
-pub(super) async fn groups(call: &Call) -> Result<Reply, Refusal> {
-    call.require(READS_GROUPS)?;
-    let realm = &call.bearer.realm;
-    let held: Vec<_> = call.bearer.user.groups.iter().filter_map(|id| realm.groups.find(id)).collect();
-    let full = call.ask.query.get("briefRepresentation") == Some("false");
+pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.require(READS_GROUPS)?;
+    let realm = &cx.bearer.realm;
+    let held: Vec<_> = cx.bearer.user.groups.iter().filter_map(|id| realm.groups.find(id)).collect();
+    let full = cx.request.query.get("briefRepresentation") == Some("false");
     let roles = |group: &Group| -> Vec<&Role> {
         group.roles.iter().filter(|_| full).filter_map(|id| realm.roles.find(id)).collect()
     };
     let clients = held.iter().flat_map(|group| roles(group)).filter_map(|role| role.client.clone());
-    let names = call.core.client_ids(realm, clients).await?;
-    let shown = held.iter().map(|group| {
-        let mut shown = json!({
+    let names = cx.core.client_ids(realm, clients).await?;
+    let output = held.iter().map(|group| {
+        let mut output = json!({
             "id": group.id.as_str(), "name": group.name, "path": realm.groups.path(&group.id), "subGroups": [],
         });
         if full {
@@ -231,18 +238,18 @@ pub(super) async fn groups(call: &Call) -> Result<Reply, Refusal> {
                     Some(client) => of_clients.entry(client.map_or("", String::as_str)).or_default().push(&role.name),
                 }
             }
-            shown["attributes"] = json!(group.attributes);
-            shown["realmRoles"] = json!(of_realm);
-            shown["clientRoles"] = json!(of_clients);
+            output["attributes"] = json!(group.attributes);
+            output["realmRoles"] = json!(of_realm);
+            output["clientRoles"] = json!(of_clients);
         }
-        shown
+        output
     });
-    Ok(Reply::Json(shown.collect()))
+    Ok(Reply::Json(output.collect()))
 }
 
 /// `GET /supportedLocales`: for any authenticated caller, even if internationalization is disabled.
-pub(super) fn locales(call: &Call) -> Reply {
-    let supported = &call.bearer.realm.realm.supported_locales;
+pub(super) fn locales(cx: &ApiContext) -> Reply {
+    let supported = &cx.bearer.realm.supported_locales;
     let mut tags: Vec<&str> = supported.iter().flatten().map(String::as_str).collect();
     tags.sort_unstable();
     Reply::UncachedJson(json!(tags))

@@ -3,42 +3,42 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{Error, limits};
+use keyraft_core::{Error, realm::limits};
 use keyraft_model::{Event, EventType, Realm, UnixMs};
 use keyraft_web::device;
 use serde_json::{Map, Value};
 
-use super::{Call, MANAGES, READS_PROFILE, Refusal, Reply};
+use super::{ApiContext, ApiError, MANAGES, READS_PROFILE, Reply};
 use crate::account::ALL_KINDS;
 
 /// `GET /sessions`.
-pub(super) async fn list(call: &Call) -> Result<Reply, Refusal> {
-    call.require(READS_PROFILE)?;
-    let mut shown = Vec::new();
-    for session in held(call, &[Kind::Online]).await? {
-        shown.push(one(call, &session).await?);
+pub(super) async fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.require(READS_PROFILE)?;
+    let mut output = Vec::new();
+    for session in load_sessions(cx, &[Kind::Online]).await? {
+        output.push(represent_session(cx, &session).await?);
     }
-    Ok(Reply::Json(shown.into()))
+    Ok(Reply::Json(output.into()))
 }
 
 /// `GET /sessions/devices`: online and offline sessions, grouped by operating system.
-pub(super) async fn devices(call: &Call) -> Result<Reply, Refusal> {
-    call.require(READS_PROFILE)?;
+pub(super) async fn devices(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.require(READS_PROFILE)?;
     let mut devices: Vec<Device> = Vec::new();
-    for session in held(call, ALL_KINDS).await? {
+    for session in load_sessions(cx, ALL_KINDS).await? {
         let system = system(&session);
         let place = devices.iter().position(|device| device.system == system);
         let place = place.unwrap_or_else(|| {
             devices.push(Device { system, last_use: 0, current: false, sessions: Vec::new() });
             devices.len() - 1
         });
-        let shown = one(call, &session).await?;
+        let output = represent_session(cx, &session).await?;
         let device = &mut devices[place];
         device.last_use = device.last_use.max(session.last_use.secs());
-        device.current |= is_own(call, &session);
-        device.sessions.push(shown);
+        device.current |= is_current(cx, &session);
+        device.sessions.push(output);
     }
-    Ok(Reply::Json(devices.into_iter().map(Device::shown).collect()))
+    Ok(Reply::Json(devices.into_iter().map(Device::into_json).collect()))
 }
 
 struct Device {
@@ -49,19 +49,19 @@ struct Device {
 }
 
 impl Device {
-    fn shown(self) -> Value {
+    fn into_json(self) -> Value {
         let is_mobile = ["iPhone", "iPad", "Android"].contains(&self.system.as_str());
-        let mut shown = Map::new();
-        shown.insert("os".into(), self.system.into());
-        shown.insert("osVersion".into(), "Unknown".into());
-        shown.insert("device".into(), "Other".into());
-        shown.insert("lastAccess".into(), self.last_use.into());
+        let mut output = Map::new();
+        output.insert("os".into(), self.system.into());
+        output.insert("osVersion".into(), "Unknown".into());
+        output.insert("device".into(), "Other".into());
+        output.insert("lastAccess".into(), self.last_use.into());
         if self.current {
-            shown.insert("current".into(), true.into());
+            output.insert("current".into(), true.into());
         }
-        shown.insert("sessions".into(), self.sessions.into());
-        shown.insert("mobile".into(), is_mobile.into());
-        shown.into()
+        output.insert("sessions".into(), self.sessions.into());
+        output.insert("mobile".into(), is_mobile.into());
+        output.into()
     }
 }
 
@@ -72,45 +72,45 @@ fn system(session: &UserSession) -> String {
 }
 
 /// `DELETE /sessions`: ends all other sessions, and with `current=true` this one too.
-pub(super) async fn end_all(call: &Call) -> Result<Reply, Refusal> {
-    call.require(MANAGES)?;
-    let with_own = call.ask.query.get("current") == Some("true");
-    end_chosen(call, |session| with_own || !is_own(call, session)).await?;
-    Ok(Reply::Nothing)
+pub(super) async fn end_all(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.require(MANAGES)?;
+    let with_own = cx.request.query.get("current") == Some("true");
+    end_chosen(cx, |session| with_own || !is_current(cx, session)).await?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE /sessions/{id}`: ends one of the user's sessions. Another user's session is ignored.
-pub(super) async fn end(call: &Call, sid: &str) -> Result<Reply, Refusal> {
-    call.require(MANAGES)?;
-    end_chosen(call, |session| session.sid == sid).await?;
-    Ok(Reply::Nothing)
+pub(super) async fn end(cx: &ApiContext, sid: &str) -> Result<Reply, ApiError> {
+    cx.require(MANAGES)?;
+    end_chosen(cx, |session| session.sid == sid).await?;
+    Ok(Reply::NoContent)
 }
 
-async fn held(call: &Call, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
-    call.core.list_user_sessions(&call.actor, &call.bearer.realm, &call.bearer.user.user.id, kinds).await
+async fn load_sessions(cx: &ApiContext, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
+    cx.core.list_user_sessions(&cx.actor, &cx.bearer.realm, &cx.bearer.user.user.id, kinds).await
 }
 
-async fn end_chosen(call: &Call, chosen: impl Fn(&UserSession) -> bool) -> Result<(), Error> {
-    let (realm, user) = (&call.bearer.realm, &call.bearer.user.user.id);
-    let ended = Box::pin(call.core.end_own_sessions(&call.actor, realm, user, chosen)).await?;
-    let now = call.core.sessions.view().await?.now();
+async fn end_chosen(cx: &ApiContext, chosen: impl Fn(&UserSession) -> bool) -> Result<(), Error> {
+    let (realm, user) = (&cx.bearer.realm, &cx.bearer.user.user.id);
+    let ended = Box::pin(cx.core.end_own_sessions(&cx.actor, realm, user, chosen)).await?;
+    let now = cx.core.sessions.view().await?.now();
     for session in ended {
-        call.core.events.emit(&Event {
+        cx.core.events.emit(&Event {
             time: now,
             kind: EventType::Logout.to_string(),
             realm_id: session.realm.clone(),
-            client_id: Some(call.bearer.client.client.client_id.clone()),
+            client_id: Some(cx.bearer.client.client.client_id.clone()),
             user_id: Some(session.user.to_string()),
             session_id: Some(session.sid.clone()),
-            ip_address: Some(call.ask.origin.client_ip.to_string()),
+            ip_address: Some(cx.request.origin.client_ip.to_string()),
             ..Event::default()
         });
     }
     Ok(())
 }
 
-fn is_own(call: &Call, session: &UserSession) -> bool {
-    call.bearer.session.as_ref().is_some_and(|own| own.sid == session.sid && own.kind == session.kind)
+fn is_current(cx: &ApiContext, session: &UserSession) -> bool {
+    cx.bearer.session.as_ref().is_some_and(|own| own.sid == session.sid && own.kind == session.kind)
 }
 
 /// The end of the session's maximum lifespan, or of its idle timeout if it has no maximum.
@@ -119,35 +119,35 @@ fn latest_end(realm: &Realm, session: &UserSession) -> UnixMs {
     max.map_or_else(|| limits::session_end(realm, session), |max| session.started.plus(max))
 }
 
-async fn one(call: &Call, session: &UserSession) -> Result<Value, Error> {
-    let realm = &call.bearer.realm;
+async fn represent_session(cx: &ApiContext, session: &UserSession) -> Result<Value, Error> {
+    let realm = &cx.bearer.realm;
     let mut clients = Vec::new();
     for id in session.clients.keys() {
-        let Some(client) = call.core.client_by_id(realm, id).await? else { continue };
+        let Some(client) = cx.core.client_by_id(realm, id).await? else { continue };
         let client = &client.client;
-        let mut shown = Map::new();
-        shown.insert("clientId".into(), client.client_id.clone().into());
+        let mut output = Map::new();
+        output.insert("clientId".into(), client.client_id.clone().into());
         if let Some(name) = client.name.as_deref().filter(|name| !name.is_empty()) {
-            shown.insert("clientName".into(), call.t.resolve(name).into());
+            output.insert("clientName".into(), cx.t.resolve(name).into());
         }
-        shown.insert("userConsentRequired".into(), client.consent_required.into());
-        shown.insert("inUse".into(), false.into());
-        shown.insert("offlineAccess".into(), false.into());
-        clients.push(Value::from(shown));
+        output.insert("userConsentRequired".into(), client.consent_required.into());
+        output.insert("inUse".into(), false.into());
+        output.insert("offlineAccess".into(), false.into());
+        clients.push(Value::from(output));
     }
-    let mut shown = Map::new();
-    shown.insert("id".into(), session.sid.clone().into());
-    shown.insert("ipAddress".into(), session.ip_address.clone().into());
-    shown.insert("started".into(), session.started.secs().into());
-    shown.insert("lastAccess".into(), session.last_use.secs().into());
-    shown.insert("expires".into(), latest_end(&realm.realm, session).secs().into());
-    shown.insert("clients".into(), clients.into());
+    let mut output = Map::new();
+    output.insert("id".into(), session.sid.clone().into());
+    output.insert("ipAddress".into(), session.ip_address.clone().into());
+    output.insert("started".into(), session.started.secs().into());
+    output.insert("lastAccess".into(), session.last_use.secs().into());
+    output.insert("expires".into(), latest_end(&realm.settings, session).secs().into());
+    output.insert("clients".into(), clients.into());
     let noted = session.notes.get(device::NOTE).filter(|name| !name.is_empty());
     if let Some(browser) = noted.map(|name| name.split('/').next().unwrap_or(name)) {
-        shown.insert("browser".into(), browser.into());
+        output.insert("browser".into(), browser.into());
     }
-    if is_own(call, session) {
-        shown.insert("current".into(), true.into());
+    if is_current(cx, session) {
+        output.insert("current".into(), true.into());
     }
-    Ok(shown.into())
+    Ok(output.into())
 }

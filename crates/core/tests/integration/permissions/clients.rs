@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use keyraft_core::{
     ClientView, Error,
-    actor::{Actor, RequestInfo},
-    client_policies::{ClientPoliciesInput, ClientProfilesInput},
-    client_registration::{RegisteredClient, Registration, RegistrationError},
-    client_scopes::{ClientScopeInput, ScopeList},
-    clients::{ClientInput, ClientKeys, ClientPatch, ClientSearch, KeystoreInput},
-    initial_access::InitialAccessInput,
-    input::Input,
-    mappers::{MapperInput, MapperOwner},
-    realms::MASKED,
+    admin::{
+        actor::{Actor, RequestInfo},
+        client_registration::{RegisteredClient, Registration, RegistrationError},
+        client_scopes::{ClientScopeInput, ScopeList},
+        clients::{ClientInput, ClientKeys, ClientPatch, ClientSearch, KeystoreInput},
+        initial_access::InitialAccessInput,
+        input::Input,
+        mappers::{MapperInput, MapperOwner},
+        realms::MASKED,
+    },
+    realm::client_policies::{ClientPoliciesInput, ClientProfilesInput},
 };
 use keyraft_store::{RolesOf, role_lists};
 use serde_json::{Value, json};
@@ -45,7 +47,7 @@ pub(super) async fn client(lab: &Lab, client_id: &str) -> Arc<ClientView> {
 async fn grant(lab: &Lab, holder: RolesOf<'_>, admin_role: &str) {
     let management = client(lab, "realm-management").await;
     let role = lab.realm.roles.find_by_name(Some(&management.client.id), admin_role).expect("exists");
-    let (realm, roles) = (&lab.realm.realm.id, std::slice::from_ref(&role.id));
+    let (realm, roles) = (&lab.realm.id, std::slice::from_ref(&role.id));
     lab.core.store.write(async |tx| role_lists::add(&tx, realm, holder, roles).await).await.expect("grants");
 }
 
@@ -58,13 +60,13 @@ pub(super) async fn alice_with(lab: &Lab, admin_role: &str) -> Actor {
 /// The registrant who presents that token.
 async fn holder_of(lab: &Lab, token: &str) -> Actor {
     let token = lab.core.read_registration_token(&lab.realm, ISSUER, token).await.expect("reads");
-    with_request(Actor::registrant_with(&lab.realm.realm.id, token.expect("is valid")))
+    with_request(Actor::registrant_with(&lab.realm.id, token.expect("is valid")))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_operations_deny_unprivileged_actors() {
     let mut lab = Lab::with(json!({"clients": [{"clientId": "shop"}]})).await;
-    lab.outsiders.push(("a registrant", Actor::registrant(&lab.realm.realm.id)));
+    lab.outsiders.push(("a registrant", Actor::registrant(&lab.realm.id)));
     let (realm, view) = (&*lab.realm, &*client(&lab, "shop").await);
     let (shop, scope) = (&view.client, &realm.scope_by_name("email").expect("exists").id);
     let (owner, list) = (MapperOwner::Client(shop.id.clone()), ScopeList::Default);

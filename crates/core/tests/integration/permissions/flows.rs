@@ -1,6 +1,6 @@
 //! Operations on authentication flows and required actions.
 
-use keyraft_core::flows::{
+use keyraft_core::admin::flows::{
     ActionInput, ActionRegistration, ConfigInput, CopyInput, Direction, ExecutionInput, ExecutionUpdate,
     FlowInput, ProviderExecutionInput, SubFlowInput,
 };

@@ -1,6 +1,6 @@
 //! Operations on groups.
 
-use keyraft_core::groups::GroupInput;
+use keyraft_core::admin::groups::GroupInput;
 use serde_json::json;
 
 use super::{Lab, denied};

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error,
-    organizations::{InvitationInput, Invitations, Members, OrganizationInput},
+    admin::organizations::{InvitationInput, Invitations, Members, OrganizationInput},
 };
 use keyraft_model::{Invitation, Organization};
 use serde_json::json;

@@ -4,14 +4,18 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Error, RealmView,
-    actor::Actor,
-    brokers::{IdentityProviderInput, IdentityProviderMapperInput},
-    components::ComponentInput,
-    events::{AdminFilter, EventSettingsInput, Filter},
-    export::PartialExport,
-    import::partial::{IfExists, PartialImport},
-    input::AttributesInput,
-    realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+    admin::{
+        actor::Actor,
+        components::ComponentInput,
+        identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
+        input::AttributesInput,
+        realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+    },
+    services::events::{AdminFilter, EventSettingsInput, Filter},
+    transfer::{
+        export::PartialExport,
+        import::partial::{IfExists, PartialImport},
+    },
 };
 use keyraft_store::{RolesOf, role_lists};
 use serde_json::json;
@@ -26,7 +30,7 @@ async fn current(lab: &Lab) -> Arc<RealmView> {
 /// Grants an admin role to `alice`, and returns her actor.
 async fn alice_with(lab: &Lab, role: &str) -> Actor {
     let role = lab.realm.roles.iter().find(|other| other.name == role).expect("exists");
-    let (realm, alice, roles) = (&lab.realm.realm.id, &"alice".into(), std::slice::from_ref(&role.id));
+    let (realm, alice, roles) = (&lab.realm.id, &"alice".into(), std::slice::from_ref(&role.id));
     let granted =
         lab.core.store.write(async |tx| role_lists::add(&tx, realm, RolesOf::User(alice), roles).await);
     granted.await.expect("grants");
@@ -48,9 +52,9 @@ async fn realm_operations_deny_unprivileged_actors() {
         write clear_cache(realm, Cache::Realm);
         write export_partially(realm, PartialExport::default());
         write import_partially(realm, &PartialImport::default(), IfExists::Fail);
-        write put_texts(realm, "en", &AttributesInput::default());
-        write remove_text(realm, "en", "key");
-        write remove_texts(realm, "en");
+        write put_localization_texts(realm, "en", &AttributesInput::default());
+        write remove_localization_text(realm, "en", "key");
+        write remove_localization_texts(realm, "en");
         write create_component(realm, &ComponentInput::default());
         write update_component(realm, component, &ComponentInput::default());
         write delete_component(realm, component);
@@ -70,13 +74,13 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write clear_events(realm);
         write clear_admin_events(realm);
         write update_event_settings(realm, &EventSettingsInput::default());
-        write create_broker(realm, &provider);
-        write update_broker(realm, "up", &provider);
-        write delete_broker(realm, "up");
+        write create_identity_provider(realm, &provider);
+        write update_identity_provider(realm, "up", &provider);
+        write delete_identity_provider(realm, "up");
         write discover_broker_config(realm, "oidc", "not a URL");
-        write add_broker_mapper(realm, &mapper);
-        write update_broker_mapper(realm, "id", &mapper);
-        write remove_broker_mapper(realm, "id");
+        write add_identity_provider_mapper(realm, &mapper);
+        write update_identity_provider_mapper(realm, "id", &mapper);
+        write remove_identity_provider_mapper(realm, "id");
     }
 }
 
@@ -88,7 +92,7 @@ async fn realm_lists_contain_only_the_realms_that_the_actor_administers() {
         let listed = lab.core.list_realms(actor).await.expect("lists").concat();
         let views = lab.core.list_realm_settings(actor, &all).await.expect("lists");
         let listed: Vec<_> = listed.into_iter().map(|realm| realm.realm).collect();
-        (listed.join(","), views.iter().map(|view| view.realm.realm.clone()).collect::<Vec<_>>().join(","))
+        (listed.join(","), views.iter().map(|view| view.name.clone()).collect::<Vec<_>>().join(","))
     };
 
     assert_eq!(all.len(), 3);

@@ -1,6 +1,9 @@
 //! Operations on roles, composites, role mappings and scope mappings.
 
-use keyraft_core::{Error, RolesOf, actor::Actor, role_lists::RoleList, roles::RoleInput};
+use keyraft_core::{
+    Error, RolesOf,
+    admin::{actor::Actor, role_lists::RoleList, roles::RoleInput},
+};
 use serde_json::json;
 
 use super::{
@@ -39,10 +42,10 @@ async fn role_operations_deny_unprivileged_actors() {
     for holder in holders {
         let list = RoleList { holder, client: None };
         denied! { lab;
-            write give_roles(realm, list, &[]);
-            write take_roles(realm, list, &[]);
+            write grant_roles(realm, list, &[]);
+            write revoke_roles(realm, list, &[]);
             write take_all_roles(realm, list);
-            write take_roles_by_id(realm, holder, &[]);
+            write revoke_roles_by_id(realm, holder, &[]);
         }
     }
 }
@@ -59,8 +62,8 @@ async fn admin_roles_are_read_only_even_for_the_system() {
         core.create_role(actor, realm, Some(management), &input(&json!({"name": "new"}))).await.err(),
         core.update_role(actor, realm, role, &role.into()).await.err(),
         core.delete_role(actor, realm, role).await.err(),
-        core.give_roles(actor, realm, list(RolesOf::Role(&role.id)), &[]).await.err(),
-        core.give_roles(actor, realm, list(RolesOf::Client(management)), &[]).await.err(),
+        core.grant_roles(actor, realm, list(RolesOf::Role(&role.id)), &[]).await.err(),
+        core.grant_roles(actor, realm, list(RolesOf::Client(management)), &[]).await.err(),
     ] {
         assert!(matches!(error, Some(Error::Denied(_))), "{error:?}");
     }
@@ -74,7 +77,7 @@ async fn role_mappings_need_the_permission_of_the_holder_and_of_the_role() {
     let (bob, management) = ("bob".into(), client(&lab, "realm-management").await);
     let list = RoleList { holder: RolesOf::User(&bob), client: Some(&management.client.id) };
     let give =
-        async |list, name: &str| core.give_roles(alice, realm, list, &[input(&json!({"name": name}))]).await;
+        async |list, name: &str| core.grant_roles(alice, realm, list, &[input(&json!({"name": name}))]).await;
 
     give(list, "manage-users").await.expect("grants");
     assert!(matches!(give(list, "manage-clients").await, Err(Error::Denied(_))));

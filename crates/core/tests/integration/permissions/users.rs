@@ -5,12 +5,14 @@ use std::{future::ready, sync::Arc};
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
     Error, UserRecord,
-    actor::{Actor, RequestInfo},
-    emails::{EmailContent, EmailContext, LinkAction, LinkOptions},
-    links::FederatedIdentityInput,
-    mail::Message,
-    user_profile::input::UserProfileInput,
-    users::{NewPassword, UserInput, UserPatch, UserQuery},
+    admin::{
+        actor::{Actor, RequestInfo},
+        emails::{EmailContent, EmailContext, LinkAction, LinkOptions},
+        federated_identities::FederatedIdentityInput,
+        users::{NewPassword, UserInput, UserPatch, UserQuery},
+    },
+    realm::user_profile::input::UserProfileInput,
+    services::mail::Message,
 };
 use keyraft_crypto::Secret;
 use keyraft_model::{Attributes, Client, Credential, CredentialId, User, credential_type};
@@ -100,8 +102,8 @@ async fn user_operations_deny_unprivileged_actors() {
         write delete_credential(realm, id, credential);
         write label_credential(realm, id, credential, "label");
         write move_credential(realm, id, credential, None);
-        write link_user(realm, alice, "idp", &FederatedIdentityInput::default());
-        write unlink_user(realm, alice, "idp");
+        write add_federated_identity(realm, alice, "idp", &FederatedIdentityInput::default());
+        write remove_federated_identity(realm, alice, "idp");
         write unlink_users(realm, &"ldap".into());
         write remove_linked_users(realm, &"ldap".into());
         write check_action_email(realm, alice, options, &Emails);
@@ -166,7 +168,7 @@ async fn limited_administrators_cannot_read_or_take_over_users() {
 async fn self_service_sees_no_secrets_and_deletes_only_otp() {
     let lab = Lab::with(json!({})).await;
     let (core, realm, id) = (&lab.core, &*lab.realm, &"alice".into());
-    let owner = Actor::user(&realm.realm.id, id);
+    let owner = Actor::user(&realm.id, id);
     for kind in [credential_type::PASSWORD, credential_type::PASSWORD_HISTORY, credential_type::OTP] {
         let held = Credential {
             id: kind.into(),

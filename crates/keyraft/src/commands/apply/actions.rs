@@ -26,7 +26,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         let provider = action["providerId"].as_str().unwrap_or(alias);
         let mut wanted = without(action, &["alias", "providerId"]);
         super::desired::retain(Some(&mut wanted), |name| in_file.get(name).is_some());
-        let registered = pass.known(ACTIONS).await?;
+        let registered = pass.cached_list(ACTIONS).await?;
         let has =
             find(registered, "alias", alias).or_else(|| find(registered, "providerId", provider)).cloned();
         if let Some(has) = has {

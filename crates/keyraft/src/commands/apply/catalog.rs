@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use keyraft_core::contents::MASTER;
+use keyraft_core::transfer::realm_defaults::MASTER;
 use serde_json::Value;
 
 use super::{
@@ -27,7 +27,7 @@ pub(super) struct Catalog {
 
 impl Pass<'_> {
     /// Returns a list, from the cache if it was read before.
-    pub(super) async fn known(&mut self, path: &str) -> anyhow::Result<&[Value]> {
+    pub(super) async fn cached_list(&mut self, path: &str) -> anyhow::Result<&[Value]> {
         if !self.catalog.lists.contains_key(path) {
             let objects = self.list(&format!("{path}?briefRepresentation=false")).await?;
             self.catalog.lists.insert(path.to_owned(), objects);
@@ -42,7 +42,7 @@ impl Pass<'_> {
         key: &str,
         name: &str,
     ) -> anyhow::Result<Option<Value>> {
-        Ok(find(self.known(path).await?, key, name).cloned())
+        Ok(find(self.cached_list(path).await?, key, name).cloned())
     }
 
     /// Adds a created object to its list.
@@ -59,7 +59,7 @@ impl Pass<'_> {
 
     /// Returns the path of a client.
     pub(super) async fn client_path(&mut self, client_id: &str) -> anyhow::Result<Option<String>> {
-        let client = find(self.known("clients").await?, "clientId", client_id);
+        let client = find(self.cached_list("clients").await?, "clientId", client_id);
         Ok(client.map(|client| path_of("clients", client)))
     }
 

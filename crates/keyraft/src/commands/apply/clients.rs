@@ -65,7 +65,7 @@ pub(super) async fn update(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         }
     }
     if pass.prunes && section.is_mentioned() {
-        for has in pass.known("clients").await?.to_vec() {
+        for has in pass.cached_list("clients").await?.to_vec() {
             let name = text(&has, "clientId");
             let is_kept = find(list(section.full), "clientId", name).is_some()
                 || is_built_in(pass, name)
@@ -172,7 +172,7 @@ async fn overrides(
         if reference == current || reference.is_empty() && !pass.prunes {
             continue;
         }
-        let flows = pass.known(FLOWS).await?.to_vec();
+        let flows = pass.cached_list(FLOWS).await?.to_vec();
         let flow = find(&flows, "alias", alias).or_else(|| find(&flows, "id", alias));
         if flow.is_none() && !reference.is_empty() {
             // Fails closed: a client that is meant to have a stricter flow must not get the realm's.

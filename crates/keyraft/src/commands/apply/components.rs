@@ -1,7 +1,7 @@
 //! Components: keys, client registration policies, the user profile, and user federation with its mappers.
 
 use anyhow::ensure;
-use keyraft_core::components::{provider, takes};
+use keyraft_core::admin::components::{provider, takes};
 use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
 use serde_json::{Value, json};
 
@@ -50,7 +50,7 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
         for (wanted, has) in pairs.iter_mut().filter(|(_, has)| has.is_none()) {
             let found = unmatched.iter().position(|has| {
                 is_same(kind, wanted, has, &unmatched)
-                    && (!is_exact || diff::covers(&comparable(kind, wanted, has), has))
+                    && (!is_exact || diff::satisfies(&comparable(kind, wanted, has), has))
             });
             *has = found.map(|index| unmatched.remove(index));
         }

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_core::{image::Representation, import::complete};
+use keyraft_core::transfer::{import::complete, realm_data::Representation};
 use keyraft_model::component::USER_PROFILE_PROVIDER;
 use serde_json::{Map, Value, json};
 

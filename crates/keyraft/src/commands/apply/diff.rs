@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::realms::MASKED;
+use keyraft_core::admin::realms::MASKED;
 use keyraft_model::client_attribute;
 use serde_json::{Map, Value};
 
@@ -31,16 +31,16 @@ const SECRET_WORDS: [&str; 10] = [
 
 /// Whether the server's value satisfies the file's. Fields that the file omits and the order of lists do not count, and
 /// a masked secret is assumed to be right.
-pub(super) fn covers(wanted: &Value, has: &Value) -> bool {
+pub(super) fn satisfies(wanted: &Value, has: &Value) -> bool {
     match (wanted, has) {
-        (wanted, has) if is_nothing(wanted) && is_nothing(has) => true,
+        (wanted, has) if is_unset(wanted) && is_unset(has) => true,
         // Servers omit some fields while they have their zero value.
         (Value::Null, _) | (Value::Bool(false), Value::Null) => true,
         (Value::Number(number), Value::Null) => number.as_i64() == Some(0),
-        (_, Value::String(text)) if text == MASKED => !is_nothing(wanted),
-        (Value::Array(_), Value::Array(has)) if has == &[MASKED] => !is_nothing(wanted),
+        (_, Value::String(text)) if text == MASKED => !is_unset(wanted),
+        (Value::Array(_), Value::Array(has)) if has == &[MASKED] => !is_unset(wanted),
         (Value::Object(wanted), Value::Object(_) | Value::Null) => {
-            wanted.iter().all(|(name, wanted)| covers(wanted, &has[name]))
+            wanted.iter().all(|(name, wanted)| satisfies(wanted, &has[name]))
         }
         (Value::Array(wanted), Value::Array(has)) if wanted.iter().chain(has).all(Value::is_string) => {
             set(wanted) == set(has)
@@ -48,7 +48,7 @@ pub(super) fn covers(wanted: &Value, has: &Value) -> bool {
         (Value::Array(wanted), Value::Array(has)) => {
             let mut unmatched: Vec<&Value> = has.iter().collect();
             let mut take = |one: &Value| {
-                let found = unmatched.iter().position(|other| covers(one, other));
+                let found = unmatched.iter().position(|other| satisfies(one, other));
                 found.map(|index| unmatched.remove(index)).is_some()
             };
             wanted.len() == has.len() && wanted.iter().all(&mut take)
@@ -67,12 +67,12 @@ fn set(strings: &[Value]) -> BTreeSet<&str> {
 }
 
 /// Whether a value is one of the spellings of "not set".
-pub(super) fn is_nothing(value: &Value) -> bool {
+pub(super) fn is_unset(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::String(text) => text.is_empty(),
         Value::Array(all) => all.iter().all(|one| one == ""),
-        Value::Object(all) => all.values().all(is_nothing),
+        Value::Object(all) => all.values().all(is_unset),
         Value::Bool(_) | Value::Number(_) => false,
     }
 }
@@ -87,7 +87,7 @@ pub(super) fn lines(wanted: &Value, has: &Value) -> Vec<String> {
 fn walk(above: &str, wanted: &Value, has: &Value, lines: &mut Vec<String>) {
     for (name, wanted) in wanted.as_object().into_iter().flatten() {
         let here = &has[name];
-        if covers(wanted, here) {
+        if satisfies(wanted, here) {
             continue;
         }
         let path = if above.is_empty() { name.clone() } else { format!("{above}.{name}") };
@@ -156,7 +156,7 @@ mod tests {
             json!({ "secret": "s", "keys": ["k"] }),
             json!({ "rules": [{ "n": 2 }, { "n": 1 }] }),
         ] {
-            assert!(covers(&wanted, &has), "{wanted}");
+            assert!(satisfies(&wanted, &has), "{wanted}");
         }
         for wanted in [
             json!({ "a": 2 }),
@@ -166,7 +166,7 @@ mod tests {
             json!({ "secret": "" }),
             json!({ "rules": [{ "n": 1 }, { "n": 1 }] }),
         ] {
-            assert!(!covers(&wanted, &has), "{wanted}");
+            assert!(!satisfies(&wanted, &has), "{wanted}");
         }
     }
 

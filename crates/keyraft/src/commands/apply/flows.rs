@@ -56,7 +56,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for flow in &wanted {
         let Some(current) = has.iter().find(|has| has.alias == flow.alias) else {
             pass.announce(&format!("flow {} with {} steps", flow.alias, flow.all_steps().len()));
-            pass.known(FLOWS).await?;
+            pass.cached_list(FLOWS).await?;
             pass.remember(FLOWS, json!({ "id": PLANNED, "alias": flow.alias }));
             rebuilt.push(flow);
             continue;
@@ -165,7 +165,7 @@ fn inherit(flow: &mut Flow, current: Option<&Flow>, realm: Node<'_>, prunes: boo
 async fn authenticators(pass: &mut Pass<'_>) -> anyhow::Result<HashSet<String>> {
     let mut ids = HashSet::new();
     for kind in ["authenticator", "client-authenticator", "form-action"] {
-        let providers = pass.known(&format!("authentication/{kind}-providers")).await?;
+        let providers = pass.cached_list(&format!("authentication/{kind}-providers")).await?;
         ids.extend(providers.iter().map(|provider| text(provider, "id").to_owned()));
     }
     Ok(ids)

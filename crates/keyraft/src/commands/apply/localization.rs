@@ -18,7 +18,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         let has = pass.read(&path).await?;
         let lines = diff::lines(wanted, &has);
         if !lines.is_empty() {
-            if diff::is_nothing(&has) {
+            if diff::is_unset(&has) {
                 pass.announce(&title);
             } else {
                 pass.plan.change(&title, &lines);

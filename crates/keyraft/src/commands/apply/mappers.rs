@@ -63,7 +63,7 @@ pub(super) async fn reconcile(
             retain(changes.get_mut("config"), |name| name != USERINFO);
         }
         let candidates = || has.iter().filter(|has| matches(has, mapper));
-        if candidates().any(|has| super::diff::covers(&changes, has)) {
+        if candidates().any(|has| super::diff::satisfies(&changes, has)) {
             continue;
         }
         if let Some(current) = candidates().next() {

@@ -1,7 +1,7 @@
 //! One pass over a realm: the order of its stages, and the reads and writes that they share.
 
 use http::Method;
-use keyraft_core::import::preview::Preview;
+use keyraft_core::transfer::import::preview::Preview;
 use serde_json::Value;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::say;
+use crate::cli::print_line;
 
 /// Changes that were made or would be made, and warnings about the parts of a file that cannot be applied.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ impl Plan {
 
     fn add(&mut self, line: String) {
         if self.prints {
-            say(&line);
+            print_line(&line);
         } else {
             self.lines.push(line);
         }

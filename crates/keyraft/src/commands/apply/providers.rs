@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use http::StatusCode;
-use keyraft_core::brokers;
+use keyraft_core::admin::identity_providers;
 use serde_json::Value;
 
 use super::{
@@ -87,7 +87,7 @@ async fn check(pass: &mut Pass<'_>, title: &str, body: &Value, has: &Value) -> a
         }
     }
     // Keyraft has no validation rules for a provider that only Keycloak has.
-    let is_known = brokers::provider(text(body, "providerId")).is_some();
+    let is_known = identity_providers::provider(text(body, "providerId")).is_some();
     let Some(body) = body.as_object().filter(|_| is_known && pass.validates()) else { return Ok(()) };
     pass.preview.check_identity_provider(body).context(title.to_owned())
 }
@@ -104,7 +104,7 @@ async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyho
     };
     for mapper in list(section.full).iter().filter(|mapper| mapper["identityProviderAlias"] == alias) {
         let wanted = without(mapper, &["id"]);
-        let identical = unmatched.iter().position(|has| diff::covers(&wanted, has));
+        let identical = unmatched.iter().position(|has| diff::satisfies(&wanted, has));
         match identical.or_else(|| unmatched.iter().position(|has| has["name"] == mapper["name"])) {
             Some(index) => {
                 let has = unmatched.remove(index);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use http::Method;
-use keyraft_core::contents::MASTER;
+use keyraft_core::transfer::realm_defaults::MASTER;
 use serde_json::{Value, json};
 
 use super::{
@@ -308,7 +308,7 @@ pub(super) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             continue;
         }
         let Some(path) = container(pass, client).await? else { continue };
-        for role in pass.known(&path).await?.to_vec() {
+        for role in pass.cached_list(&path).await?.to_vec() {
             let name = text(&role, "name");
             let is_kept =
                 [section.full, section.stock].iter().any(|roles| find(list(roles), "name", name).is_some())

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use keyraft_core::realms::MASKED;
+use keyraft_core::admin::realms::MASKED;
 use serde_json::{Map, Value, json};
 
 /// The class of a realm.

@@ -85,7 +85,7 @@ async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         clients.flat_map(|client| [&client["defaultClientScopes"], &client["optionalClientScopes"]]);
     let defaults = [&realm.file["defaultDefaultClientScopes"], &realm.file["defaultOptionalClientScopes"]];
     let used: Vec<&str> = assigned.chain(defaults).flat_map(strings).collect();
-    for scope in pass.known(SCOPES).await?.to_vec() {
+    for scope in pass.cached_list(SCOPES).await?.to_vec() {
         let name = text(&scope, "name");
         let is_in = |form: &Value| find(list(&form["clientScopes"]), "name", name).is_some();
         if !is_in(realm.full) && !is_in(realm.stock) && !used.contains(&name) {

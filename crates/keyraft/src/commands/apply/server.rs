@@ -99,10 +99,10 @@ impl Server {
             ]
         };
         let url = format!("{}/realms/{}/protocol/openid-connect/token", self.base, segment(realm));
-        let answer = self.http.post(&url).form(&form).send().await;
-        let answer = answer.with_context(|| format!("no response from {}; check --server", self.base))?;
-        let status = answer.status();
-        let said: Value = answer.json().await.unwrap_or_default();
+        let response = self.http.post(&url).form(&form).send().await;
+        let response = response.with_context(|| format!("no response from {}; check --server", self.base))?;
+        let status = response.status();
+        let said: Value = response.json().await.unwrap_or_default();
         let Some(token) = said["access_token"].as_str() else {
             let why = said["error_description"].as_str().or(said["error"].as_str()).unwrap_or("no reason");
             bail!("{name} cannot sign in at the realm {realm}: {status}, {why}");
@@ -112,7 +112,7 @@ impl Server {
     }
 
     /// Sends a request. `path` is relative to the realm unless it begins with `/`.
-    async fn ask(
+    async fn send(
         &mut self,
         method: Method,
         path: &str,
@@ -136,12 +136,12 @@ impl Server {
     /// # Errors
     /// Fails if the server rejects the request or does not respond.
     pub(super) async fn read(&mut self, path: &str) -> anyhow::Result<Option<Value>> {
-        let answer = self.ask(Method::GET, path, None).await?;
-        if answer.status() == StatusCode::NOT_FOUND {
+        let response = self.send(Method::GET, path, None).await?;
+        if response.status() == StatusCode::NOT_FOUND {
             return Ok(None);
         }
-        let answer = accepted(answer, "GET", path).await?;
-        Ok(Some(answer.json().await.with_context(|| format!("GET {path}: no JSON"))?))
+        let response = accepted(response, "GET", path).await?;
+        Ok(Some(response.json().await.with_context(|| format!("GET {path}: no JSON"))?))
     }
 
     /// Reads all pages of a list. A missing list is empty.
@@ -171,16 +171,16 @@ impl Server {
     /// As [`Self::read`].
     pub(super) async fn write(&mut self, method: Method, path: &str, body: &Value) -> anyhow::Result<String> {
         let body = Some(body).filter(|body| !body.is_null());
-        let answer = self.ask(method.clone(), path, body).await?;
-        let answer = accepted(answer, method.as_str(), path).await?;
-        let location = answer.headers().get("location").and_then(|location| location.to_str().ok());
+        let response = self.send(method.clone(), path, body).await?;
+        let response = accepted(response, method.as_str(), path).await?;
+        let location = response.headers().get("location").and_then(|location| location.to_str().ok());
         Ok(location.and_then(|location| location.rsplit('/').next()).unwrap_or_default().to_owned())
     }
 
     /// Reads the selected realm's settings and flows in export format. This is a POST that changes nothing.
     pub(super) async fn export(&mut self) -> anyhow::Result<Value> {
-        let answer = self.ask(Method::POST, "partial-export", None).await?;
-        Ok(accepted(answer, "POST", "partial-export").await?.json().await?)
+        let response = self.send(Method::POST, "partial-export", None).await?;
+        Ok(accepted(response, "POST", "partial-export").await?.json().await?)
     }
 
     /// Whether the administrator signs in to the selected realm as that client or user.
@@ -190,12 +190,16 @@ impl Server {
     }
 }
 
-async fn accepted(answer: reqwest::Response, method: &str, path: &str) -> anyhow::Result<reqwest::Response> {
-    let status = answer.status();
+async fn accepted(
+    response: reqwest::Response,
+    method: &str,
+    path: &str,
+) -> anyhow::Result<reqwest::Response> {
+    let status = response.status();
     if status.is_success() {
-        return Ok(answer);
+        return Ok(response);
     }
-    let said: Value = answer.json().await.unwrap_or_else(|_| json!({}));
+    let said: Value = response.json().await.unwrap_or_else(|_| json!({}));
     let why = ["errorMessage", "error_description", "error"].iter().find_map(|name| said[*name].as_str());
     let reason = why.unwrap_or("no reason given").to_owned();
     Err(Rejected { request: format!("{method} {path}"), status, reason }.into())

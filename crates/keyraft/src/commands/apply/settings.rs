@@ -1,7 +1,7 @@
 //! Realm settings and flow bindings, which change together in one request.
 
 use anyhow::Context as _;
-use keyraft_core::policies::password::PasswordPolicy;
+use keyraft_core::realm::policies::password::PasswordPolicy;
 use keyraft_model::realm_attribute;
 use serde_json::{Value, json};
 
@@ -90,7 +90,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         return Ok(());
     }
     for section in ["federatedUsers", "protocolMappers"] {
-        if !diff::is_nothing(&pass.realm.file[section]) {
+        if !diff::is_unset(&pass.realm.file[section]) {
             pass.skip(section, "the admin API takes it only with a new realm");
         }
     }
@@ -125,14 +125,14 @@ pub(super) async fn enable(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 /// Changes some settings. The request repeats the others, because servers reset several settings that it omits.
 pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) -> anyhow::Result<()> {
     let mut body = diff::merged(&without(has, &NOT_SETTINGS), changes);
-    let is_unchanged = |name: &str| diff::covers(&changes[name], &has[name]);
+    let is_unchanged = |name: &str| diff::satisfies(&changes[name], &has[name]);
     retain(Some(&mut body), |name| {
         let is_optional = matches!(name, "smtpServer" | "scimApiEnabled")
             || CLIENT_TIMEOUTS.contains(&name) && has[name] == 0;
         !(is_optional && is_unchanged(name))
     });
     if let Some(checked) = diff::merged(has, &body).as_object().filter(|_| pass.validates()) {
-        keyraft_core::realms::check_update(pass.preview, checked).context("realm settings")?;
+        keyraft_core::admin::realms::check_update(pass.preview, checked).context("realm settings")?;
     }
     pass.put("", REALM, body).await
 }
@@ -181,8 +181,8 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
     if let Value::Object(settings) = &mut wanted {
         settings.retain(|name, value| {
             // Servers replace an empty value of these by its default.
-            let has_default = name.starts_with("webAuthnPolicy") && !diff::is_nothing(&realm.stock[name]);
-            !(has_default && diff::is_nothing(value) || name == "passwordPolicy" && is_same_policy)
+            let has_default = name.starts_with("webAuthnPolicy") && !diff::is_unset(&realm.stock[name]);
+            !(has_default && diff::is_unset(value) || name == "passwordPolicy" && is_same_policy)
         });
     }
     schema::conform(&mut wanted, REALM);

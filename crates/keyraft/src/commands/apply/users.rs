@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
-use keyraft_core::import::preview::check_passwords;
+use keyraft_core::transfer::import::preview::check_passwords;
 use keyraft_model::{action_id, user_attribute};
 use serde_json::{Value, json};
 
@@ -139,7 +139,7 @@ async fn update(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::Resul
         let wanted = comparable(pass, user, has).await?;
         if let Some(body) = pass.changed(&title, &wanted, has) {
             let mut body = without(&body, &["access", "userProfileMetadata"]);
-            retain(Some(&mut body), |name| name != "enabled" || !diff::covers(&wanted[name], &has[name]));
+            retain(Some(&mut body), |name| name != "enabled" || !diff::satisfies(&wanted[name], &has[name]));
             pass.put(&path, "UserRepresentation", body).await?;
         }
     }
@@ -165,8 +165,8 @@ async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::R
     if let Some(Value::String(email)) = wanted.get_mut("email") {
         *email = email.to_lowercase();
     }
-    if !diff::covers(&wanted["requiredActions"], &has["requiredActions"]) {
-        let registered = pass.known(ACTIONS).await?;
+    if !diff::satisfies(&wanted["requiredActions"], &has["requiredActions"]) {
+        let registered = pass.cached_list(ACTIONS).await?;
         let current = strings(&has["requiredActions"]);
         let mut actions = strings(&user["requiredActions"]);
         actions.retain(|alias| current.contains(alias) || find(registered, "alias", alias).is_some());
@@ -176,7 +176,7 @@ async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::R
         actions.extend(current.iter().filter(|alias| is_temporary && **alias == action_id::UPDATE_PASSWORD));
         wanted["requiredActions"] = json!(actions);
     }
-    if !diff::covers(&wanted, has) {
+    if !diff::satisfies(&wanted, has) {
         let profile = pass.read("users/profile").await?;
         let mut hidden = Vec::new();
         let mut keep = |name: &str| {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::{contents::MASTER, image::Representation, import::preview::Preview};
+use keyraft_core::transfer::{import::preview::Preview, realm_data::Representation, realm_defaults::MASTER};
 use keyraft_crypto::password::Hasher;
 use serde_json::{Value, json};
 

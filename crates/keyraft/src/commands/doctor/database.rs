@@ -3,33 +3,33 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use keyraft_core::seal;
+use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, seal::MasterKeys};
 use keyraft_store::{Db, Flavor, data_keys, leases, migrate};
 
 use super::Finding;
 use crate::{assemble, config::Config};
 
-const ABOUT: &str = "database";
+const AREA: &str = "database";
 /// The number of latency samples.
-const TIMES: usize = 9;
+const SAMPLES: usize = 9;
 /// The round-trip time above which to warn. An admin write takes about ten round trips.
-const FAR: Duration = Duration::from_millis(20);
+const SLOW_ROUND_TRIP: Duration = Duration::from_millis(20);
 
-pub(super) async fn look(config: &Config) -> Vec<Finding> {
+pub(super) async fn check(config: &Config) -> Vec<Finding> {
     let Ok(settings) = assemble::store_settings(config) else {
         // The findings about the settings already report the reason.
         return Vec::new();
     };
-    let mut findings: Vec<_> = encryption(&settings.url).into_iter().collect();
-    match seal::open_as_it_is(&settings).await {
+    let mut findings: Vec<_> = check_encryption(&settings.url).into_iter().collect();
+    match seal::open_without_migrating(&settings).await {
         Ok(db) => {
             findings.extend(examine(&db, config).await);
             db.close().await;
         }
         Err(error) => {
             let remedy = "Check the URL, user and password. For a certificate error, check the CA; for a timeout, check firewalls and network policies.";
-            findings.push(Finding::wrong(ABOUT, format!("{:#}", anyhow::Error::from(error)), remedy));
+            findings.push(Finding::error(AREA, format!("{:#}", anyhow::Error::from(error)), remedy));
         }
     }
     findings
@@ -41,28 +41,28 @@ async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
         Flavor::Postgres => "PostgreSQL",
         Flavor::Sqlite => "an SQLite file",
     };
-    let mut findings = vec![match distance(db).await {
-        Ok(far) => judge_distance(kind, far),
+    let mut findings = vec![match round_trip_time(db).await {
+        Ok(round_trip) => classify_round_trip(kind, round_trip),
         Err(error) => {
-            Finding::wrong(ABOUT, format!("{kind}: {error:#}"), "It stopped responding; check its log.")
+            Finding::error(AREA, format!("{kind}: {error:#}"), "It stopped responding; check its log.")
         }
     }];
     match migrate::plan(db).await {
         Ok(steps) if steps.is_empty() => {
-            findings.push(writing(db).await);
-            findings.extend(sealing(db, config).await);
+            findings.push(check_write_access(db).await);
+            findings.extend(check_master_key(db, config).await);
         }
         Ok(steps) => {
-            let what = format!("{} migration steps are pending", steps.len());
+            let message = format!("{} migration steps are pending", steps.len());
             let remedy =
                 "`start` runs them, with a user that may create tables; so does `keyraft db migrate`.";
-            findings.push(Finding::doubtful(ABOUT, what, remedy));
+            findings.push(Finding::warning(AREA, message, remedy));
         }
         Err(error) => {
-            let what = format!("the schema cannot be read: {:#}", anyhow::Error::from(error));
-            findings.push(Finding::wrong(
-                ABOUT,
-                what,
+            let message = format!("the schema cannot be read: {:#}", anyhow::Error::from(error));
+            findings.push(Finding::error(
+                AREA,
+                message,
                 "Grant this user access to the tables, or set the right schema in db.schema.",
             ));
         }
@@ -71,47 +71,47 @@ async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
 }
 
 /// Returns the median round-trip time.
-async fn distance(db: &Db) -> anyhow::Result<Duration> {
-    let mut times = Vec::with_capacity(TIMES);
-    for _ in 0..TIMES {
+async fn round_trip_time(db: &Db) -> anyhow::Result<Duration> {
+    let mut times = Vec::with_capacity(SAMPLES);
+    for _ in 0..SAMPLES {
         let began = Instant::now();
         db.ping().await?;
         times.push(began.elapsed());
     }
     times.sort_unstable();
-    Ok(times[TIMES / 2])
+    Ok(times[SAMPLES / 2])
 }
 
-fn judge_distance(kind: &str, far: Duration) -> Finding {
-    let what = format!("{kind}, {:.1} ms round trip", far.as_secs_f64() * 1_000.0);
-    if far <= FAR {
-        return Finding::well(ABOUT, what);
+fn classify_round_trip(kind: &str, round_trip: Duration) -> Finding {
+    let message = format!("{kind}, {:.1} ms round trip", round_trip.as_secs_f64() * 1_000.0);
+    if round_trip <= SLOW_ROUND_TRIP {
+        return Finding::ok(AREA, message);
     }
-    Finding::doubtful(
-        ABOUT,
-        what,
+    Finding::warning(
+        AREA,
+        message,
         "Move it to the nodes' region: its latency slows admin requests, though not logins.",
     )
 }
 
 /// Checks write access by taking and releasing a lease, as every start does first.
-async fn writing(db: &Db) -> Finding {
+async fn check_write_access(db: &Db) -> Finding {
     let holder = format!("doctor {}", std::process::id());
     let written = async {
         leases::take(db, "doctor", &holder, 1_000).await?;
-        leases::give_back(db, "doctor", &holder).await
+        leases::release(db, "doctor", &holder).await
     };
     match written.await {
-        Ok(()) => Finding::well(ABOUT, "the schema is up to date, and this user may write"),
+        Ok(()) => Finding::ok(AREA, "the schema is up to date, and this user may write"),
         Err(error) => {
-            let what = format!("this user may not write: {:#}", anyhow::Error::from(error));
-            Finding::wrong(ABOUT, what, "Grant it SELECT, INSERT, UPDATE and DELETE on all tables.")
+            let message = format!("this user may not write: {:#}", anyhow::Error::from(error));
+            Finding::error(AREA, message, "Grant it SELECT, INSERT, UPDATE and DELETE on all tables.")
         }
     }
 }
 
 /// Checks that the master key unwraps the database's data keys. A missing key is reported with the settings instead.
-async fn sealing(db: &Db, config: &Config) -> Option<Finding> {
+async fn check_master_key(db: &Db, config: &Config) -> Option<Finding> {
     let masters = MasterKeys::parse(config.general.master_key.iter().map(Secret::expose)).ok()?;
     let opened = async {
         for key in data_keys::list(db).await? {
@@ -123,15 +123,15 @@ async fn sealing(db: &Db, config: &Config) -> Option<Finding> {
     };
     let error = opened.await.err()?;
     let remedy = "Set the previous key; if you are rotating it, list it after the new one.";
-    Some(Finding::wrong(ABOUT, format!("{error:#}"), remedy))
+    Some(Finding::error(AREA, format!("{error:#}"), remedy))
 }
 
 /// Warns if the connection allows eavesdropping or impersonation. Verified connections, Unix sockets and files yield no
 /// finding.
-fn encryption(url: &str) -> Option<Finding> {
+fn check_encryption(url: &str) -> Option<Finding> {
     let query = url.starts_with("postgres").then(|| url.split_once('?'))??.1;
     let mode = query.split('&').find_map(|pair| pair.strip_prefix("sslmode="))?;
-    let what = match mode {
+    let message = match mode {
         "disable" | "allow" => "passwords and personal data cross the network unencrypted",
         "require" if !query.contains("sslrootcert=") => {
             "is encrypted, but the server's certificate is not verified"
@@ -139,27 +139,27 @@ fn encryption(url: &str) -> Option<Finding> {
         _ => return None,
     };
     let remedy = "Set sslmode=verify-full, and sslrootcert to its CA.";
-    Some(Finding::doubtful(ABOUT, format!("sslmode={mode}: {what}"), remedy))
+    Some(Finding::warning(AREA, format!("sslmode={mode}: {message}"), remedy))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::doctor::State;
+    use crate::commands::doctor::Severity;
 
     #[test]
-    fn a_connection_that_others_can_read_is_doubtful() {
-        let state = |url: &str| encryption(url).map(|finding| finding.state);
+    fn unencrypted_or_unverified_connection_is_a_warning() {
+        let severity = |url: &str| check_encryption(url).map(|finding| finding.severity);
 
-        assert_eq!(state("postgres://db/k?sslmode=disable"), Some(State::Doubtful));
-        assert_eq!(state("postgres://db/k?x=1&sslmode=require"), Some(State::Doubtful));
-        assert_eq!(state("postgres://db/k?sslmode=verify-full"), None);
-        assert_eq!(state("sqlite:/a?sslmode=disable"), None);
+        assert_eq!(severity("postgres://db/k?sslmode=disable"), Some(Severity::Warning));
+        assert_eq!(severity("postgres://db/k?x=1&sslmode=require"), Some(Severity::Warning));
+        assert_eq!(severity("postgres://db/k?sslmode=verify-full"), None);
+        assert_eq!(severity("sqlite:/a?sslmode=disable"), None);
     }
 
     #[test]
-    fn a_far_database_is_doubtful() {
-        assert_eq!(judge_distance("PostgreSQL", Duration::from_millis(2)).state, State::Well);
-        assert_eq!(judge_distance("PostgreSQL", Duration::from_millis(80)).state, State::Doubtful);
+    fn high_database_latency_is_a_warning() {
+        assert_eq!(classify_round_trip("PostgreSQL", Duration::from_millis(2)).severity, Severity::Ok);
+        assert_eq!(classify_round_trip("PostgreSQL", Duration::from_millis(80)).severity, Severity::Warning);
     }
 }

@@ -13,17 +13,17 @@ use super::Finding;
 use crate::dev;
 
 /// The number of fsync samples.
-const TIMES: usize = 21;
+const SAMPLES: usize = 21;
 /// The fsync time above which every login is noticeably slower.
 const SLOW: Duration = Duration::from_millis(20);
 
-pub(super) fn look(folder: &Path) -> Finding {
-    let measured = dev::make_folder(folder).and_then(|()| Ok(measure(folder)?));
+pub(super) fn check(folder: &Path) -> Finding {
+    let measured = dev::create_private_folder(folder).and_then(|()| Ok(measure(folder)?));
     match measured {
-        Ok((usual, longest)) => judge(folder, usual, longest),
+        Ok((median, longest)) => classify(folder, median, longest),
         Err(error) => {
             let remedy = "Set data_dir to a folder that this user can write to, on a disk with free space.";
-            Finding::wrong("disk", format!("{}: {error:#}", folder.display()), remedy)
+            Finding::error("disk", format!("{}: {error:#}", folder.display()), remedy)
         }
     }
 }
@@ -32,7 +32,7 @@ pub(super) fn look(folder: &Path) -> Finding {
 fn measure(folder: &Path) -> io::Result<(Duration, Duration)> {
     let path = folder.join(format!("doctor-{}", std::process::id()));
     let mut file = fs::File::create(&path)?;
-    let times = (0..TIMES).map(|_| {
+    let times = (0..SAMPLES).map(|_| {
         let began = Instant::now();
         file.write_all(&[0; 4_096])?;
         file.sync_data()?;
@@ -42,23 +42,23 @@ fn measure(folder: &Path) -> io::Result<(Duration, Duration)> {
     fs::remove_file(&path)?;
     let mut times = times?;
     times.sort_unstable();
-    Ok((times[TIMES / 2], times[TIMES - 1]))
+    Ok((times[SAMPLES / 2], times[SAMPLES - 1]))
 }
 
-fn judge(folder: &Path, usual: Duration, longest: Duration) -> Finding {
+fn classify(folder: &Path, median: Duration, longest: Duration) -> Finding {
     let millis = |span: Duration| span.as_secs_f64() * 1_000.0;
-    let what = format!(
+    let message = format!(
         "{}: a synced write takes {:.1} ms, the longest {:.1} ms",
         folder.display(),
-        millis(usual),
+        millis(median),
         millis(longest)
     );
-    if usual <= SLOW {
-        return Finding::well("disk", what);
+    if median <= SLOW {
+        return Finding::ok("disk", message);
     }
-    Finding::doubtful(
+    Finding::warning(
         "disk",
-        what,
+        message,
         "Each login waits for it. Give the nodes local SSDs, or volumes with more IOPS.",
     )
 }
@@ -66,18 +66,18 @@ fn judge(folder: &Path, usual: Duration, longest: Duration) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::doctor::State;
+    use crate::commands::doctor::Severity;
 
     #[test]
-    fn a_slow_disk_is_doubtful_and_one_that_takes_nothing_is_wrong() {
+    fn slow_disk_is_a_warning_and_unwritable_disk_is_an_error() {
         let folder = std::env::temp_dir().join(format!("keyraft-doctor-{}", std::process::id()));
         let [fast, slow] = [1, 30].map(Duration::from_millis);
 
-        assert_eq!(judge(&folder, fast, slow).state, State::Well);
-        assert_eq!(judge(&folder, slow, slow).state, State::Doubtful);
-        assert_ne!(look(&folder).state, State::Wrong);
+        assert_eq!(classify(&folder, fast, slow).severity, Severity::Ok);
+        assert_eq!(classify(&folder, slow, slow).severity, Severity::Warning);
+        assert_ne!(check(&folder).severity, Severity::Error);
         assert_eq!(fs::read_dir(&folder).expect("the folder").count(), 0, "nothing stays behind");
-        assert_eq!(look(Path::new("/proc/nowhere")).state, State::Wrong);
+        assert_eq!(check(Path::new("/proc/nowhere")).severity, Severity::Error);
         fs::remove_dir_all(folder).expect("to clean up");
     }
 }

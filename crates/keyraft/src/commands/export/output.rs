@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use keyraft_core::import::files::escape_placeholders;
+use keyraft_core::transfer::import::files::escape_placeholders;
 use keyraft_crypto::random;
 use serde_json::Value;
 

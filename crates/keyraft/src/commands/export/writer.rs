@@ -6,10 +6,10 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use keyraft_core::{
+use keyraft_core::transfer::{
     export::{self, Options, Pages},
-    image::{RealmImage, Representation},
     import::Progress,
+    realm_data::{RealmData, Representation},
 };
 use keyraft_model::Realm;
 use keyraft_store::Tx;
@@ -97,7 +97,7 @@ impl Writer<'_> {
         Ok(staged)
     }
 
-    async fn read(&self, name: &str) -> anyhow::Result<(RealmImage, Representation)> {
+    async fn read(&self, name: &str) -> anyhow::Result<(RealmData, Representation)> {
         let image =
             export::read_in(self.tx, name).await?.with_context(|| format!("there is no realm {name}"))?;
         let realm = if self.users == Users::Skip {
@@ -112,7 +112,7 @@ impl Writer<'_> {
     async fn realm(
         &self,
         output: &mut Output,
-        image: &RealmImage,
+        image: &RealmData,
         realm: &Representation,
     ) -> anyhow::Result<()> {
         let mut pages = Pages::of(image);

@@ -45,7 +45,7 @@ pub(crate) enum Layer {
 }
 
 /// One option as the operator wrote it.
-struct Given {
+struct RawOption {
     /// The name as a variable; see [`variable_of`].
     variable: String,
     /// The name as it was written, for messages.
@@ -59,7 +59,7 @@ struct Given {
 
 /// All options of one start.
 pub(crate) struct Options<'a> {
-    given: Vec<Given>,
+    raw: Vec<RawOption>,
     /// Java system properties, for expressions.
     properties: Vec<(&'a str, &'a str)>,
     environment: &'a [(String, String)],
@@ -75,20 +75,20 @@ impl<'a> Options<'a> {
         problems: &mut Vec<Problem>,
     ) -> Self {
         let mut options =
-            Self { given: Vec::new(), properties: Vec::new(), environment: &sources.environment, home };
+            Self { raw: Vec::new(), properties: Vec::new(), environment: &sources.environment, home };
         options.collect_variables(problems);
         for argument in &sources.keycloak_arguments {
             options.collect_argument(argument);
         }
-        options.given.sort_by_key(|given| given.layer);
-        let named = options.given.extract_if(.., |given| given.variable == CONFIG_FILE).last();
+        options.raw.sort_by_key(|raw| raw.layer);
+        let named = options.raw.extract_if(.., |raw| raw.variable == CONFIG_FILE).last();
         let default = || Some(home?.join("conf/keycloak.conf")).filter(|path| path.exists());
-        let file = file.map(Path::to_owned).or_else(|| named.map(|given| PathBuf::from(given.text)));
+        let file = file.map(Path::to_owned).or_else(|| named.map(|raw| PathBuf::from(raw.text)));
         if let Some(path) = file.or_else(default) {
             options.collect_file(&path, problems);
         }
-        options.given.retain(|given| !given.text.trim().is_empty());
-        options.given.sort_by_key(|given| given.layer);
+        options.raw.retain(|raw| !raw.text.trim().is_empty());
+        options.raw.sort_by_key(|raw| raw.layer);
         options
     }
 
@@ -116,7 +116,7 @@ impl<'a> Options<'a> {
                 None if is_unprefixed_option(name) => name.clone(),
                 None => continue,
             };
-            self.given.push(Given {
+            self.raw.push(RawOption {
                 variable,
                 label: name.clone(),
                 text: text.clone(),
@@ -138,14 +138,14 @@ impl<'a> Options<'a> {
             (variable_of(option), Origin::Flag(option.to_owned()), Layer::Flags)
         };
         let (label, text) = (label.to_owned(), text.to_owned());
-        self.given.push(Given { variable, label, text, origin, layer, is_raw: false });
+        self.raw.push(RawOption { variable, label, text, origin, layer, is_raw: false });
     }
 
     fn collect_file(&mut self, path: &Path, problems: &mut Vec<Problem>) {
         let text = read_config_file(path, problems).unwrap_or_default();
         for property in properties::parse(&text) {
             let origin = Origin::File(path.to_owned(), property.line);
-            self.given.push(Given {
+            self.raw.push(RawOption {
                 variable: variable_of(&property.key),
                 label: format!("{} in {origin}", property.key),
                 text: property.value,
@@ -158,14 +158,14 @@ impl<'a> Options<'a> {
 
     /// Sets the settings that a layer has options for, and records its other options as ignored.
     pub(crate) fn apply(&self, layer: Layer, values: &mut Values, problems: &mut Vec<Problem>) {
-        let layer: Vec<_> = self.given.iter().filter(|given| given.layer == layer).collect();
-        let find = |variable: &str| layer.iter().rfind(|given| given.variable == variable).copied();
+        let layer: Vec<_> = self.raw.iter().filter(|raw| raw.layer == layer).collect();
+        let find = |variable: &str| layer.iter().rfind(|raw| raw.variable == variable).copied();
         for field in fields() {
             // Lowest precedence first.
             for variable in field.keycloak.iter().rev() {
                 match (find(variable), field.keycloak_file(variable).and_then(|variable| find(&variable))) {
-                    (Some(given), file) => {
-                        self.set(field, given, values);
+                    (Some(raw), file) => {
+                        self.set(field, raw, values);
                         values.ignored.extend(file.map(|file| {
                             Ignored::new(&file.label, "the secret itself is set too, and takes precedence")
                         }));
@@ -180,9 +180,9 @@ impl<'a> Options<'a> {
                 }
             }
         }
-        for given in layer.into_iter().filter(|given| !is_read(&given.variable)) {
-            let text = if given.is_raw { Some(given.text.clone()) } else { self.expand(&given.text) };
-            values.ignored.push(Ignored::option(&given.label, &given.variable, text.unwrap_or_default()));
+        for raw in layer.into_iter().filter(|raw| !is_read(&raw.variable)) {
+            let text = if raw.is_raw { Some(raw.text.clone()) } else { self.expand(&raw.text) };
+            values.ignored.push(Ignored::option(&raw.label, &raw.variable, text.unwrap_or_default()));
         }
     }
 
@@ -191,31 +191,31 @@ impl<'a> Options<'a> {
         let (variable, origin) = (variable_of(&field.flag()), Origin::Flag(field.flag()));
         let is_raw = !field.keycloak.contains(&variable.as_str());
         let (label, text) = (origin.to_string(), text.to_owned());
-        self.set(field, &Given { variable, label, text, origin, layer: Layer::Flags, is_raw }, values);
+        self.set(field, &RawOption { variable, label, text, origin, layer: Layer::Flags, is_raw }, values);
     }
 
-    fn set(&self, field: &Field, given: &Given, values: &mut Values) {
+    fn set(&self, field: &Field, raw: &RawOption, values: &mut Values) {
         // Earlier releases took variables and flags literally, and a password may contain `$$` or `${` by chance.
-        let may_be_literal = given.layer != Layer::File;
-        let text = if given.is_raw {
-            given.text.clone()
-        } else if may_be_literal && !given.text.contains("${") {
-            if given.text.contains("$$") {
-                values.ambiguous.push(given.label.clone());
+        let may_be_literal = raw.layer != Layer::File;
+        let text = if raw.is_raw {
+            raw.text.clone()
+        } else if may_be_literal && !raw.text.contains("${") {
+            if raw.text.contains("$$") {
+                values.ambiguous.push(raw.label.clone());
             }
-            given.text.clone()
-        } else if let Some(text) = self.expand(&given.text) {
+            raw.text.clone()
+        } else if let Some(text) = self.expand(&raw.text) {
             text
         } else if may_be_literal && field.secret {
-            values.ambiguous.push(given.label.clone());
-            given.text.clone()
+            values.ambiguous.push(raw.label.clone());
+            raw.text.clone()
         } else if RESTRICTIONS.contains(&field.key().as_str()) {
             // The default would be less restrictive, so the unexpanded text is kept and fails validation.
-            given.text.clone()
+            raw.text.clone()
         } else {
-            return values.ignored.push(Ignored::new(&given.label, "a ${…} in it has no value"));
+            return values.ignored.push(Ignored::new(&raw.label, "a ${…} in it has no value"));
         };
-        values.put(field, text, given.origin.clone());
+        values.put(field, text, raw.origin.clone());
     }
 
     fn expand(&self, text: &str) -> Option<String> {
@@ -227,8 +227,8 @@ impl<'a> Options<'a> {
             return home.to_str().map(Found::Literal);
         }
         let option = name.strip_prefix("kc.").map(variable_of);
-        if let Some(given) = self.given.iter().rfind(|given| Some(&given.variable) == option.as_ref()) {
-            return Some(if given.is_raw { Found::Literal(&given.text) } else { Found::Option(&given.text) });
+        if let Some(raw) = self.raw.iter().rfind(|raw| Some(&raw.variable) == option.as_ref()) {
+            return Some(if raw.is_raw { Found::Literal(&raw.text) } else { Found::Option(&raw.text) });
         }
         let property = self.properties.iter().rfind(|(known, _)| *known == name).map(|(_, text)| *text);
         let variable = || self.variable(name).or_else(|| self.variable(&upper_snake_case(name)));

@@ -104,13 +104,13 @@ fn options_without_a_setting_stop_the_start_only_for_security() {
     ] {
         let problems = read(&command_line(&[flag])).problems;
         let says_why =
-            problems.iter().any(|it| flag.starts_with(&it.setting) && it.what.contains("weaken security"));
+            problems.iter().any(|it| flag.starts_with(&it.setting) && it.message.contains("weaken security"));
         assert_eq!((problems.len(), says_why), (usize::from(is_refused), is_refused), "{flag}");
     }
 }
 
 #[test]
-fn keycloaks_values_are_taken() {
+fn keycloak_option_values_are_accepted() {
     let loaded = read(&environment(&[
         ("KC_DB", "dev-mem"),
         ("KC_HTTP_RELATIVE_PATH", "auth"),
@@ -129,7 +129,7 @@ fn keycloaks_values_are_taken() {
 }
 
 #[test]
-fn flags_beat_variables_which_beat_properties_which_beat_keycloak_conf() {
+fn precedence_is_flags_then_variables_then_properties_then_keycloak_conf() {
     let file = File::new("order.conf", "http-port=9\nhttp-port=1\n");
     let port = |arguments: &[&str], variables: &[(&str, &str)]| {
         let variables = [variables, &[("KC_CONFIG_FILE", file.0.to_str().unwrap())]].concat();
@@ -143,7 +143,7 @@ fn flags_beat_variables_which_beat_properties_which_beat_keycloak_conf() {
 }
 
 #[test]
-fn a_toml_file_may_end_in_conf() {
+fn toml_file_may_end_in_conf() {
     let file = File::new("toml.conf", "threads = 3\n");
 
     assert_eq!(
@@ -191,7 +191,7 @@ fn misspelled_options_and_unresolved_expressions_are_named_in_the_warning() {
 }
 
 #[test]
-fn a_single_feature_option_overrides_the_list() {
+fn single_feature_option_overrides_the_list() {
     let line = [
         "--features-disabled=impersonation,admin-api",
         "--feature-admin-api=enabled",

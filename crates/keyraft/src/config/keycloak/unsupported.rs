@@ -58,8 +58,8 @@ pub(crate) fn problems(config: &Config, options: &[Ignored]) -> Vec<Problem> {
         ),
     ];
     let problem = |(option, risk, remedy): (Option<&Ignored>, &str, &str)| {
-        let what = format!("is not supported, and ignoring it would weaken security: {risk}");
-        Some(Problem::new(&option?.label, what, remedy))
+        let message = format!("is not supported, and ignoring it would weaken security: {risk}");
+        Some(Problem::new(&option?.label, message, remedy))
     };
     rules.into_iter().filter_map(problem).collect()
 }

@@ -7,25 +7,25 @@ use keyraft_web::{Notice, Page, Tone, headers::ContentPolicy};
 use super::{Parts, Password};
 use crate::{
     actions::pages::{plain, profile_fields},
+    auth_context::AuthContext,
     invited::Invited,
-    journey::Journey,
     pages::{NewPassword, RegistrationPage, password_rules},
-    view::{Notice as Said, client_name, frame, texts},
+    view::{Notice as ViewNotice, client_name, frame, texts},
 };
 
 /// Renders the registration form, empty or with the submitted values.
-pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said) -> Response {
-    let t = texts(journey);
-    let client = client_name(&journey.browser, &t);
-    let frame = frame(journey, &t, &client);
-    let realm = &journey.browser.realm.realm;
-    let invited = journey.invited.as_ref();
+pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNotice) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let realm = &cx.browser.realm.settings;
+    let invited = cx.invited.as_ref();
     let nothing = (invited.map(Invited::values).unwrap_or_default(), Vec::new());
     let (given, faults) = match notice {
-        Said::Profile(given, faults) => (given, faults),
+        ViewNotice::Profile(given, faults) => (given, faults),
         _ => (&nothing.0, &nothing.1),
     };
-    let mut fields = profile_fields(journey, &t, given, faults, realm.registration_email_as_username);
+    let mut fields = profile_fields(cx, &t, given, faults, realm.registration_email_as_username);
     for field in fields.iter_mut().filter(|field| field.name == "username") {
         (field.required, field.read_only) = (true, false);
     }
@@ -36,7 +36,7 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
             field.value.clone_from(&invited.invitation.email);
         }
     }
-    let parts = Parts::of(&journey.browser.realm, execution);
+    let parts = Parts::of(&cx.browser.realm, execution);
     let said = |wanted: &str| {
         let fault = faults.iter().find(|fault| fault.field == wanted)?;
         let arguments: Vec<String> = fault.params.iter().map(plain).collect();
@@ -62,7 +62,7 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
     let page = RegistrationPage {
         t: &t,
         frame: &frame,
-        action: &journey.url("registration", Some(execution.as_str()), true),
+        action: &cx.url("registration", Some(execution.as_str()), true),
         notice: first.map(|text| Notice::new(Tone::Error, text)),
         locale,
         organization: invited.map(|invited| invited.organization.as_str()),
@@ -71,7 +71,7 @@ pub(crate) fn registration(journey: &Journey, execution: &FlowId, notice: &Said)
         asks_terms: parts.asks_terms,
         terms_error: said("termsAccepted"),
         recaptcha: recaptcha.map(|recaptcha| recaptcha.widget(t.lang())),
-        back: &journey.url("authenticate", None, false),
+        back: &cx.url("authenticate", None, false),
     };
     let policy =
         recaptcha.map_or(ContentPolicy::Page, |recaptcha| ContentPolicy::Recaptcha(recaptcha.origin));

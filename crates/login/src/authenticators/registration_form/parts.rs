@@ -2,8 +2,8 @@
 
 use keyraft_core::{
     RealmView,
-    flows::providers::{self, FormAction, Kind},
-    required_actions::Action,
+    admin::flows::providers::{self, FormAction, Kind},
+    realm::required_actions::Action,
 };
 use keyraft_model::FlowId;
 
@@ -60,5 +60,5 @@ impl<'a> Parts<'a> {
 /// Whether a new user must verify their email address.
 pub(super) fn verifies_email(realm: &RealmView) -> bool {
     let action = realm.required_actions.iter().find(|action| action.alias == Action::VerifyEmail.alias());
-    action.is_some_and(|action| action.enabled && (action.default_action || realm.realm.verify_email))
+    action.is_some_and(|action| action.enabled && (action.default_action || realm.verify_email))
 }

@@ -3,8 +3,8 @@
 //! A missing configuration, an invalid token and an outage of the service all refuse the registration.
 
 use keyraft_core::{
-    flows::providers::Config,
-    outbound::{Outbound, OutboundError, UrlSource},
+    admin::flows::providers::Config,
+    services::outbound::{Outbound, OutboundError, UrlSource},
 };
 use keyraft_web::extract::query_value;
 use serde::{Deserialize, Serialize};

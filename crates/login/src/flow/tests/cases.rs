@@ -3,7 +3,7 @@
 use super::*;
 
 /// Returns the executions that prompt a user who always answers correctly, and the flow's result.
-fn walk(mut login: Login<'_>) -> (String, Result<Completion, Refusal>) {
+fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
     let mut asked = Vec::new();
     let end = loop {
         match login.step() {
@@ -13,16 +13,16 @@ fn walk(mut login: Login<'_>) -> (String, Result<Completion, Refusal>) {
             }
             Ok(Step::Done(completion)) => break Ok(completion),
             Ok(Step::Redirect(alias)) => panic!("redirect to {alias}"),
-            Err(refusal) => break Err(refusal),
+            Err(failure) => break Err(failure),
         }
     };
     (asked.join(" "), end)
 }
 
 #[test]
-fn flow_refusals_name_their_cause() {
-    let not_built = |name: &str| Some(Refusal::NotBuilt(name.to_owned()));
-    let broken = |name: &str| Some(Refusal::Broken(name.to_owned()));
+fn flow_failures_name_their_cause() {
+    let not_built = |name: &str| Some(FlowFailure::NotBuilt(name.to_owned()));
+    let broken = |name: &str| Some(FlowFailure::Broken(name.to_owned()));
     let any_factor = "R up, R { A webauthn, A otp, A { R otp } }";
     let cases = [
         (any_factor, "passkey", "0", not_built("webauthn-authenticator")),
@@ -48,11 +48,11 @@ fn flow_refusals_name_their_cause() {
             not_built("conditional-user-attribute"),
         ),
         ("R form+acme", "new", "", not_built("acme")),
-        ("R user", "plain", "0", Some(Refusal::NoCredential)),
-        ("R user, R otp", "plain", "0", Some(Refusal::NoCredential)),
-        ("R user, R { A otp, A allow }", "plain", "0", Some(Refusal::NoCredential)),
+        ("R user", "plain", "0", Some(FlowFailure::NoCredential)),
+        ("R user, R otp", "plain", "0", Some(FlowFailure::NoCredential)),
+        ("R user, R { A otp, A allow }", "plain", "0", Some(FlowFailure::NoCredential)),
         ("R user, R allow", "plain", "0", None),
-        ("R choose, R reset-pw", "plain", "0", Some(Refusal::NoCredential)),
+        ("R choose, R reset-pw", "plain", "0", Some(FlowFailure::NoCredential)),
         ("R choose, R mail(force-login=maybe)", "plain", "0", broken("reset-credential-email")),
         ("R up, R user-session-limits", "plain", "0", broken("user-session-limits")),
         ("R up, R user-session-limits(userRealmLimit=two)", "plain", "0", broken("user-session-limits")),
@@ -60,13 +60,13 @@ fn flow_refusals_name_their_cause() {
             "R up, R deny(denyErrorMessage=Staff_only)",
             "plain",
             "0",
-            Some(Refusal::Denied(Some("Staff only".into()))),
+            Some(FlowFailure::Denied(Some("Staff only".into()))),
         ),
     ];
-    for (tree, user, pages, refusal) in cases {
+    for (tree, user, pages, failure) in cases {
         let (asked, end) = walk(Login::new(&realm(tree), user));
 
-        assert_eq!((asked.as_str(), end.err()), (pages, refusal), "{tree}, as {user}");
+        assert_eq!((asked.as_str(), end.err()), (pages, failure), "{tree}, as {user}");
     }
 }
 
@@ -75,7 +75,7 @@ fn direct_grant_by_username_alone_works_only_if_the_flow_checks_no_credential() 
     let end = |tree| walk(Login { is_interactive: false, ..Login::new(&realm(tree), "plain") }).1.err();
 
     assert_eq!(end("R dg-user"), None);
-    assert_eq!(end("R dg-user, C { R configured, R dg-otp }"), Some(Refusal::NoCredential));
+    assert_eq!(end("R dg-user, C { R configured, R dg-otp }"), Some(FlowFailure::NoCredential));
 }
 
 #[test]
@@ -91,11 +91,11 @@ fn flow_that_contains_itself_or_is_missing_is_broken() {
     let mut realm = realm("R { R up }");
     assert_eq!(
         next("other", &Progress::default(), &Facts::anonymous(&realm)),
-        Err(Refusal::Broken("other".into()))
+        Err(FlowFailure::Broken("other".into()))
     );
 
     realm.flows[1].executions[0].flow = Some("top".into());
-    assert_eq!(Login::new(&realm, "plain").step(), Err(Refusal::Broken("top".into())));
+    assert_eq!(Login::new(&realm, "plain").step(), Err(FlowFailure::Broken("top".into())));
 }
 
 #[test]

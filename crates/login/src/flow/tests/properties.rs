@@ -1,6 +1,6 @@
 //! Checks the interpreter's guarantees on every path through every recorded tree.
 
-use keyraft_core::flows::providers;
+use keyraft_core::admin::flows::providers;
 
 use super::{
     recorded::{BINDINGS, after, provider_of, read},
@@ -43,7 +43,7 @@ fn successes<'a>(login: &Login<'a>) -> Vec<(Login<'a>, Completion)> {
 
 /// The answered executions that check something.
 fn checked<'a>(login: &'a Login<'_>) -> impl Iterator<Item = &'a FlowId> {
-    login.progress.proven.keys().filter(|id| CHECKS.contains(&provider_of(login.realm, id.as_str())))
+    login.progress.passed.keys().filter(|id| CHECKS.contains(&provider_of(login.realm, id.as_str())))
 }
 
 /// The enabled executions in a flow, at any depth.
@@ -106,18 +106,18 @@ fn flow_success_needs_a_credential_or_session_unless_the_flow_only_allows() {
 }
 
 #[test]
-fn flow_level_never_exceeds_what_was_proven() {
+fn flow_level_never_exceeds_the_verified_level() {
     let count = for_every_success(|tree, login, completion| {
         let flows = Flows::of(login.realm);
         let is_proven =
             |flow: &&Flow| below(login.realm, flow).iter().any(|one| checked(login).any(|id| *id == one.id));
         let conditions = login.realm.flows.iter().filter(is_proven).flat_map(|flow| &flow.executions);
-        let proven: Vec<i64> =
+        let passed: Vec<i64> =
             conditions.filter_map(|one| flows.config(one).get("loa-condition-level")?.parse().ok()).collect();
 
         // Level 1 is any login, and the session has it too.
-        assert!(completion.level <= proven.iter().copied().chain([1]).max(), "{tree}: {completion:?}");
-        assert!(completion.new_levels.iter().all(|level| proven.contains(level)), "{tree}: {completion:?}");
+        assert!(completion.level <= passed.iter().copied().chain([1]).max(), "{tree}: {completion:?}");
+        assert!(completion.new_levels.iter().all(|level| passed.contains(level)), "{tree}: {completion:?}");
     });
 
     assert!(count > 10_000, "{count}");

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use keyraft_core::required_actions::Action;
+use keyraft_core::realm::required_actions::Action;
 use serde::Deserialize;
 
 use super::*;
@@ -74,7 +74,7 @@ enum End {
     /// The run cannot be followed further, for this reason.
     Stricter(Verdict),
     /// The interpreter refused or finished, with this number of recorded steps left.
-    Over(Result<Completion, Refusal>, usize),
+    Over(Result<Completion, FlowFailure>, usize),
 }
 
 /// The provider id of the execution with this number.
@@ -96,7 +96,7 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
             Ok(Step::Ask(prompt)) => prompt,
             Ok(Step::Done(completion)) => return Ok(End::Over(Ok(completion), steps.len())),
             Ok(Step::Redirect(alias)) => return Err(format!("redirects to {alias}")),
-            Err(refusal) => return Ok(End::Over(Err(refusal), steps.len())),
+            Err(failure) => return Ok(End::Over(Err(failure), steps.len())),
         };
         let by_link = [Authenticator::ChooseUser, Authenticator::UsernameForm, Authenticator::ResetEmail];
         if has_link && by_link.contains(&prompt.authenticator) {
@@ -151,7 +151,7 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
 }
 
 fn can_answer(login: &Login<'_>, authenticator: Authenticator) -> bool {
-    let exists = login.user != "unknown" && (login.user != "new" || !login.progress.proven.is_empty());
+    let exists = login.user != "unknown" && (login.user != "new" || !login.progress.passed.is_empty());
     match authenticator {
         Authenticator::RegistrationForm => true,
         Authenticator::UsernamePasswordForm | Authenticator::PasswordForm | Authenticator::DirectPassword => {
@@ -162,12 +162,12 @@ fn can_answer(login: &Login<'_>, authenticator: Authenticator) -> bool {
 }
 
 /// Answers the interpreter from the parameters of a token request.
-fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, Refusal> {
+fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, FlowFailure> {
     loop {
         let prompt = match login.step()? {
             Step::Ask(prompt) => prompt,
             Step::Done(completion) => return Ok(completion),
-            Step::Redirect(_) => return Err(Refusal::NoWay),
+            Step::Redirect(_) => return Err(FlowFailure::NoAlternativeSucceeded),
         };
         let is_right = match prompt.authenticator {
             Authenticator::DirectUsername => true,
@@ -176,7 +176,7 @@ fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, Refusal> {
             _ => false,
         };
         if !is_right || !can_answer(login, prompt.authenticator) {
-            return Err(Refusal::NoWay);
+            return Err(FlowFailure::NoAlternativeSucceeded);
         }
         login.answer(&prompt);
     }
@@ -192,7 +192,7 @@ fn begin<'a>(realm: &'a RealmView, run: &'a Run) -> Result<Login<'a>, Option<Ver
                 login.session =
                     Some(Session { needs_reauthentication: run.login, ..session_after(&completion) });
             }
-            Ok(End::Over(Err(refusal), _)) => return Err(stricter(&refusal)),
+            Ok(End::Over(Err(failure), _)) => return Err(stricter(&failure)),
             Ok(End::Stricter(verdict)) => return Err(Some(verdict)),
             _ => return Err(None),
         }
@@ -224,17 +224,17 @@ fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String
         End::Asks(prompt) => Err(format!("goes on to ask {}", prompt.execution)),
         End::Over(Ok(completion), 0) => compare_success(&login, &completion, run),
         End::Over(Ok(_), _) => Err("succeeds early".to_owned()),
-        End::Over(Err(Refusal::Denied(_)), 0) if run.end == "denied" => Ok(Verdict::Same),
-        End::Over(Err(Refusal::Denied(_)), 0) if login.is_interactive => Err("denies".to_owned()),
+        End::Over(Err(FlowFailure::Denied(_)), 0) if run.end == "denied" => Ok(Verdict::Same),
+        End::Over(Err(FlowFailure::Denied(_)), 0) if login.is_interactive => Err("denies".to_owned()),
         End::Over(Err(_), 0) if run.end == "refused" => Ok(Verdict::Same),
-        End::Over(Err(refusal), _) => stricter(&refusal).ok_or_else(|| format!("refuses: {refusal}")),
+        End::Over(Err(failure), _) => stricter(&failure).ok_or_else(|| format!("refuses: {failure}")),
     }
 }
 
-fn stricter(refusal: &Refusal) -> Option<Verdict> {
-    match refusal {
-        Refusal::NotBuilt(_) => Some(Verdict::NotBuilt),
-        Refusal::NoCredential => Some(Verdict::NoCredential),
+fn stricter(failure: &FlowFailure) -> Option<Verdict> {
+    match failure {
+        FlowFailure::NotBuilt(_) => Some(Verdict::NotBuilt),
+        FlowFailure::NoCredential => Some(Verdict::NoCredential),
         _ => None,
     }
 }

@@ -8,14 +8,14 @@ use std::{collections::BTreeSet, sync::LazyLock};
 
 use keyraft_model::{RealmId, User};
 
-use super::{UserQuery, conditions, read, starts::is_full};
+use super::{UserQuery, conditions, prefixes::is_full, read};
 use crate::{
     Error, Source, Sql, Versioned, doc,
     source::{Arg, args},
     sql::statements,
     users::{
-        ranges::{after, mailbox},
-        shortlists::{COMMON, LENGTH, namings::ANYBODY},
+        prefix_cache::{COMMON, LENGTH, name_changes::REBUILD_MARKER},
+        ranges::{mailbox, upper_bound},
     },
 };
 
@@ -27,7 +27,7 @@ statements! {
                    " OR ", has_prefix!("last_key", "$2", "$3"), ") ORDER BY username LIMIT $4) AS named");
     FIND_FEW = concat!("SELECT username, CAST(sum(count(*)) OVER () AS BIGINT) FROM ", entries!(),
                        " GROUP BY username ORDER BY username LIMIT $5");
-    FIND_TOLD = concat!(told!("$4", "$5"), " ORDER BY username LIMIT $4");
+    FIND_BY_USERNAME = concat!(by_username!("$4", "$5"), " ORDER BY username LIMIT $4");
 }
 
 /// Returns the statement for a page of the matching users among [`LENGTH`] usernames.
@@ -57,22 +57,22 @@ pub(super) async fn page(
     on: &impl Source,
     realm: &RealmId,
     query: &UserQuery,
-    start: &str,
+    prefix: &str,
     (first, max): (i64, i64),
 ) -> Result<Option<Vec<Versioned<User>>>, Error> {
     let Some(end) = u16::try_from(first.saturating_add(max)).ok().filter(|end| *end <= LENGTH) else {
         return Ok(None);
     };
     let wanted = if query.is_search() { end } else { LENGTH };
-    let range = args![realm.as_str(), start, after(start)];
+    let range = args![realm.as_str(), prefix, upper_bound(prefix)];
     let candidates = match listed(on, &range).await? {
         None => few(on, &range, wanted).await?,
         listed => listed,
     };
     let Some(Candidates { mut usernames, doubtful, last }) = candidates else { return Ok(None) };
     let wanted = u16::try_from(usize::from(wanted) + doubtful).unwrap_or(LENGTH).min(LENGTH);
-    for row in on.rows(FIND_TOLD, [range, args![i64::from(wanted), mailbox(start)]].concat()).await? {
-        usernames.insert(row.text(FIND_TOLD, 0)?);
+    for row in on.rows(FIND_BY_USERNAME, [range, args![i64::from(wanted), mailbox(prefix)]].concat()).await? {
+        usernames.insert(row.text(FIND_BY_USERNAME, 0)?);
     }
     let are_all = last.is_none() && usernames.len() < wanted.into();
     let known = usernames.into_iter().take_while(|name| last.as_ref().is_none_or(|last| name <= last));
@@ -80,7 +80,7 @@ pub(super) async fn page(
     let Some(any) = names.first().cloned() else { return Ok(Some(Vec::new())) };
     names.resize(LENGTH.into(), any);
     let args = [conditions(realm, query), args![max, first], names].concat();
-    let page = read(on, among().planned_anew(), args).await?;
+    let page = read(on, among().uncached(), args).await?;
     Ok((are_all || is_full(&page, max)).then_some(page))
 }
 
@@ -98,7 +98,7 @@ async fn listed(on: &impl Source, range: &[Arg]) -> Result<Option<Candidates>, E
             found.doubtful += 1;
         }
     }
-    Ok((found.last.is_some() && !found.usernames.contains(ANYBODY)).then_some(found))
+    Ok((found.last.is_some() && !found.usernames.contains(REBUILD_MARKER)).then_some(found))
 }
 
 /// Returns the first candidates of a prefix that is not common.

@@ -44,7 +44,7 @@ async fn pages_of_clients_have_each_client_once_with_its_mappings_and_service_ac
 }
 
 #[tokio::test]
-async fn a_user_record_lists_credentials_in_order_and_without_secrets() {
+async fn user_record_lists_credentials_in_order_and_without_secrets() {
     for fresh in support::each().await {
         let (db, realm, alice) = (&fresh.db, &with_realm(&fresh).await, user("alice", "alice"));
         add(db, realm, &alice).await;
@@ -75,7 +75,7 @@ async fn a_user_record_lists_credentials_in_order_and_without_secrets() {
 async fn realm_summaries_span_pages_and_are_sorted_by_name() {
     for fresh in support::each().await {
         let named = |number: u32| keyraft_model::Realm {
-            realm: format!("n{:03}", 500 - number),
+            name: format!("n{:03}", 500 - number),
             ..realm(&format!("r{number:03}"))
         };
         let all: Vec<_> = (0..=500).map(named).collect();

@@ -9,7 +9,7 @@ use super::{add, names, user, with_realm};
 use crate::support;
 
 #[tokio::test]
-async fn users_are_searched_as_keycloak_does() {
+async fn user_search_matches_keycloak() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let (db, id) = (&fresh.db, &id);
@@ -68,7 +68,7 @@ async fn users_are_searched_as_keycloak_does() {
 }
 
 #[tokio::test]
-async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
+async fn prefix_search_finds_every_name_in_username_order() {
     // Usernames that imply all of the other names, some of them, or less than they seem to.
     let people = [
         ("an", "ann@example.com", "Ann", "An"),
@@ -92,9 +92,9 @@ async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
             add(&fresh.db, &id, &User { email, first_name, last_name, ..user(username, username) }).await;
         }
         let names_of = |(username, email, first, last)| [username, email, first, last].map(text::search_key);
-        let starts: BTreeSet<_> =
-            people.into_iter().flat_map(names_of).flat_map(|name| starts(&name)).collect();
-        for start in &starts {
+        let prefixes: BTreeSet<_> =
+            people.into_iter().flat_map(names_of).flat_map(|name| prefixes(&name)).collect();
+        for start in &prefixes {
             let has_it = |names: &[String; 4]| names.iter().any(|name| name.starts_with(start));
             let mut expected: Vec<_> =
                 people.iter().filter(|of| has_it(&names_of(**of))).map(|of| of.0).collect();
@@ -112,9 +112,9 @@ async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
                     expected,
                     "{start}"
                 );
-                for (place, name) in expected.iter().enumerate() {
-                    let place = i64::try_from(place).expect("fits");
-                    let page = users::search(&fresh.db, &id, &query, place, 1).await.expect("reads");
+                for (position, name) in expected.iter().enumerate() {
+                    let position = i64::try_from(position).expect("fits");
+                    let page = users::search(&fresh.db, &id, &query, position, 1).await.expect("reads");
                     assert_eq!(page.first().map(|user| user.value.username.as_str()), Some(*name), "{start}");
                 }
             }
@@ -122,12 +122,12 @@ async fn whoever_has_a_name_with_the_start_is_found_in_his_place() {
     }
 }
 
-fn starts(name: &str) -> Vec<String> {
+fn prefixes(name: &str) -> Vec<String> {
     name.char_indices().map(|(at, letter)| name[..at + letter.len_utf8()].to_owned()).collect()
 }
 
 #[tokio::test]
-async fn pages_of_users_join_without_gap_or_double() {
+async fn user_pages_have_no_gaps_or_duplicates() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         for number in 0..25 {

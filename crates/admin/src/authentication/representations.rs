@@ -1,0 +1,123 @@
+//! Representations of flows and executions.
+
+use keyraft_core::{
+    RealmView,
+    admin::flows::{Step, catalog},
+};
+use keyraft_model::{Execution, Flow};
+use serde_json::{Map, Value, json};
+
+use crate::error::Error;
+
+/// `AuthenticationFlowRepresentation`.
+pub(super) fn flow(realm: &RealmView, flow: &Flow) -> Value {
+    let mut output = json!({"id": flow.id, "alias": flow.alias});
+    if let Some(description) = &flow.description {
+        output["description"] = json!(description);
+    }
+    output["providerId"] = json!(flow.provider_id);
+    output["topLevel"] = json!(flow.top_level);
+    output["builtIn"] = json!(flow.built_in);
+    output["authenticationExecutions"] = flow.executions.iter().map(|step| exported(realm, step)).collect();
+    output
+}
+
+/// `AuthenticationExecutionExportRepresentation`, which refers to configurations and sub-flows by alias.
+fn exported(realm: &RealmView, step: &Execution) -> Value {
+    let mut output = Map::new();
+    let config = step.config.as_ref().and_then(|id| realm.configs.iter().find(|config| config.id == *id));
+    if let Some(config) = config {
+        output.insert("authenticatorConfig".into(), json!(config.alias));
+    }
+    basic(step, &mut output);
+    let below = step.flow.as_ref().and_then(|id| realm.flows.iter().find(|flow| flow.id == *id));
+    if let Some(below) = below {
+        output.insert("flowAlias".into(), json!(below.alias));
+    }
+    output.insert("userSetupAllowed".into(), json!(step.user_setup_allowed));
+    output.into()
+}
+
+/// `AuthenticationExecutionRepresentation`, which refers to configurations and flows by id.
+pub(super) fn execution(parent: &Flow, step: &Execution) -> Value {
+    let mut output = Map::new();
+    if let Some(config) = &step.config {
+        output.insert("authenticatorConfig".into(), json!(config));
+    }
+    basic(step, &mut output);
+    output.insert("id".into(), json!(step.id));
+    if let Some(flow) = &step.flow {
+        output.insert("flowId".into(), json!(flow));
+    }
+    output.insert("parentFlow".into(), json!(parent.id));
+    output.into()
+}
+
+fn basic(step: &Execution, output: &mut Map<String, Value>) {
+    if let Some(authenticator) = &step.authenticator {
+        output.insert("authenticator".into(), json!(authenticator));
+    }
+    let is_flow = step.flow.is_some();
+    output.insert("authenticatorFlow".into(), json!(is_flow));
+    output.insert("requirement".into(), json!(step.requirement));
+    output.insert("priority".into(), json!(step.priority));
+    // Keycloak sends this field twice, once with a typo that old clients rely on.
+    output.insert("autheticatorFlow".into(), json!(is_flow));
+}
+
+/// Returns the requirements that a sub-flow of this type may have.
+fn choices(flow: &Flow) -> &'static [&'static str] {
+    match flow.provider_id.as_str() {
+        "form-flow" => &["REQUIRED", "DISABLED"],
+        "client-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED"],
+        "basic-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED", "CONDITIONAL"],
+        _ => &[],
+    }
+}
+
+/// `AuthenticationExecutionInfoRepresentation`.
+///
+/// # Errors
+/// 404 for an execution with an unknown provider.
+pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
+    let execution = step.execution;
+    let mut output = json!({"id": execution.id, "requirement": execution.requirement});
+    if let Some(flow) = step.flow {
+        output["displayName"] = json!(flow.alias);
+        if let Some(description) = &flow.description {
+            output["description"] = json!(description);
+        }
+        output["requirementChoices"] = json!(choices(flow));
+        output["configurable"] = json!(false);
+        output["authenticationFlow"] = json!(true);
+        if let Some(authenticator) =
+            execution.authenticator.as_ref().filter(|_| flow.provider_id == "form-flow")
+        {
+            output["providerId"] = json!(authenticator);
+        }
+        if let Some(config) = execution.config.as_ref().filter(|_| flow.provider_id == "form-flow") {
+            output["authenticationConfig"] = json!(config);
+        }
+        output["flowId"] = json!(flow.id);
+    } else {
+        let kind = execution.authenticator.as_deref().unwrap_or_default();
+        let provider = catalog::find(kind);
+        let provider = provider.ok_or_else(|| Error::not_found("Could not find authenticator provider"))?;
+        output["displayName"] = json!(provider.display_name);
+        let config = execution.config.as_ref();
+        let config = config.and_then(|id| realm.configs.iter().find(|config| config.id == *id));
+        if let Some(config) = config {
+            output["alias"] = json!(config.alias);
+        }
+        output["requirementChoices"] = json!(provider.choices);
+        output["configurable"] = json!(provider.configurable);
+        output["providerId"] = json!(provider.id);
+        if let Some(config) = config {
+            output["authenticationConfig"] = json!(config.id);
+        }
+    }
+    output["level"] = json!(step.level);
+    output["index"] = json!(step.index);
+    output["priority"] = json!(execution.priority);
+    Ok(output)
+}

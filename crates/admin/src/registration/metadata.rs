@@ -1,0 +1,319 @@
+//! Client metadata as defined by OpenID Connect Dynamic Client Registration 1.0 section 2 and RFC 7591 section 2.
+
+use http::StatusCode;
+use keyraft_core::RealmView;
+use keyraft_model::{Client, JsonObject, client_attribute};
+use serde_json::{Value, json};
+
+use crate::{
+    client_descriptions::{ALGORITHMS, ATTRIBUTES, GRANTS},
+    error::Error,
+    json::{self as body, Fault},
+};
+
+/// The client authentication methods and Keycloak's authenticator for each.
+const METHODS: [(&str, &str); 7] = [
+    ("client_secret_basic", "client-secret"),
+    ("client_secret_post", "client-secret"),
+    ("client_secret_jwt", "client-secret-jwt"),
+    ("private_key_jwt", "client-jwt"),
+    ("tls_client_auth", "client-x509"),
+    ("self_signed_tls_client_auth", "client-x509"),
+    ("none", "none"),
+];
+
+/// The scope that marks an OpenID Connect request.
+const OPENID: &str = "openid";
+
+/// Metadata fields that a response includes after the URLs, if their attribute is set.
+const OPTIONAL_FIELDS: [(&str, &str); 6] = [
+    ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE),
+    (
+        "backchannel_client_notification_endpoint",
+        client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT,
+    ),
+    (
+        "backchannel_authentication_request_signing_alg",
+        client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG,
+    ),
+    ("authorization_signed_response_alg", client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
+    ("authorization_encrypted_response_alg", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
+    ("authorization_encrypted_response_enc", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC),
+];
+
+/// Rejects unknown or contradictory metadata.
+///
+/// # Errors
+/// 400 `invalid_client_metadata`.
+pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
+    let method = body::text(metadata, "token_endpoint_auth_method");
+    let is_known = method.is_none_or(|method| METHODS.iter().any(|(known, _)| *known == method));
+    let has = |name: &str| metadata.get(name).is_some_and(|value| !value.is_null());
+    let is_keyless = method == Some("private_key_jwt") && !has("jwks") && !has("jwks_uri");
+    let responses = metadata.get("response_types").and_then(Value::as_array).into_iter().flatten();
+    let mut words = responses.filter_map(Value::as_str).flat_map(str::split_whitespace);
+    let are_known = words.all(|word| ["code", "none", "token", "id_token"].contains(&word));
+    let subjects = body::text(metadata, "subject_type");
+    let are_subjects_known = subjects.is_none_or(|subjects| ["public", "pairwise"].contains(&subjects));
+    if metadata.get("jwks").is_some_and(|jwks| !jwks.is_null() && !jwks.is_object()) {
+        return Err(Fault::Mismatch.into());
+    }
+    if has("software_statement") {
+        // Verifying a software statement would require a trusted issuer (RFC 7591 section 3.2.2).
+        let message = "Software statements are not read: send what it says as members".to_owned();
+        return Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_software_statement", message));
+    }
+    if is_known && are_known && are_subjects_known && !is_keyless && !(has("jwks") && has("jwks_uri")) {
+        Ok(())
+    } else {
+        let message = "Client metadata invalid".to_owned();
+        Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_client_metadata", message))
+    }
+}
+
+/// Adds the settings in which a registration differs from a plain conversion of the metadata.
+pub(super) fn complete(metadata: &JsonObject, client: &mut JsonObject) {
+    let mut put = |name: &str, value: Value| drop(client.insert(name.to_owned(), value));
+    if let Some(name) = body::text(metadata, "client_name") {
+        put("name", json!(name));
+    }
+    let list = |name: &str| metadata.get(name).and_then(Value::as_array).filter(|list| !list.is_empty());
+    match (list("grant_types"), list("response_types")) {
+        (Some(grants), None) => {
+            put("standardFlowEnabled", json!(grants.contains(&json!("authorization_code"))));
+        }
+        (None, None) => put("standardFlowEnabled", json!(true)),
+        // The `none` response type, which only confirms a login, is part of the standard flow.
+        (_, Some(responses)) if responses.contains(&json!("none")) => put("standardFlowEnabled", json!(true)),
+        _ => {}
+    }
+    // Requested scopes become optional scopes; only `basic`, which every token needs, is a default scope.
+    if body::text(metadata, "scope").is_some() {
+        put("defaultClientScopes", json!(["basic"]));
+    }
+    let method = body::text(metadata, "token_endpoint_auth_method");
+    let method = method.filter(|method| ["client_secret_basic", "client_secret_post"].contains(method));
+    let acr = list("default_acr_values")
+        .map(|values| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("##"));
+    if let Some(Value::Object(attributes)) = client.get_mut("attributes") {
+        let mut put = |name: &str, value: Option<String>| {
+            attributes.extend(value.map(|value| (name.to_owned(), json!(value))));
+        };
+        put(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD, method.map(str::to_owned));
+        put(client_attribute::DEFAULT_ACR_VALUES, acr);
+        for (member, attribute) in OPTIONAL_FIELDS {
+            put(attribute, body::text(metadata, member).map(str::to_owned));
+        }
+        for (member, attribute) in BOOLEAN_FIELDS {
+            let is_on = metadata.get(member).and_then(Value::as_bool);
+            put(attribute, is_on.map(|is_on| is_on.to_string()));
+        }
+    }
+}
+
+/// The attributes that metadata can set, and that an update therefore deletes if it omits them.
+pub(super) fn attributes() -> Vec<&'static str> {
+    let tables = ALGORITHMS.into_iter().chain(ATTRIBUTES).chain(OPTIONAL_FIELDS).chain(BOOLEAN_FIELDS);
+    let others = [
+        client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD,
+        client_attribute::DEFAULT_ACR_VALUES,
+        client_attribute::JWKS_STRING,
+        client_attribute::JWKS_URL,
+        client_attribute::POST_LOGOUT_REDIRECT_URIS,
+        client_attribute::REQUEST_URIS,
+        client_attribute::USE_JWKS_STRING,
+        client_attribute::USE_JWKS_URL,
+    ];
+    tables.map(|(_, attribute)| attribute).chain(others).collect()
+}
+
+/// Removes `openid` from the client's scopes and returns whether it was there.
+///
+/// Every client may request it, so it needs no client scope and no policy's approval. A realm's own client scope of that
+/// name is treated like any other.
+pub(super) fn take_openid(realm: &RealmView, client: &mut JsonObject) -> bool {
+    let Some(Value::Array(scopes)) = client.get_mut("optionalClientScopes") else { return false };
+    let count = scopes.len();
+    if realm.scope_by_name(OPENID).is_none() {
+        scopes.retain(|scope| scope != OPENID);
+    }
+    scopes.len() < count
+}
+
+/// The boolean metadata fields and their attributes.
+const BOOLEAN_FIELDS: [(&str, &str); 3] = [
+    (
+        "tls_client_certificate_bound_access_tokens",
+        client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
+    ),
+    ("dpop_bound_access_tokens", client_attribute::DPOP_BOUND_ACCESS_TOKENS),
+    ("require_pushed_authorization_requests", client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS),
+];
+
+/// The response fields that depend on the operation.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ResponseExtras<'a> {
+    /// The creation time in Unix seconds, if this request created the client.
+    pub(super) issued_at: Option<i64>,
+    /// The registration access token.
+    pub(super) token: Option<&'a str>,
+    /// Whether `scope` repeats the request's `openid`. Clients go on to request the scopes that the response lists.
+    pub(super) openid: bool,
+}
+
+/// Returns a client's metadata for a registration response, in Keycloak's order.
+pub(super) fn client(
+    realm: &RealmView,
+    client: &Client,
+    base_url: &str,
+    extras: ResponseExtras<'_>,
+) -> JsonObject {
+    let mut metadata = JsonObject::new();
+    let mut put = |name: &str, value: Option<Value>| {
+        metadata.extend(value.map(|value| (name.to_owned(), value)));
+    };
+    let text = |attribute: &str| client.attribute(attribute).map(|text| json!(text));
+    let is_on = |attribute: &str| Some(json!(client.is_attribute(attribute)));
+    let method = method(client);
+    let has_secret = client.is_confidential() && method != "tls_client_auth";
+    let secret = client.secret.as_deref().filter(|_| has_secret);
+    put("redirect_uris", Some(json!(client.redirect_uris)));
+    put("token_endpoint_auth_method", Some(json!(method)));
+    put("token_endpoint_auth_signing_alg", text(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG));
+    put("grant_types", Some(json!(grants(client))));
+    put("response_types", Some(json!(responses(client))));
+    put("client_id", Some(json!(client.client_id)));
+    put("client_secret", secret.map(|secret| json!(secret)));
+    put("client_name", client.name.as_ref().map(|name| json!(name)));
+    put("client_uri", client.base_url.as_ref().map(|url| json!(url)));
+    // Keycloak omits these three. An update that repeats the response would then delete them.
+    put("logo_uri", text(client_attribute::LOGO_URI));
+    put("policy_uri", text(client_attribute::POLICY_URI));
+    put("tos_uri", text(client_attribute::TOS_URI));
+    let scopes = realm.scopes_of(&client.optional_client_scopes).map(|scope| scope.name.as_str());
+    let scopes = extras.openid.then_some(OPENID).into_iter().chain(scopes);
+    put("scope", Some(json!(scopes.collect::<Vec<_>>().join(" "))));
+    put("jwks_uri", text(client_attribute::JWKS_URL));
+    put(
+        "jwks",
+        client.attribute(client_attribute::JWKS_STRING).and_then(|text| serde_json::from_str(text).ok()),
+    );
+    let is_pairwise = client.protocol_mappers.iter().any(|it| it.protocol_mapper.contains("pairwise-sub"));
+    put("subject_type", Some(json!(if is_pairwise { "pairwise" } else { "public" })));
+    for (name, attribute) in ALGORITHMS {
+        put(name, text(attribute));
+    }
+    put(
+        "default_acr_values",
+        text(client_attribute::DEFAULT_ACR_VALUES)
+            .map(|_| list(client, client_attribute::DEFAULT_ACR_VALUES)),
+    );
+    put("request_uris", Some(list(client, client_attribute::REQUEST_URIS)));
+    put(BOOLEAN_FIELDS[0].0, is_on(BOOLEAN_FIELDS[0].1));
+    put("tls_client_auth_subject_dn", text(client_attribute::X509_SUBJECTDN));
+    put(BOOLEAN_FIELDS[1].0, is_on(BOOLEAN_FIELDS[1].1));
+    put(
+        "post_logout_redirect_uris",
+        Some(match client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS) {
+            None | Some("+") => json!(client.redirect_uris),
+            Some(_) => list(client, client_attribute::POST_LOGOUT_REDIRECT_URIS),
+        }),
+    );
+    put("client_id_issued_at", extras.issued_at.map(|secs| json!(secs)));
+    put("client_secret_expires_at", secret.map(|_| json!(0)));
+    put("registration_client_uri", Some(json!(base_url)));
+    put("registration_access_token", extras.token.map(|token| json!(token)));
+    put("backchannel_logout_uri", text(client_attribute::BACKCHANNEL_LOGOUT_URL));
+    // Keycloak always returns `false`, regardless of the setting.
+    put("backchannel_logout_session_required", Some(json!(false)));
+    for (name, attribute) in OPTIONAL_FIELDS {
+        put(name, text(attribute));
+    }
+    put(BOOLEAN_FIELDS[2].0, is_on(BOOLEAN_FIELDS[2].1));
+    put("frontchannel_logout_uri", text(client_attribute::FRONTCHANNEL_LOGOUT_URL));
+    put(
+        "frontchannel_logout_session_required",
+        is_on(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED),
+    );
+    metadata
+}
+
+fn list(client: &Client, attribute: &str) -> Value {
+    let text = client.attribute(attribute).unwrap_or_default();
+    json!(text.split("##").filter(|uri| !uri.is_empty()).collect::<Vec<_>>())
+}
+
+fn method(client: &Client) -> &str {
+    if client.public_client {
+        return "none";
+    }
+    let authenticator = client.client_authenticator_type.as_str();
+    let only = client
+        .attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD)
+        .filter(|_| authenticator == "client-secret");
+    let first = METHODS.iter().find(|(_, kind)| *kind == authenticator);
+    only.or(first.map(|(method, _)| *method)).unwrap_or_default()
+}
+
+fn grants(client: &Client) -> Vec<&'static str> {
+    let mut grants = Vec::new();
+    for (is_on, grant) in [
+        (client.standard_flow_enabled, "authorization_code"),
+        (client.implicit_flow_enabled, "implicit"),
+        (client.direct_access_grants_enabled, "password"),
+        (client.service_accounts_enabled, "client_credentials"),
+    ] {
+        grants.extend(is_on.then_some(grant));
+    }
+    for (grant, attribute) in GRANTS {
+        let is_on = match grant {
+            "refresh_token" => client.attribute(attribute).is_none_or(|text| text == "true"),
+            _ => client.is_attribute(attribute),
+        };
+        grants.extend(is_on.then_some(grant));
+    }
+    grants
+}
+
+fn responses(client: &Client) -> &'static [&'static str] {
+    match (client.standard_flow_enabled, client.implicit_flow_enabled) {
+        (true, false) => &["code", "none"],
+        (false, true) => &["id_token", "id_token token"],
+        (true, true) => &[
+            "code",
+            "none",
+            "id_token",
+            "id_token token",
+            "code id_token",
+            "code token",
+            "code id_token token",
+        ],
+        (false, false) => &[],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn client_flags_map_to_grant_and_response_types() {
+        let mut client = Client { standard_flow_enabled: true, ..Client::default() };
+        client.client_authenticator_type = "client-jwt".to_owned();
+        client.attributes.insert("use.refresh.tokens".to_owned(), "false".to_owned());
+
+        assert_eq!((method(&client), grants(&client)), ("private_key_jwt", vec!["authorization_code"]));
+        assert_eq!(responses(&client), ["code", "none"]);
+        client.implicit_flow_enabled = true;
+        assert_eq!(responses(&client).len(), 7);
+    }
+
+    #[test]
+    fn key_metadata_requires_either_jwks_or_jwks_uri() {
+        let check = |metadata: Value| check(metadata.as_object().unwrap()).is_ok();
+
+        assert!(check(json!({"jwks": {"keys": []}, "jwks_uri": null})));
+        assert!(!check(json!({"jwks": {"keys": []}, "jwks_uri": "http://a/"})));
+        assert!(!check(json!({"token_endpoint_auth_method": "nope"})));
+    }
+}

@@ -1,0 +1,81 @@
+//! Capacity checks: operations that can be retried later are rejected first, and existing objects never are.
+//!
+//! As percentages of the size limit, device and pushed requests are accepted up to 85, markers of new IDs up to 90 and
+//! new sessions up to 95. The rest is reserved for existing sessions, their ends and their rotations. One realm may
+//! hold half of what the others leave free, so that it cannot lock them out.
+
+use std::collections::BTreeSet;
+
+use keyraft_model::RealmId;
+
+use crate::machine::State;
+
+const REQUESTS: u64 = 85;
+const IDS: u64 = 90;
+const SESSIONS: u64 = 95;
+const ALL: u64 = 100;
+/// The percentage at which idle sessions are evicted.
+const EVICTION: u64 = 85;
+/// The percentage of the limit that one realm's pending requests may take.
+const PENDING_PER_REALM: u64 = 5;
+
+/// Whether there is capacity for a device request or an authenticated client's pushed request.
+pub(crate) fn for_request(state: &State, realm: &RealmId) -> bool {
+    let waiting = state.names.find(realm.as_str()).map_or(0, |realm| state.counters.requests_of_realm(realm));
+    let is_few = state.bound == 0 || waiting < state.bound / 100 * PENDING_PER_REALM;
+    is_few && is_below(state, REQUESTS) && has_share(state, realm)
+}
+
+/// Whether there is capacity to mark the `jti` of a verified assertion or proof as used.
+pub(crate) fn for_jti(state: &State, realm: &RealmId) -> bool {
+    is_below(state, IDS) && has_share(state, realm)
+}
+
+/// Whether there is capacity for a new session.
+pub(crate) fn for_session(state: &State, realm: &RealmId) -> bool {
+    is_below(state, SESSIONS) && has_share(state, realm)
+}
+
+/// Whether there is capacity to count a login attempt for an existing user. An attempt that cannot be counted must not
+/// be made.
+pub(crate) fn for_attempt(state: &State, realm: &RealmId) -> bool {
+    is_below(state, SESSIONS) && has_share(state, realm)
+}
+
+/// Whether there is capacity to load a session.
+pub(crate) fn for_load(state: &State) -> bool {
+    is_below(state, ALL)
+}
+
+/// Whether sessions should be evicted, which starts before anything is rejected.
+pub(crate) fn is_under_memory_pressure(state: &State) -> bool {
+    !is_below(state, EVICTION) || !crowded(state).is_empty()
+}
+
+/// Returns the realms that are close to their share while others still have capacity. Their sessions are evicted first.
+/// Empty if all realms must evict.
+pub(crate) fn crowded(state: &State) -> BTreeSet<u32> {
+    if !is_below(state, EVICTION) || state.bound == 0 {
+        return BTreeSet::new();
+    }
+    let is_near = |held: u64| held >= share(state, held) / 100 * EVICTION;
+    state.counters.bytes_of_realms().filter(|(_, held)| is_near(*held)).map(|(realm, _)| realm).collect()
+}
+
+fn is_below(state: &State, hundredths: u64) -> bool {
+    state.bound == 0 || state.bytes() < state.bound / 100 * hundredths
+}
+
+fn has_share(state: &State, realm: &RealmId) -> bool {
+    if state.bound == 0 {
+        return true;
+    }
+    let held = state.bytes_of_realm(realm);
+    held < share(state, held)
+}
+
+/// Returns the share of a realm that holds `held` bytes.
+fn share(state: &State, held: u64) -> u64 {
+    let of_others = state.bytes().saturating_sub(held);
+    state.bound.saturating_sub(of_others) / 2
+}

@@ -1,0 +1,102 @@
+//! Token-exchange clients, which got tokens in exchange for another client's. They are removed from the online session
+//! when a token of that client is revoked.
+//!
+//! As in Keycloak, clients are recorded rather than tokens, so a session does not grow with each exchange. The notes
+//! are stored on the user session, because a login replaces those of a client session. Each holds the start time of the
+//! token-exchange client's session, and so does not apply to a later one.
+
+use keyraft_model::ClientUuid;
+
+use crate::{
+    command::{Outcome, RevokeGrant, RevokedToken},
+    handle::Sid,
+    machine::{
+        State,
+        change::{Change, Decision},
+    },
+    maps::{
+        clients, revocations,
+        user_sessions::{self, Missing},
+    },
+    session::{Kind, UserSession},
+};
+
+fn name(subject_client: &ClientUuid, exchange_client: &ClientUuid) -> String {
+    format!("exchanged {subject_client} {exchange_client}")
+}
+
+fn is_exchange_client(
+    session: &UserSession,
+    subject_client: &ClientUuid,
+    exchange_client: &ClientUuid,
+) -> bool {
+    let noted =
+        session.notes.get(&name(subject_client, exchange_client)).and_then(|began| began.parse().ok());
+    session.clients.get(exchange_client).is_some_and(|held| noted == Some(held.started.0))
+}
+
+impl UserSession {
+    /// Returns the name and value of the note that `exchange_client` exchanged a token of `subject_client`; `None` if
+    /// no note is needed.
+    pub fn exchange_note(
+        &self,
+        subject_client: &ClientUuid,
+        exchange_client: &ClientUuid,
+    ) -> Option<(String, String)> {
+        let held = self.clients.get(exchange_client)?;
+        let is_news = self.kind == Kind::Online && !is_exchange_client(self, subject_client, exchange_client);
+        is_news.then(|| (name(subject_client, exchange_client), held.started.0.to_string()))
+    }
+}
+
+/// Returns the direct and transitive token-exchange clients of a client.
+fn all<'a>(session: &'a UserSession, subject_client: &'a ClientUuid) -> Vec<&'a ClientUuid> {
+    let (mut found, mut subject_clients) = (Vec::new(), vec![subject_client]);
+    while let Some(subject_client) = subject_clients.pop() {
+        for client in session.clients.keys() {
+            if !found.contains(&client) && is_exchange_client(session, subject_client, client) {
+                found.push(client);
+                subject_clients.push(client);
+            }
+        }
+    }
+    found
+}
+
+/// Decides `RevokeGrant`. Token-exchange clients are determined here, so that one that has just joined is included.
+pub(crate) fn revoke(state: &State, revoke: &RevokeGrant) -> Decision {
+    revoke_loaded(state, revoke).unwrap_or_else(|missing| missing.or(Outcome::NoSession))
+}
+
+fn revoke_loaded(state: &State, revoke: &RevokeGrant) -> Result<Decision, Missing> {
+    let RevokeGrant { sid, client, token } = revoke;
+    let find = |kind| match user_sessions::to_change(state, sid, kind) {
+        Err(Missing::Gone) => Ok(None),
+        found => found.map(Some),
+    };
+    let done = Outcome::Done { now: state.clock };
+    let mut decision = match token {
+        RevokedToken::Access(realm, jti, lifespan) => revocations::revoke(state, realm, jti, *lifespan),
+        RevokedToken::Refresh(kind) => match find(*kind)?.filter(|(_, its)| its.clients.contains_key(client))
+        {
+            None => Decision::only(Outcome::NoSession),
+            Some(_) if *kind == Kind::Online => Decision::only(done),
+            Some((sid, offline)) => Decision::with(done, clients::without(sid, &offline, client, true)),
+        },
+    };
+    if let Some((sid, online)) = find(Kind::Online)? {
+        let is_refresh = matches!(token, RevokedToken::Refresh(_));
+        let mut leaving = all(&online, client);
+        leaving.extend((is_refresh && decision.outcome != Outcome::NoSession).then_some(client));
+        decision.changes.extend(without(sid, &online, &leaving, is_refresh));
+    }
+    Ok(decision)
+}
+
+/// Like [`clients::without`] for several clients; `None` if none of them is in the session.
+fn without(sid: Sid, session: &UserSession, leaving: &[&ClientUuid], or_session: bool) -> Option<Change> {
+    let one = leaving.iter().find(|client| session.clients.contains_key(**client))?;
+    let mut rest = session.clone();
+    rest.clients.retain(|client, _| !leaving.contains(&client));
+    Some(clients::without(sid, &rest, one, or_session))
+}

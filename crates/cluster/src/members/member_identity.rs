@@ -1,0 +1,344 @@
+//! Obtains a node's member identity, by founding a cluster or by requesting one from the leader.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use futures::future::join_all;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    Members,
+    bootstrap::{self, BootstrapInput, DiscoveredNode, Step},
+    lock,
+    message::{Envelope, MembershipRequest, MembershipResponse, decode, encode},
+    registry::{ClusterRow, Founder, RegistryError, hex},
+};
+use crate::{
+    Error, Member,
+    engine::identity::{DiskIdentity, MemberIdentity},
+    net::{
+        CallError, Lane, Net, Target,
+        wire::{Hello, Rejection, Request, Response},
+    },
+};
+
+/// The interval between discovery attempts.
+const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
+/// The timeout of one membership request.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The fresh nodes and the epoch seen in one attempt, used to detect that nothing changed.
+type Signature = (BTreeSet<[u8; 16]>, u64);
+
+impl Members {
+    /// Waits until this node has a member identity and returns it. A disk keeps the one it has.
+    ///
+    /// # Errors
+    /// If the database belongs to another cluster, or the disk must no longer participate.
+    pub(crate) async fn acquire_identity(self: &Arc<Self>, net: &Net) -> Result<MemberIdentity, Error> {
+        if let Some(member_identity) = self.member_identity() {
+            self.check_identity(&member_identity).await?;
+            return Ok(self.member_identity().unwrap_or(member_identity));
+        }
+        let mut since: (Signature, Instant) = (Signature::default(), Instant::now());
+        loop {
+            self.check_fence()?;
+            match self.try_acquire(net, &mut since).await? {
+                Some(member_identity) => {
+                    self.take(member_identity.clone()).await?;
+                    return Ok(member_identity);
+                }
+                None => sleep(DISCOVERY_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Rejects the identity of another cluster, a past epoch or a rolled-back disk. If the database is unavailable, the
+    /// peers perform this check.
+    async fn check_identity(&self, member_identity: &MemberIdentity) -> Result<(), Error> {
+        if member_identity.cluster.is_empty() {
+            return self.adopt(member_identity).await;
+        }
+        if member_identity.cluster != self.cluster {
+            let (theirs, ours) = (&member_identity.cluster, &self.cluster);
+            return Err(Error::Fenced(format!(
+                "the data folder is of the cluster {theirs:?}, and this node of {ours:?}"
+            )));
+        }
+        let Some(registry) = &self.founding.registry else { return Ok(()) };
+        match registry.read().await {
+            Ok(Some(row)) if row.cluster != self.cluster => {
+                Err(Error::Fenced(other_cluster(&row, &self.cluster)))
+            }
+            Ok(Some(row)) if row.epoch > member_identity.epoch => {
+                let (now, own) = (row.epoch, member_identity.epoch);
+                Err(Error::Fenced(format!(
+                    "the cluster was formed anew (epoch {now}); the data folder is of epoch {own}. Run `keyraft \
+                     cluster join` to set it aside and join anew"
+                )))
+            }
+            Ok(_) => self.note_own_boot(member_identity.epoch, member_identity.id).await,
+            Err(error) => {
+                tracing::warn!(%error, "failed to read the cluster's database row; the peers will check whether this disk is current");
+                Ok(())
+            }
+        }
+    }
+
+    /// Makes a standalone node the first member of a cluster, if the database records none.
+    async fn adopt(&self, member_identity: &MemberIdentity) -> Result<(), Error> {
+        let refused = |reason: String| Err(Error::Fenced(reason));
+        let Some(registry) = &self.founding.registry else {
+            return refused(
+                "the data folder is of a node that was alone, and there is no database".to_owned(),
+            );
+        };
+        let own = self.hello();
+        let founder = Founder {
+            id: member_identity.id,
+            name: own.name.clone(),
+            addr: own.addr,
+            incarnation: hex(&own.incarnation),
+        };
+        let row = ClusterRow {
+            epoch: member_identity.epoch,
+            cluster: self.cluster.clone(),
+            founders: vec![founder.clone()],
+            members: vec![own.name],
+        };
+        let won = registry.form(row).await.map_err(|error| Error::Storage(io::Error::other(error)))?;
+        if won.cluster != self.cluster {
+            return refused(other_cluster(&won, &self.cluster));
+        }
+        if won.epoch != member_identity.epoch
+            || !won.founders.iter().any(|other| other.incarnation == founder.incarnation)
+        {
+            return refused(
+                "the data folder is of a node that was alone, and the database is of a cluster that was formed without \
+                 it. Run `keyraft cluster join` to set the folder aside and join"
+                    .to_owned(),
+            );
+        }
+        self.note_own_boot(member_identity.epoch, member_identity.id).await?;
+        tracing::info!("the standalone node is now the first member of the cluster {}", self.cluster);
+        self.take(MemberIdentity { cluster: self.cluster.clone(), ..member_identity.clone() }).await
+    }
+
+    /// Records this boot in the database, which rejects it if a later one is recorded.
+    async fn note_own_boot(&self, epoch: u64, id: u64) -> Result<(), Error> {
+        let Some(registry) = &self.founding.registry else { return Ok(()) };
+        let boot = lock(&self.identity).boot;
+        match registry.record_boot(epoch, id, boot).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(Error::Fenced(format!(
+                "the disk was rolled back: start {boot} of this member was noted before. What it acknowledged since is \
+                 lost; run `keyraft cluster join` to set the data folder aside and join anew"
+            ))),
+            Err(error) => {
+                tracing::warn!(%error, "failed to record this boot in the database");
+                Ok(())
+            }
+        }
+    }
+
+    /// Runs one discovery attempt and returns a member identity if one is available.
+    async fn try_acquire(
+        self: &Arc<Self>,
+        net: &Net,
+        since: &mut (Signature, Instant),
+    ) -> Result<Option<MemberIdentity>, Error> {
+        let row = match self.read_row().await {
+            Ok(row) => row,
+            Err(error) => {
+                self.wait(format!("the database gives no answer about the cluster: {error}"));
+                return Ok(None);
+            }
+        };
+        let others = self.discover_nodes(net).await;
+        let own = self.hello();
+        let mut fresh: BTreeSet<[u8; 16]> =
+            others.iter().filter(|met| met.epoch.is_none()).map(|met| met.incarnation).collect();
+        fresh.insert(own.incarnation);
+        lock(&self.peer_table).fresh.clone_from(&fresh);
+        let signature = (fresh.clone(), row.as_ref().map_or(0, |row| row.epoch));
+        if since.0 != signature {
+            *since = (signature, Instant::now());
+        }
+        let me = DiscoveredNode { sees: fresh, ..met(own) };
+        let step = bootstrap::next(&BootstrapInput {
+            cluster: &self.cluster,
+            me: &me,
+            others: &others,
+            row: row.as_ref(),
+            expect: self.founding.expect,
+            unchanged: since.1.elapsed(),
+            reform: self.reform.load(Ordering::Relaxed),
+        });
+        match step {
+            Step::Wait(reason) => {
+                self.wait(reason);
+                Ok(None)
+            }
+            Step::Refuse(reason) => Err(Error::Fenced(reason)),
+            Step::Form(row) => {
+                self.form(row).await;
+                Ok(None)
+            }
+            Step::Found(id) => self.found(row.as_ref(), id).await.map(Some),
+            Step::Join(addr) => self.request_identity(net, addr).await,
+        }
+    }
+
+    async fn read_row(&self) -> Result<Option<ClusterRow>, RegistryError> {
+        match &self.founding.registry {
+            Some(registry) => registry.read().await,
+            None => Ok(None),
+        }
+    }
+
+    async fn form(&self, row: ClusterRow) {
+        let Some(registry) = &self.founding.registry else {
+            self.wait("there is no database to form a cluster over".to_owned());
+            return;
+        };
+        let (epoch, names) = (row.epoch, row.members.join(", "));
+        match registry.form(row).await {
+            Ok(won) if won.epoch == epoch => {
+                tracing::info!(
+                    epoch,
+                    members = won.members.join(", "),
+                    "formed the cluster with these nodes"
+                );
+            }
+            Ok(_) => {}
+            Err(error) => self.wait(format!("{names} are ready, and the database gives no answer: {error}")),
+        }
+    }
+
+    async fn found(&self, row: Option<&ClusterRow>, id: u64) -> Result<MemberIdentity, Error> {
+        let founders: BTreeMap<u64, Member> =
+            row.iter().flat_map(|row| &row.founders).map(|founder| (founder.id, founder.member())).collect();
+        let epoch = row.map_or(1, |row| row.epoch);
+        self.note_own_boot(epoch, id).await?;
+        Ok(MemberIdentity { cluster: self.cluster.clone(), epoch, id, founders })
+    }
+
+    async fn request_identity(&self, net: &Net, addr: String) -> Result<Option<MemberIdentity>, Error> {
+        match ask(net, &Target::at(addr.clone()), MembershipRequest::MemberIdentity).await {
+            Some(MembershipResponse::MemberIdentity { epoch, id }) => {
+                self.note_own_boot(epoch, id).await?;
+                tracing::info!(epoch, id, via = addr, "this node was assigned a member id");
+                let founders = BTreeMap::new();
+                Ok(Some(MemberIdentity { cluster: self.cluster.clone(), epoch, id, founders }))
+            }
+            Some(MembershipResponse::Rejected(reason)) => {
+                self.wait(reason);
+                Ok(None)
+            }
+            _ => {
+                self.wait("the cluster has no leader to ask for a seat".to_owned());
+                Ok(None)
+            }
+        }
+    }
+
+    /// Saves the member identity before anything is done under its ID.
+    async fn take(&self, member_identity: MemberIdentity) -> Result<(), Error> {
+        let identity = lock(&self.identity).clone();
+        self.save(DiskIdentity { member_identity: Some(member_identity), ..identity }).await
+    }
+
+    /// Records on disk that the log must exist from now on.
+    pub(super) async fn note_formed(&self) -> Result<(), Error> {
+        let identity = lock(&self.identity).clone();
+        self.save(DiskIdentity { is_formed: true, ..identity }).await
+    }
+
+    async fn save(&self, identity: DiskIdentity) -> Result<(), Error> {
+        let (saved, dir) = (identity.clone(), self.dir.clone());
+        let saving = Arc::clone(&self.saving).lock_owned().await;
+        let save = tokio::task::spawn_blocking(move || {
+            let _saving = saving;
+            saved.save(&dir)
+        });
+        let save = save.await;
+        save.map_err(io::Error::other).and_then(|saved| saved).map_err(Error::Storage)?;
+        *lock(&self.identity) = identity;
+        Ok(())
+    }
+
+    /// Waits until no save is in progress, so that the folder can be released.
+    pub(crate) async fn saved(&self) {
+        drop(self.saving.lock().await);
+    }
+
+    /// Performs a handshake with every other node that discovery finds.
+    pub(super) async fn discover_nodes(&self, net: &Net) -> Vec<DiscoveredNode> {
+        let own = lock(&self.identity).incarnation;
+        let addresses = self.finder.find().await.into_iter().filter(|addr| *addr != self.me.addr);
+        let found = join_all(addresses.map(|addr| async move {
+            let hello = net.dial(&addr).await.ok()?;
+            Some((addr, hello))
+        }))
+        .await;
+        let mut others: BTreeMap<[u8; 16], DiscoveredNode> = BTreeMap::new();
+        for (addr, hello) in found.into_iter().flatten() {
+            self.check_peer_epoch(&hello);
+            if hello.cluster == self.cluster && hello.incarnation != own {
+                others.insert(hello.incarnation, DiscoveredNode { at: addr, ..met(hello) });
+            }
+        }
+        join_all(others.into_values().map(|mut met| async move {
+            if met.epoch.is_none()
+                && let Some(MembershipResponse::Fresh(sees)) =
+                    ask(net, &Target::at(met.at.clone()), MembershipRequest::Fresh).await
+            {
+                met.sees = sees.into_iter().collect();
+            }
+            met
+        }))
+        .await
+    }
+
+    /// Publishes the reason there is no member identity yet, and logs it when it changes.
+    pub(super) fn wait(&self, reason: String) {
+        let mut waiting = lock(&self.waiting);
+        if waiting.as_ref() != Some(&reason) {
+            tracing::info!("waiting for the cluster: {reason}");
+            *waiting = Some(reason);
+        }
+    }
+}
+
+fn met(hello: Hello) -> DiscoveredNode {
+    let epoch = hello.id.map(|_| hello.epoch);
+    let Hello { name, addr, incarnation, .. } = hello;
+    DiscoveredNode { name, at: addr.clone(), addr, incarnation, epoch, sees: BTreeSet::new() }
+}
+
+fn other_cluster(row: &ClusterRow, ours: &str) -> String {
+    format!("this database is of the cluster {:?}, and this node of {ours:?}", row.cluster)
+}
+
+/// Sends a request to one node.
+pub(super) async fn ask(net: &Net, to: &Target, request: MembershipRequest) -> Option<MembershipResponse> {
+    send_envelope(net, to, &Envelope { request, hops: 0 }).await
+}
+
+/// Sends an envelope and decodes the response.
+pub(super) async fn send_envelope(net: &Net, to: &Target, envelope: &Envelope) -> Option<MembershipResponse> {
+    match net.call(to, Lane::Raft, &Request::Members(encode(envelope)), REQUEST_TIMEOUT).await {
+        Ok(Response::Members(bytes)) => decode(&bytes),
+        Ok(_) => None,
+        // The peer does not admit this node and gives a reason.
+        Err(CallError::Refused(Rejection::NotAdmitted(reason))) => Some(MembershipResponse::Rejected(reason)),
+        Err(error) => {
+            tracing::debug!(to = to.addr, %error, "membership request failed");
+            None
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! Identifies the caller of an administrative operation and checks its permissions.
+//!
+//! Every administrative operation of [`Core`] takes an [`Actor`], calls [`Actor::require`] first, and writes its own
+//! [admin event](crate::admin::audit). The admin API and the consoles may reject a request earlier, but are never the only check.
+//!
+//! An administrator's permissions are their roles as stored now, within the scope of their client; claims in the token
+//! are ignored. In a realm they come from the roles of its client `realm-management`, and in `master` from the roles of
+//! the client `<realm>-realm`.
+//!
+//! To prevent privilege escalation, nobody can grant a permission that they do not hold. Everything that can give a role
+//! to someone (mappings, composites, groups, default roles, scopes, mappers) checks [`Actor::may_grant`]. Taking over an
+//! account or a client would grant its permissions to the caller, and checks [`Actor::has_all_permissions_of`].
+//!
+//! `manage-realm` is exempt: its holder decides how users authenticate, and so can act as any user of the realm
+//! (`docs/decisions/0020-manage-realm-is-full-control.md`).
+
+mod management;
+mod permission;
+mod principal;
+mod privileges;
+mod registration;
+
+use std::{collections::HashMap, sync::Arc};
+
+use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
+
+use self::privileges::Privilege;
+pub(crate) use self::registration::RegistrationCaller;
+pub use self::{
+    management::{MASTER, Management, REALM_MANAGEMENT},
+    permission::{AdminRole, AdminRoles, Permission},
+    principal::Principal,
+    privileges::Privileges,
+};
+use crate::{Core, Error, RealmView, UserRecord, realm::authz};
+
+/// The caller of an operation, with its permissions in one realm. It has none in any other realm.
+#[derive(Clone, Debug)]
+pub struct Actor {
+    kind: Kind,
+    /// The realm that the permissions are for.
+    realm: RealmId,
+    /// The caller's admin roles in that realm.
+    roles: AdminRoles,
+    /// The caller's privileges over all realms.
+    held: Privileges,
+    /// The privilege of each admin role of that realm. Composite roles are not resolved here.
+    admin_roles: Arc<HashMap<RoleId, Privilege>>,
+    request: RequestInfo,
+}
+
+#[derive(Clone, Debug)]
+enum Kind {
+    /// A user who acts through the admin API or the admin console.
+    Administrator(AuthDetails),
+    /// A user who manages their own account.
+    User(UserId),
+    /// A caller of the client registration endpoint, with the token that it presented.
+    Registrant(Option<crate::admin::initial_access::RegistrationToken>),
+    /// The server itself or its operator: start-up, import, jobs and the command line.
+    System,
+}
+
+/// The facts about an HTTP request that operations need.
+#[derive(Clone, Debug, Default)]
+pub struct RequestInfo {
+    /// The caller's IP address, for events and for fair queueing of password hashes.
+    pub ip: String,
+    /// The realm's issuer, for logout tokens. Without it, sessions end without back-channel logout.
+    pub issuer: Option<String>,
+    /// The request's path below the realm. An admin event records it instead of the operation's own path, because the
+    /// admin API has several paths for some resources.
+    pub resource_path: Option<String>,
+}
+
+/// The object of a permission check.
+#[derive(Clone, Copy, Debug)]
+pub enum Resource<'a> {
+    /// The realm as a whole: its settings, a list, or something that does not exist yet.
+    Realm,
+    /// One user.
+    User(&'a UserId),
+    /// One group.
+    Group(&'a GroupId),
+    /// One realm or client role.
+    Role(&'a RoleId),
+    /// One client.
+    Client(&'a ClientUuid),
+    /// One client scope.
+    ClientScope(&'a ScopeId),
+    /// One organization.
+    Organization(&'a OrganizationId),
+}
+
+impl Actor {
+    /// The server itself or its operator. It has every permission in every realm, and causes no admin events.
+    pub fn system() -> Self {
+        let held = [Privilege::Everything].into_iter().collect();
+        Self {
+            held,
+            roles: AdminRole::ALL.into_iter().collect(),
+            ..Self::new(Kind::System, RealmId::default())
+        }
+    }
+
+    /// An authenticated user who manages their own account. See [`Self::require_or_self`].
+    ///
+    /// The caller has checked the user's roles of the `account` client, such as `manage-account`.
+    pub fn user(realm: &RealmId, user: &UserId) -> Self {
+        Self::new(Kind::User(user.clone()), realm.clone())
+    }
+
+    fn new(kind: Kind, realm: RealmId) -> Self {
+        let (roles, held, admin_roles, request) = Default::default();
+        Self { kind, realm, roles, held, admin_roles, request }
+    }
+
+    /// Attaches the request that the actor sent.
+    #[must_use]
+    pub fn with_request(self, request: RequestInfo) -> Self {
+        Self { request, ..self }
+    }
+
+    /// The request that the actor sent.
+    pub fn request(&self) -> &RequestInfo {
+        &self.request
+    }
+
+    /// The identity that admin events record; `None` for an actor that causes none.
+    pub(crate) fn auth_details(&self) -> Option<AuthDetails> {
+        let Kind::Administrator(details) = &self.kind else { return None };
+        Some(AuthDetails { ip_address: self.request.ip.clone(), ..details.clone() })
+    }
+
+    fn acts_in(&self, realm: &RealmView) -> bool {
+        matches!(self.kind, Kind::System) || self.realm == realm.id
+    }
+
+    /// Whether the actor has `permission` in its realm. Operations use [`Self::require`] instead.
+    pub fn has(&self, permission: Permission) -> bool {
+        permission.allows(self.roles)
+    }
+
+    /// Whether the actor has `permission` in any given realm, for operations that span realms.
+    pub(crate) fn has_in(&self, realm: &RealmId, permission: Permission) -> bool {
+        matches!(self.kind, Kind::System) || self.held.allows(realm, permission)
+    }
+
+    /// Checks that the actor has `permission` for a resource of `realm`.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub fn require(
+        &self,
+        realm: &RealmView,
+        permission: Permission,
+        resource: Resource<'_>,
+    ) -> Result<(), Error> {
+        if self.acts_in(realm) && self.has(permission) {
+            return Ok(());
+        }
+        tracing::debug!(realm = %realm.id, ?permission, ?resource, "permission denied");
+        Err(Error::Denied("the caller lacks the required permission"))
+    }
+
+    /// Whether the actor is that user, managing their own account.
+    pub fn is_self(&self, realm: &RealmView, user: &UserId) -> bool {
+        self.acts_in(realm) && matches!(&self.kind, Kind::User(own) if own == user)
+    }
+
+    /// Checks an operation that users may also perform on their own account.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub fn require_or_self(
+        &self,
+        realm: &RealmView,
+        permission: Permission,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        if self.is_self(realm, user) { Ok(()) } else { self.require(realm, permission, Resource::User(user)) }
+    }
+
+    /// Checks an operation that only users themselves may perform.
+    pub(crate) fn require_self(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
+        if self.is_self(realm, user) {
+            Ok(())
+        } else {
+            Err(Error::Denied("the account is not the caller's own"))
+        }
+    }
+
+    /// The actor's admin roles in its realm.
+    pub fn roles(&self) -> AdminRoles {
+        self.roles
+    }
+
+    /// The actor's privileges over all realms.
+    pub fn privileges(&self) -> &Privileges {
+        &self.held
+    }
+
+    /// Whether the actor may create realms.
+    pub fn may_create_realms(&self) -> bool {
+        matches!(self.kind, Kind::System) || self.held.may_create_realms()
+    }
+
+    /// Whether a role is itself an admin role, as opposed to including one.
+    pub fn is_admin_role(&self, role: &RoleId) -> bool {
+        self.admin_roles.contains_key(role)
+    }
+
+    /// Whether the actor has every permission that a role of `realm` carries.
+    pub fn may_grant(&self, realm: &RealmView, role: &RoleId) -> bool {
+        self.has_all_permissions_of(realm, [role])
+    }
+
+    /// Whether the actor has every permission that these roles of `realm` carry.
+    pub fn has_all_permissions_of<'a>(
+        &self,
+        realm: &'a RealmView,
+        roles: impl IntoIterator<Item = &'a RoleId>,
+    ) -> bool {
+        self.acts_in(realm) && realm.roles.effective(roles).iter().all(|role| self.holds(&role.id))
+    }
+
+    /// Whether the actor has every permission that a user of `realm` has.
+    pub fn has_all_permissions_of_user(&self, realm: &RealmView, user: &UserRecord) -> bool {
+        self.acts_in(realm) && authz::held_roles(realm, user).iter().all(|role| self.holds(&role.id))
+    }
+
+    /// Checks that the actor has every permission that the user has.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub fn require_permissions_of_user(&self, realm: &RealmView, user: &UserRecord) -> Result<(), Error> {
+        if self.has_all_permissions_of_user(realm, user) {
+            Ok(())
+        } else {
+            Err(Error::Denied("the user has permissions that the caller lacks"))
+        }
+    }
+
+    /// Whether the actor has every permission that a user of its realm can have.
+    pub fn has_every_permission(&self) -> bool {
+        self.admin_roles.values().all(|privilege| self.held.has(privilege))
+    }
+
+    /// Whether the actor holds the privilege of one role; true for a role that carries none.
+    fn holds(&self, role: &RoleId) -> bool {
+        self.admin_roles.get(role).is_none_or(|privilege| self.held.has(privilege))
+    }
+}
+
+impl Core {
+    /// The actor for a user who administers `target`. A user of neither that realm nor `master` has no permissions.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn administrator(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
+        let kind = Kind::Administrator(AuthDetails {
+            realm_id: principal.realm.id.clone(),
+            client_id: principal.client.client.id.clone(),
+            user_id: principal.user.user.id.clone(),
+            ip_address: String::new(),
+        });
+        let id = &target.id;
+        if principal.realm.name != MASTER && principal.realm.id != *id {
+            return Ok(Actor::new(kind, RealmId::default()));
+        }
+        let held = self.privileges(principal).await?.in_realm(id);
+        let admin_roles = Arc::clone(&self.management(target).await?.admin_roles);
+        Ok(Actor { roles: held.roles(id), held, admin_roles, ..Actor::new(kind, id.clone()) })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,34 @@
+//! An authenticated user together with the client that their token was issued to.
+
+use std::{collections::HashSet, sync::Arc};
+
+use keyraft_model::RoleId;
+
+use crate::{ClientView, RealmView, UserRecord, realm::authz};
+
+/// An authenticated user and the client that their token was issued to, both as stored now.
+#[derive(Clone, Debug)]
+pub struct Principal {
+    /// The user's realm.
+    pub realm: Arc<RealmView>,
+    /// The user.
+    pub user: Arc<UserRecord>,
+    /// The client.
+    pub client: Arc<ClientView>,
+    /// The names of the optional client scopes that were granted.
+    pub scopes: Vec<String>,
+}
+
+impl Principal {
+    /// The user's roles that are within the client's scope.
+    pub fn roles(&self) -> HashSet<RoleId> {
+        let defaults = self.realm.scopes_of(&self.client.client.default_client_scopes);
+        let optional = self.realm.scopes_of(&self.client.client.optional_client_scopes);
+        let granted = optional.filter(|scope| self.scopes.contains(&scope.name));
+        let scopes: Vec<_> = defaults.chain(granted).collect();
+        authz::granted_roles(&self.realm, &self.client, &self.user, &scopes)
+            .iter()
+            .map(|role| role.id.clone())
+            .collect()
+    }
+}

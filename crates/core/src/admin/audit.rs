@@ -1,0 +1,257 @@
+//! Writes admin events in the transaction that makes the change.
+//!
+//! An operation describes its event with [`Actor::audit`] and passes it to `Core::write_audited`, so that no change is
+//! stored without its event, and no event without its change. An operation that changes no row calls `Core::write_audit` after
+//! it has succeeded.
+
+mod representation;
+
+use std::{
+    fmt::Display,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, ResourceType};
+use keyraft_store::{Error as StoreError, Tx, admin_events};
+use serde_json::Value;
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{actor::Actor, input::Input},
+};
+
+/// The admin events of one operation. It is empty if the realm stores none, or if the actor causes none.
+#[derive(Debug, Default)]
+#[must_use = "an audit does nothing until it is written"]
+pub(crate) struct Audit {
+    events: Vec<AdminEvent>,
+    /// Whether the realm stores representations.
+    with_representation: bool,
+    is_written: AtomicBool,
+}
+
+/// The position of a generated `id` among the fields of a recorded representation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IdPosition {
+    First,
+    Last,
+}
+
+/// A realm's settings for admin events.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AuditSettings {
+    /// `adminEventsEnabled`.
+    pub(crate) enabled: bool,
+    /// `adminEventsDetailsEnabled`.
+    pub(crate) with_representation: bool,
+}
+
+impl AuditSettings {
+    pub(crate) fn of(realm: &Realm) -> Self {
+        let settings = realm.event_settings();
+        Self {
+            enabled: settings.admin_events_enabled,
+            with_representation: settings.admin_events_details_enabled,
+        }
+    }
+}
+
+impl Actor {
+    /// Starts the admin event of an operation. `path` is its path in the admin API, below the realm.
+    pub(crate) fn audit(
+        &self,
+        realm: &RealmView,
+        operation: Operation,
+        resource: ResourceType,
+        path: impl Display,
+    ) -> Audit {
+        self.audit_with(AuditSettings::of(&realm.settings), realm, operation, resource, path)
+    }
+
+    /// Like [`Self::audit`], for an operation that changes the settings themselves.
+    pub(crate) fn audit_with(
+        &self,
+        settings: AuditSettings,
+        realm: &RealmView,
+        operation: Operation,
+        resource: ResourceType,
+        path: impl Display,
+    ) -> Audit {
+        let Some(auth_details) = self.auth_details().filter(|_| settings.enabled) else {
+            return Audit::default();
+        };
+        let path = self.request().resource_path.clone().unwrap_or_else(|| path.to_string());
+        let event = AdminEvent {
+            id: keyraft_crypto::random::uuid(),
+            realm_id: realm.id.clone(),
+            auth_details,
+            operation_type: operation.to_string(),
+            resource_type: resource.to_string(),
+            resource_path: Some(path).filter(|path| !path.is_empty()),
+            ..AdminEvent::default()
+        };
+        Audit { events: vec![event], with_representation: settings.with_representation, ..Audit::default() }
+    }
+}
+
+impl Audit {
+    /// Appends the id or name of the created resource to the path.
+    pub(crate) fn created(mut self, id: impl Display) -> Self {
+        if let Some(path) = self.events.first_mut().and_then(|event| event.resource_path.as_mut()) {
+            *path = format!("{path}/{id}");
+        }
+        self
+    }
+
+    /// Records the operation's input, without its secrets.
+    pub(crate) fn input<I: Input>(self, input: &I) -> Self {
+        self.representation(I::CLASS, || input.to_object().into())
+    }
+
+    /// Records the input, with the id of the created resource.
+    pub(crate) fn input_with_id<I: Input>(self, input: &I, id: impl Display, position: IdPosition) -> Self {
+        self.verbatim(|| {
+            let mut recorded = representation::sanitize(&input.to_object().into(), I::CLASS);
+            if let Value::Object(fields) = &mut recorded {
+                fields.shift_remove("id");
+                let index = if position == IdPosition::First { 0 } else { fields.len() };
+                fields.shift_insert(index, "id".to_owned(), id.to_string().into());
+            }
+            recorded
+        })
+    }
+
+    /// Records a JSON Merge Patch without its secrets. Its `null` fields are kept.
+    pub(crate) fn patch(self, class: &str, patch: &JsonObject) -> Self {
+        self.verbatim(|| {
+            let mut recorded = representation::sanitize(&patch.clone().into(), class);
+            for (name, _) in patch.iter().filter(|(_, value)| value.is_null()) {
+                recorded[name] = Value::Null;
+            }
+            recorded
+        })
+    }
+
+    /// Records a value without its secrets. `shape` is a class or type of `json/shapes.txt`.
+    pub(crate) fn representation(self, shape: &str, value: impl FnOnce() -> Value) -> Self {
+        self.verbatim(|| representation::sanitize(&value(), shape))
+    }
+
+    /// Records a value as it is. It must contain no secret.
+    pub(crate) fn verbatim(mut self, value: impl FnOnce() -> Value) -> Self {
+        if let Some(event) = self.events.first_mut().filter(|_| self.with_representation) {
+            event.representation = Some(value().to_string());
+        }
+        self
+    }
+
+    /// Adds an entry to the event's `details`.
+    pub(crate) fn detail(mut self, name: &str, value: &str) -> Self {
+        if let Some(event) = self.events.first_mut() {
+            event.details.insert(name.to_owned(), value.to_owned());
+        }
+        self
+    }
+
+    /// Replaces the event by one for each change: its operation type, path and representation.
+    pub(crate) fn for_each(mut self, changes: impl IntoIterator<Item = (Operation, String, Value)>) -> Self {
+        let Some(template) = self.events.pop() else { return self };
+        let event = |(operation, path, representation): (Operation, String, Value)| AdminEvent {
+            id: keyraft_crypto::random::uuid(),
+            operation_type: operation.to_string(),
+            resource_path: Some(path),
+            representation: self.with_representation.then(|| representation.to_string()),
+            details: Attributes::default(),
+            ..template.clone()
+        };
+        self.events = changes.into_iter().map(event).collect();
+        self
+    }
+
+    fn is_pending(&self) -> bool {
+        !self.events.is_empty() && !self.is_written.load(Ordering::Relaxed)
+    }
+}
+
+impl Core {
+    /// Runs a transaction without an admin event, for changes that no administrator makes.
+    pub(crate) async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + Send + 'static,
+    {
+        self.store.write(body).await
+    }
+
+    /// Runs a transaction that also writes the events of `audit`.
+    ///
+    /// An operation with several transactions passes the same audit to each: the first that commits writes the events.
+    pub(crate) async fn write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, Error>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + Into<Error> + Send + 'static,
+    {
+        let events = self.pending_events(audit).await?;
+        self.write_with_events(audit, &events, body).await.map_err(Into::into)
+    }
+
+    /// Like [`Self::write_audited`], for an operation with an error type of its own.
+    pub(crate) async fn try_write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + From<Error> + Send + 'static,
+    {
+        let events = self.pending_events(audit).await?;
+        self.write_with_events(audit, &events, body).await
+    }
+
+    /// The events that are not written yet, with the cluster's current time.
+    async fn pending_events(&self, audit: &Audit) -> Result<Vec<AdminEvent>, Error> {
+        if !audit.is_pending() {
+            return Ok(Vec::new());
+        }
+        let time = self.sessions.view().await?.now();
+        Ok(audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }).collect())
+    }
+
+    async fn write_with_events<T, E, F, R>(
+        &self,
+        audit: &Audit,
+        events: &[AdminEvent],
+        body: F,
+    ) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Send + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<StoreError> + Send + 'static,
+    {
+        let with_events = |tx: Tx| {
+            let work = body(tx.clone());
+            async move {
+                let value = work.await?;
+                for event in events {
+                    admin_events::insert(&tx, event).await?;
+                }
+                Ok::<_, E>(value)
+            }
+        };
+        let value = self.store.write(with_events).await?;
+        audit.is_written.store(true, Ordering::Relaxed);
+        Ok(value)
+    }
+
+    /// Writes the events of an operation that changed no row. Does nothing if they are written already.
+    pub(crate) async fn write_audit(&self, audit: &Audit) -> Result<(), Error> {
+        if !audit.is_pending() {
+            return Ok(());
+        }
+        self.write_audited(audit, async |_| Ok::<_, Error>(())).await
+    }
+}

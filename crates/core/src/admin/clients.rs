@@ -1,0 +1,697 @@
+//! Creates, updates and deletes clients and their service accounts.
+//!
+//! A client's secret gives access to the roles of its service account. To prevent privilege escalation, a caller who
+//! may not grant those roles may not change or regenerate the client's credentials.
+
+mod input;
+mod keys;
+mod levels;
+mod nodes;
+mod patch;
+mod protocol_defaults;
+mod read;
+mod rules;
+mod session_limits;
+
+use keyraft_crypto::random;
+use keyraft_model::{
+    Client, ClientUuid, JsonObject, Operation, ResourceType, RoleId, ScopeId, UnixMs, client_attribute,
+};
+use keyraft_store::{RolesOf, Tx, clients, dependents::Owner, role_lists, users};
+use serde_json::json;
+
+pub(crate) use rules::check_imported_urls;
+
+pub use input::{ClientInput, ClientPatch};
+pub use keys::{ClientKeys, KeystoreInput};
+pub(crate) use read::masked;
+pub use read::{ClientSearch, VisibleClient, representation};
+
+use crate::{
+    ClientView, Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, REALM_MANAGEMENT, Resource},
+        audit::{Audit, IdPosition},
+        client_scopes::{ScopeList, assign},
+        input::{Input, List},
+        mappers::{initial_mappers_of, mappers_of},
+        merge::{fits, invalid, merge},
+        realms::MASKED,
+        roles::taken,
+    },
+    realm::client_policies::{Event, Source, check_access},
+    services::outbound::UrlSource,
+};
+
+/// Length of a generated client secret.
+const SECRET_LENGTH: usize = 86;
+
+/// The client scope that clients with a service account get.
+const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
+
+/// The clients that every realm must have.
+const BUILT_IN: [&str; 6] =
+    ["account", "account-console", "admin-cli", "broker", REALM_MANAGEMENT, "security-admin-console"];
+
+/// The fields of a representation that are handled separately instead of being merged.
+const UNMERGED_FIELDS: [&str; 16] = [
+    "id",
+    "attributes",
+    "authenticationFlowBindingOverrides",
+    "defaultClientScopes",
+    "optionalClientScopes",
+    "protocolMappers",
+    "registrationAccessToken",
+    "access",
+    "defaultRoles",
+    "directGrantsOnly",
+    "authorizationSettings",
+    "origin",
+    "clientTemplate",
+    "useTemplateConfig",
+    "useTemplateScope",
+    "useTemplateMappers",
+];
+
+/// Whether every realm must have a client with that `client_id`.
+pub(crate) fn is_built_in(client_id: &str) -> bool {
+    BUILT_IN.contains(&client_id)
+}
+
+/// Validates a client.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message.
+pub(crate) fn check(client: &Client) -> Result<(), Error> {
+    rules::check(client, Vec::new())
+}
+
+/// The client that creating or updating with this representation would store.
+///
+/// # Errors
+/// [`Error::Invalid`] for a representation that creating or updating rejects too.
+pub(crate) fn preview(
+    realm: &RealmView,
+    stored: Option<&Client>,
+    representation: &ClientInput,
+) -> Result<Client, Error> {
+    // The time only dates a generated secret.
+    let now = UnixMs::from_secs(0);
+    if let Some(stored) = stored {
+        return changed_client(realm, stored, representation, now);
+    }
+    let mut client = new_client(realm, representation, now)?;
+    if representation.protocol.as_deref() == Some("openid-connect") {
+        protocol_defaults::openid_connect(&mut client, representation);
+    }
+    Ok(client)
+}
+
+/// An update of a client.
+#[derive(Clone, Copy)]
+struct Change<'a> {
+    /// Computes the new client. It runs again inside the transaction, on the client as stored then.
+    apply: &'a (dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
+    /// Whether the update replaces the mappers, so that they must be checked.
+    sets_mappers: bool,
+}
+
+/// The admin event of an operation on a client. `suffix` follows the client's own path.
+pub(crate) fn client_audit(
+    actor: &Actor,
+    realm: &RealmView,
+    operation: Operation,
+    client: &Client,
+    suffix: &str,
+) -> Audit {
+    actor.audit(realm, operation, ResourceType::Client, format_args!("clients/{}{suffix}", client.id))
+}
+
+impl Core {
+    /// Checks that the actor may change a client, which must not be a management client.
+    pub(crate) async fn require_manage_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Client(client))?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Creates a client, with its service account if it has one.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`client`, or `client row` for a taken id), [`Error::Invalid`], [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also for a mapper with a role that the caller may not grant.
+    pub async fn create_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ClientInput,
+    ) -> Result<Client, Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        let input = self.apply_client_policies(actor, realm, None, input).await?;
+        let audit = |id: &ClientUuid| {
+            let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
+            audit.created(id).input_with_id(&input, id, IdPosition::First)
+        };
+        self.insert_client(actor, realm, &input, UrlSource::Administrator, &audit).await
+    }
+
+    /// Runs the client policies on an administrator's input, and returns it with what their executors configured.
+    async fn apply_client_policies(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        stored: Option<&Client>,
+        input: &ClientInput,
+    ) -> Result<ClientInput, Error> {
+        let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
+        let mut input = input.clone();
+        updater.check_input(realm, stored, &mut input)?;
+        updater.check_result(realm, stored, &input)?;
+        Ok(input)
+    }
+
+    /// Validates and stores a new client. The caller has checked the permission and the policies.
+    pub(crate) async fn insert_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        representation: &ClientInput,
+        source: UrlSource,
+        audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
+    ) -> Result<Client, Error> {
+        let now = self.sessions.view().await?.now();
+        let mut client = new_client(realm, representation, now)?;
+        // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
+        client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
+        protocol_defaults::apply(&mut client, representation, now).await?;
+        check_in_realm(realm, &client)?;
+        self.check_sector(&client, &client.protocol_mappers).await?;
+        for mapper in &client.protocol_mappers {
+            self.check_mapper(realm, mapper, actor).await?;
+        }
+        if self.client(realm, &client.client_id).await?.is_some() {
+            return Err(Error::Conflict { what: "client", name: client.client_id });
+        }
+        let audit = audit(&client.id);
+        let (of, client_ref) = (&realm.id, &client);
+        let default_role = &realm.default_role;
+        let written = self
+            .write_audited(&audit, async |tx| {
+                clients::insert(&tx, of, client_ref).await?;
+                if client_ref.service_accounts_enabled {
+                    add_service_account(&tx, realm, client_ref, default_role, now).await?;
+                }
+                Ok::<_, keyraft_store::Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, "client row", &client.client_id))?;
+        Ok(client)
+    }
+
+    /// Updates a client. Attributes are merged, lists are replaced, and client scopes are kept.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the `clientId` is taken, [`Error::Invalid`], [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also if its service account has permissions that the caller lacks.
+    pub async fn update_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        input: &ClientInput,
+    ) -> Result<(), Error> {
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        let input = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
+        let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
+        self.merge_client(actor, realm, view, &input, &audit).await
+    }
+
+    /// Validates and stores an update. The caller has checked the permission and the policies.
+    pub(crate) async fn merge_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        input: &ClientInput,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        let apply = |stored: &Client, now: UnixMs| changed_client(realm, stored, input, now);
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some() };
+        self.update_client_with(actor, realm, view, change, audit).await
+    }
+
+    /// As [`Core::merge_client`], but an omitted name or base URL is deleted, and the optional client scopes are
+    /// replaced (RFC 7592 section 2.2).
+    pub(crate) async fn replace_client_metadata(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        input: &ClientInput,
+    ) -> Result<(), Error> {
+        let apply = |stored: &Client, now: UnixMs| {
+            let base = Client { name: None, base_url: None, ..stored.clone() };
+            let mut client = changed_client(realm, &base, input, now)?;
+            if let Some(names) = &input.optional_client_scopes {
+                let named: Vec<_> = names.iter().filter_map(|name| realm.scope_by_name(name)).collect();
+                client.optional_client_scopes.retain(|id| named.iter().any(|scope| scope.id == *id));
+                for scope in named {
+                    assign(&mut client, scope, ScopeList::Optional);
+                }
+            }
+            Ok(client)
+        };
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some() };
+        self.update_client_with(actor, realm, view, change, &Audit::default()).await
+    }
+
+    /// Validates and stores the client that `change` makes of the stored one.
+    async fn update_client_with(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        change: Change<'_>,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        let (current, Change { apply: change, sets_mappers }) = (&view.client, change);
+        self.require_changeable(realm, &current.id).await?;
+        self.may_change(realm, current, actor).await?;
+        let now = self.sessions.view().await?.now();
+        let changed = change(current, now)?;
+        check_in_realm(realm, &changed)?;
+        self.check_sector(&changed, &changed.protocol_mappers).await?;
+        if sets_mappers {
+            // An imported mapper that exceeds the bounds does not run, and must not block updates of its client.
+            let is_idle = |mapper| {
+                crate::admin::mappers::bounds::excess(mapper).is_some()
+                    && current.protocol_mappers.contains(mapper)
+            };
+            for mapper in changed.protocol_mappers.iter().filter(|mapper| !is_idle(*mapper)) {
+                self.check_mapper(realm, mapper, actor).await?;
+            }
+        }
+        let (of, id) = (&realm.id, &current.id);
+        let default_role = &realm.default_role;
+        let written = self
+            .write_audited(audit, async |tx| {
+                let found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound("client"))?;
+                let changed = change(&found.value, now)?;
+                // Two changes that are valid alone can be invalid together.
+                check_in_realm(realm, &changed)?;
+                clients::update(&tx, of, &changed, found.ver).await?;
+                sync_service_account(&tx, realm, &changed, default_role, now).await?;
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, "client id", &changed.client_id))
+    }
+
+    /// Reads, changes and writes a client in one transaction.
+    pub(crate) async fn change_client(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        id: &ClientUuid,
+        change: impl Fn(&mut Client) -> Result<(), Error> + Send + Sync,
+    ) -> Result<(), Error> {
+        let (of, change) = (&realm.id, &change);
+        self.write_audited(audit, async |tx| {
+            let mut found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound("client"))?;
+            change(&mut found.value)?;
+            clients::update(&tx, of, &found.value, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// Deletes a client with its roles, consents and service account; its sessions end.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a built-in client, [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account
+    /// or one of its roles has permissions that the caller lacks.
+    pub async fn delete_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+    ) -> Result<(), Error> {
+        let client = &view.client;
+        self.require_manage_client(actor, realm, &client.id).await?;
+        check_access(realm, Event::Unregister, client)?;
+        let audit = client_audit(actor, realm, Operation::Delete, client, "")
+            .representation(ClientInput::CLASS, || json!({"id": client.id, "clientId": client.client_id}));
+        self.remove_client(actor, realm, view, &audit).await
+    }
+
+    /// Deletes a client. The caller has checked the permission and the policies.
+    pub(crate) async fn remove_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        self.require_changeable(realm, &view.client.id).await?;
+        if is_built_in(&view.client.client_id) {
+            return Err(invalid("clientId", "Could not delete client"));
+        }
+        self.may_change(realm, &view.client, actor).await?;
+        // Holders of its composite roles would lose permissions, and could then be taken over.
+        if !actor.has_all_permissions_of(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
+            return Err(Error::Denied("a role of the client carries more authority than the caller has"));
+        }
+        let (of, id) = (&realm.id, &view.client.id);
+        let was_there = self
+            .delete_in_batches(audit, of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
+            .await?;
+        if !was_there {
+            return Err(Error::NotFound("client"));
+        }
+        self.sessions
+            .end_before(
+                keyraft_cluster::command::FenceScope::Client(of.clone(), id.clone()),
+                &[keyraft_cluster::session::Kind::Online, keyraft_cluster::session::Kind::Offline],
+            )
+            .await
+    }
+
+    /// Generates a new client secret and returns it.
+    ///
+    /// # Errors
+    /// [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account has permissions that the caller lacks.
+    pub async fn renew_client_secret(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+    ) -> Result<String, Error> {
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.client_updater(actor, realm, Source::AdminApi).await?.check_new_secret(realm, &view.client)?;
+        self.may_change(realm, &view.client, actor).await?;
+        let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
+        let audit = client_audit(actor, realm, Operation::Action, &view.client, "/client-secret");
+        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
+            client.secret = Some(secret.clone());
+            client
+                .attributes
+                .insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
+            client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME);
+            remove_rotated_secret(client);
+            Ok(())
+        })
+        .await?;
+        Ok(secret)
+    }
+
+    /// Deletes a client's previous secret, which only an import can have stored and which is never accepted.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn drop_rotated_secret(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+    ) -> Result<(), Error> {
+        self.require_manage_client(actor, realm, &view.client.id).await?;
+        let audit = client_audit(actor, realm, Operation::Delete, &view.client, "/client-secret/rotated");
+        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
+            remove_rotated_secret(client);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Whether the actor has every permission of a client's service account, and so may see and renew its credentials.
+    pub(crate) async fn has_all_permissions_of_client(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        actor: &Actor,
+    ) -> Result<bool, Error> {
+        let account = self.service_account(realm, &client.id).await?;
+        Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account)))
+    }
+
+    pub(crate) async fn may_change(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        if self.has_all_permissions_of_client(realm, client, actor).await? {
+            Ok(())
+        } else {
+            Err(Error::Denied("the client's service account has more authority than the caller"))
+        }
+    }
+}
+
+/// The representation in the admin events of a client's secret.
+fn masked_secret() -> serde_json::Value {
+    json!({"type": "secret", "value": MASKED})
+}
+
+/// Returns the client that an empty representation would create.
+fn default_client(client_id: &str, id: ClientUuid) -> Client {
+    Client {
+        id,
+        client_id: client_id.to_owned(),
+        enabled: true,
+        client_authenticator_type: "client-secret".to_owned(),
+        standard_flow_enabled: true,
+        protocol: Some("openid-connect".to_owned()),
+        full_scope_allowed: true,
+        node_re_registration_timeout: -1,
+        ..Client::default()
+    }
+}
+
+fn new_client(realm: &RealmView, representation: &ClientInput, now: UnixMs) -> Result<Client, Error> {
+    let id = representation
+        .id
+        .as_deref()
+        .filter(|id| !id.is_empty())
+        .map_or_else(ClientUuid::random, ClientUuid::from);
+    fits("id", id.as_str(), 36)?;
+    let client_id = representation.client_id.as_deref().unwrap_or(id.as_str()).to_owned();
+    let mut client = default_client(&client_id, id);
+    client.full_scope_allowed = !representation.consent_required.unwrap_or(false);
+    client.frontchannel_logout = representation.protocol.as_deref() == Some("saml");
+    let mut client: Client = merge(&client, &normalize(representation), &UNMERGED_FIELDS)?;
+    if let Some(only) = representation.direct_grants_only {
+        (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
+    }
+    client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), "false".to_owned());
+    client.authorization_services_enabled.take_if(|enabled| !*enabled);
+    if let Some(attributes) = &representation.attributes {
+        attributes.merge_dropping_empty(&mut client.attributes);
+    }
+    if !client.public_client && client.secret.is_none() {
+        client.secret = Some(random::alphanumeric(SECRET_LENGTH));
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
+    }
+    derive_web_origins(&mut client, representation);
+    set_flow_overrides(realm, &mut client, representation)?;
+    client.protocol_mappers =
+        initial_mappers_of(representation.protocol_mappers.as_deref().unwrap_or_default())?;
+    set_scopes(realm, &mut client, representation);
+    Ok(client)
+}
+
+/// Sets a client's flow binding overrides by flow id. An empty id removes an override.
+///
+/// # Errors
+/// [`Error::Invalid`] for an unknown flow, which would make every login fail.
+fn set_flow_overrides(
+    realm: &RealmView,
+    client: &mut Client,
+    representation: &ClientInput,
+) -> Result<(), Error> {
+    let member = "authenticationFlowBindingOverrides";
+    for (binding, flow) in
+        representation.authentication_flow_binding_overrides.iter().flat_map(|flows| &flows.0)
+    {
+        match flow.as_deref().filter(|id| !id.is_empty()) {
+            None => drop(client.authentication_flow_binding_overrides.shift_remove(binding)),
+            Some(id) if realm.flows.iter().any(|flow| flow.id.as_str() == id) => {
+                client.authentication_flow_binding_overrides.insert(binding.clone(), id.to_owned());
+            }
+            Some(id) => {
+                return Err(invalid(
+                    member,
+                    format!("Unable to resolve auth flow binding override for: {binding}: no flow {id}"),
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Derives web origins from the redirect URIs if neither the client nor the representation has any.
+fn derive_web_origins(client: &mut Client, representation: &ClientInput) {
+    if client.web_origins.is_empty() && representation.web_origins.is_none() {
+        client.web_origins = unique(client.redirect_uris.iter().filter_map(|uri| origin(uri)));
+    }
+}
+
+/// Returns the origin of an HTTP or HTTPS URL, without normalizing it.
+fn origin(uri: &str) -> Option<String> {
+    let scheme = ["https://", "http://"].into_iter().find(|scheme| uri.starts_with(scheme))?;
+    let end = uri[scheme.len()..].find(['/', '?', '#']).map_or(uri.len(), |at| scheme.len() + at);
+    Some(uri[..end].to_owned()).filter(|origin| origin.len() > scheme.len())
+}
+
+/// Sets a new client's scopes: those that it names, or else the realm's defaults for its protocol.
+fn set_scopes(realm: &RealmView, client: &mut Client, representation: &ClientInput) {
+    let protocol = client.protocol.clone();
+    let fits = |id: &ScopeId| realm.scopes.get(id).is_some_and(|scope| scope.protocol == protocol);
+    let named = |names: &Option<List<String>>| {
+        let names = names.as_ref()?;
+        let scopes = names.iter().filter_map(|name| realm.scope_by_name(name)).map(|scope| scope.id.clone());
+        Some(scopes.collect::<Vec<_>>())
+    };
+    let (defaults, optionals) =
+        match (named(&representation.default_client_scopes), named(&representation.optional_client_scopes)) {
+            (None, None) => (realm.default_scopes.clone(), realm.optional_scopes.clone()),
+            (defaults, optionals) => (defaults.unwrap_or_default(), optionals.unwrap_or_default()),
+        };
+    client.default_client_scopes = unique(defaults.into_iter().filter(fits));
+    let defaults = &client.default_client_scopes;
+    client.optional_client_scopes =
+        unique(optionals.into_iter().filter(fits).filter(|id| !defaults.contains(id)));
+    if client.service_accounts_enabled {
+        add_service_scope(realm, client);
+    }
+}
+
+fn unique<T: Eq + std::hash::Hash>(items: impl Iterator<Item = T>) -> Vec<T> {
+    items.collect::<indexmap::IndexSet<_>>().into_iter().collect()
+}
+
+fn add_service_scope(realm: &RealmView, client: &mut Client) {
+    let scope = realm.scope_by_name(SERVICE_ACCOUNT_SCOPE).filter(|scope| scope.protocol == client.protocol);
+    if let Some(scope) = scope.filter(|scope| !client.default_client_scopes.contains(&scope.id)) {
+        client.default_client_scopes.push(scope.id.clone());
+    }
+}
+
+/// Merges a representation into a stored client.
+fn changed_client(
+    realm: &RealmView,
+    current: &Client,
+    representation: &ClientInput,
+    now: UnixMs,
+) -> Result<Client, Error> {
+    let mut client: Client = merge(current, &normalize(representation), &UNMERGED_FIELDS)?;
+    if let Some(attributes) = &representation.attributes {
+        let mut attributes = attributes.clone();
+        // A masked value keeps the stored secret.
+        attributes
+            .0
+            .retain(|name, value| !(Client::is_secret_attribute(name) && value.as_deref() == Some(MASKED)));
+        attributes.merge_dropping_empty(&mut client.attributes);
+    }
+    if representation.redirect_uris.is_some() {
+        derive_web_origins(&mut client, representation);
+    }
+    // An update cannot change whether this is a realm management client.
+    let is_of_realm = current.attributes.get(client_attribute::REALM_CLIENT).map_or("false", String::as_str);
+    client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), is_of_realm.to_owned());
+    client.authorization_services_enabled.take_if(|enabled| !*enabled);
+    set_flow_overrides(realm, &mut client, representation)?;
+    if let Some(mappers) = &representation.protocol_mappers {
+        client.protocol_mappers = mappers_of(mappers)?;
+    }
+    if !client.public_client && client.secret.is_none() {
+        client.secret = Some(random::alphanumeric(SECRET_LENGTH));
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
+    }
+    client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME);
+    if client.service_accounts_enabled && !current.service_accounts_enabled {
+        add_service_scope(realm, &mut client);
+    }
+    if !client.service_accounts_enabled && current.service_accounts_enabled {
+        let scope = realm.scope_by_name(SERVICE_ACCOUNT_SCOPE).map(|scope| &scope.id);
+        client.default_client_scopes.retain(|id| Some(id) != scope);
+    }
+    Ok(client)
+}
+
+/// The fields of an input, without the empty and duplicate URIs that Keycloak ignores.
+fn normalize(representation: &ClientInput) -> JsonObject {
+    let mut representation = representation.clone();
+    for uris in [&mut representation.redirect_uris, &mut representation.web_origins].into_iter().flatten() {
+        uris.0 = unique(uris.0.drain(..).filter(|uri| !uri.is_empty()));
+    }
+    representation.to_object()
+}
+
+/// Validates a client, including the rules that depend on its realm.
+fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
+    let mut results = levels::validate(realm, client);
+    results.extend(session_limits::validate(&realm.settings, client));
+    rules::check(client, results)
+}
+
+async fn add_service_account(
+    tx: &Tx,
+    realm: &RealmView,
+    client: &Client,
+    default_role: &RoleId,
+    now: UnixMs,
+) -> Result<(), keyraft_store::Error> {
+    let of = &realm.id;
+    let account = Core::service_account_of(&client.id, &client.client_id, now);
+    users::insert(tx, of, &account, !realm.duplicate_emails_allowed).await?;
+    role_lists::add(tx, of, RolesOf::User(&account.id), std::slice::from_ref(default_role)).await
+}
+
+/// Creates, renames or deletes the service account to match an updated client.
+async fn sync_service_account(
+    tx: &Tx,
+    realm: &RealmView,
+    client: &Client,
+    default_role: &RoleId,
+    now: UnixMs,
+) -> Result<(), keyraft_store::Error> {
+    let of = &realm.id;
+    match users::find_service_account(tx, of, &client.id).await? {
+        None if client.service_accounts_enabled => {
+            add_service_account(tx, realm, client, default_role, now).await
+        }
+        None => Ok(()),
+        Some(account) if !client.service_accounts_enabled => {
+            users::delete(tx, of, &account.value.id).await.map(|_| ())
+        }
+        Some(mut account) => {
+            let named = Core::service_account_of(&client.id, &client.client_id, now).username;
+            if account.value.username == named {
+                return Ok(());
+            }
+            account.value.username = named;
+            let unique_email = !realm.duplicate_emails_allowed;
+            users::update(tx, of, &account.value, account.ver, unique_email).await.map(|_| ())
+        }
+    }
+}
+
+/// The attributes with the rotated (previous) secret and its creation and expiry times.
+const ROTATED_SECRET: [&str; 3] = [
+    client_attribute::SECRET_ROTATED,
+    client_attribute::SECRET_ROTATED_CREATION_TIME,
+    client_attribute::SECRET_ROTATED_EXPIRATION_TIME,
+];
+
+/// Removes the rotated secret if it is present together with its creation time.
+fn remove_rotated_secret(client: &mut Client) {
+    let [secret, made, _] = ROTATED_SECRET;
+    if client.attributes.contains_key(secret) && client.attributes.contains_key(made) {
+        client.attributes.retain(|name, _| !ROTATED_SECRET.contains(&&**name));
+    }
+}

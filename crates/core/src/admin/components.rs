@@ -1,0 +1,290 @@
+//! Creates, updates and validates components: a realm's configured providers.
+//!
+//! A generated key is created when its component is written, so that it is ready for the next request. A masked secret
+//! keeps the stored one.
+
+pub(crate) mod keys;
+mod providers;
+
+use keyraft_model::{
+    Component, ComponentId, JsonObject, MultiAttributes, Operation, ResourceType, component::KEY_PROVIDER,
+    secrets::MASKED,
+};
+use keyraft_store::components;
+pub use providers::{Provider, of_type, provider, takes, types};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        input::{Input, MultiAttributesInput},
+        merge::{fits, invalid},
+    },
+    realm::{federation::USER_STORAGE, user_profile::UserProfile},
+};
+
+const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
+const PROFILE: &str = "kc.user.profile.config";
+
+/// The LDAP bind password, and the configuration keys that determine where and how it is sent.
+const BIND_SECRET: &str = "bindCredential";
+const SECRET_DESTINATIONS: [&str; 4] = ["connectionUrl", "bindDn", "startTls", "useTruststoreSpi"];
+
+/// Returns Keycloak's error for an unknown provider type or id.
+fn unknown() -> Error {
+    invalid("providerId", "Invalid provider type or no such provider")
+}
+
+/// The input for creating or changing a component.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are those of Keycloak's ComponentRepresentation")]
+pub struct ComponentInput {
+    pub id: Option<String>,
+    pub name: Option<String>,
+    pub provider_id: Option<String>,
+    pub provider_type: Option<String>,
+    pub parent_id: Option<String>,
+    pub sub_type: Option<String>,
+    pub config: Option<MultiAttributesInput>,
+}
+
+impl Input for ComponentInput {
+    const CLASS: &'static str = "ComponentRepresentation";
+}
+
+impl ComponentInput {
+    /// The configuration entries that have at least one value.
+    fn config(&self) -> MultiAttributes {
+        self.config.as_ref().map(MultiAttributesInput::to_attributes).unwrap_or_default()
+    }
+}
+
+/// A component as administrators may see it: only the configuration that its provider declares, with secrets masked.
+pub fn masked(component: &Component) -> Component {
+    let mut component = component.clone();
+    let provider = provider(&component.provider_type, &component.provider_id);
+    if let Some(provider) = provider.filter(|provider| !provider.properties.is_empty()) {
+        let kind = &component.provider_type;
+        component.config.retain(|name, _| takes(kind, provider, name));
+    }
+    for (name, values) in &mut component.config {
+        if Component::is_secret_key(name) || provider.is_some_and(|provider| provider.is_secret(name)) {
+            *values = vec![MASKED.to_owned()];
+        }
+    }
+    component
+}
+
+fn audit(actor: &Actor, realm: &RealmView, operation: Operation, id: &ComponentId) -> Audit {
+    actor.audit(realm, operation, ResourceType::Component, format_args!("components/{id}"))
+}
+
+impl Core {
+    /// Creates a component. For a key provider, it also generates or reads the key.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's message, and the field `providerId` for an unknown
+    /// provider; [`Error::Conflict`] if the id is taken.
+    pub async fn create_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ComponentInput,
+    ) -> Result<Component, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let (provider_type, provider_id) =
+            input.provider_type.clone().zip(input.provider_id.clone()).ok_or_else(unknown)?;
+        provider(&provider_type, &provider_id).ok_or_else(unknown)?;
+        let id = input.id.as_deref().filter(|id| !id.is_empty());
+        let mut component = Component {
+            id: id.map_or_else(ComponentId::random, ComponentId::from),
+            name: input.name.clone(),
+            provider_id,
+            provider_type,
+            parent_id: input.parent_id.clone().unwrap_or_else(|| realm.id.to_string()),
+            sub_type: input.sub_type.clone(),
+            config: without_blanks(input.config()),
+            ..Component::default()
+        };
+        component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
+        self.prepare(realm, &mut component, None).await?;
+        let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
+        let audit = audit.created(&component.id).input(input);
+        let (of, stored) = (&realm.id, &component);
+        let written = self.write_audited(&audit, async |tx| components::insert(&tx, of, stored).await).await;
+        written.map_err(|error| crate::admin::roles::taken(error, "component", component.id.as_str()))?;
+        Ok(component)
+    }
+
+    /// Changes the fields that the input has. The configuration is merged, and an empty value removes an entry.
+    ///
+    /// # Errors
+    /// As [`Core::create_component`]; [`Error::NotFound`].
+    pub async fn update_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+        input: &ComponentInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let of = &realm.id;
+        let found = components::find(&self.store, of, id).await?.ok_or(Error::NotFound("component"))?;
+        let was = found.value;
+        let mut component = Component {
+            id: was.id.clone(),
+            name: input.name.clone().or_else(|| was.name.clone()),
+            provider_id: input.provider_id.as_ref().unwrap_or(&was.provider_id).clone(),
+            provider_type: input.provider_type.as_ref().unwrap_or(&was.provider_type).clone(),
+            parent_id: input.parent_id.as_ref().unwrap_or(&was.parent_id).clone(),
+            sub_type: input.sub_type.clone().or_else(|| was.sub_type.clone()),
+            config: was.config.clone(),
+            extra: was.extra.clone(),
+        };
+        provider(&component.provider_type, &component.provider_id).ok_or_else(unknown)?;
+        let mut is_masked = false;
+        let config = input.config();
+        // An entry that is `null` or an empty list removes the stored one.
+        component.config.retain(|name, _| {
+            config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
+        });
+        for (name, values) in config {
+            is_masked |= name == BIND_SECRET && values.iter().any(|value| value == MASKED);
+            if values.iter().all(|value| value.trim().is_empty()) {
+                component.config.shift_remove(&name);
+            } else if !values.iter().any(|value| value == MASKED) {
+                component.config.insert(name, values);
+            }
+        }
+        if is_masked {
+            check_secret_destination(&component, &was)?;
+        }
+        self.prepare(realm, &mut component, Some(&was)).await?;
+        let audit = audit(actor, realm, Operation::Update, id).input(input);
+        let stored = &component;
+        let written =
+            self.write_audited(&audit, async |tx| components::update(&tx, of, stored, found.ver).await).await;
+        written.map_err(|error| crate::admin::roles::taken(error, "component", id.as_str()))?;
+        Ok(())
+    }
+
+    /// Deletes a component with its subcomponents.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let audit = audit(actor, realm, Operation::Delete, id);
+        let of = &realm.id;
+        self.write_audited(&audit, async |tx| {
+            if components::delete(&tx, of, id).await? { Ok(()) } else { Err(Error::NotFound("component")) }
+        })
+        .await
+    }
+
+    /// Validates a component, and generates or parses its key.
+    async fn prepare(
+        &self,
+        realm: &RealmView,
+        component: &mut Component,
+        was: Option<&Component>,
+    ) -> Result<(), Error> {
+        fits("id", component.id.as_str(), 36)?;
+        fits("name", component.name.as_deref().unwrap_or_default(), 255)?;
+        fits("parentId", &component.parent_id, 36)?;
+        match component.provider_type.as_str() {
+            KEY_PROVIDER => {
+                keys::check(component)?;
+                let now = self.sessions.view().await?.now();
+                keys::prepare(component, was, &realm.name, now).await
+            }
+            USER_PROFILE => check_profile(realm, component),
+            USER_STORAGE if component.provider_id == "ldap" && component.config("editMode").is_none() => {
+                Err(invalid("editMode", "Edit Mode is mandatory"))
+            }
+            _ => policy(component),
+        }
+    }
+}
+
+/// Rejects keeping the bind password for another LDAP server. Otherwise an administrator could exfiltrate a password
+/// that they cannot read (CVE-2024-5967).
+fn check_secret_destination(component: &Component, was: &Component) -> Result<(), Error> {
+    let is_same = SECRET_DESTINATIONS.iter().all(|name| component.config(name) == was.config(name));
+    if was.config(BIND_SECRET).is_some() && !is_same {
+        let rule = "The bind credentials must be given again when the connection or its user changes";
+        return Err(invalid(BIND_SECRET, rule));
+    }
+    Ok(())
+}
+
+/// Removes the configuration keys whose values are all blank.
+fn without_blanks(config: MultiAttributes) -> MultiAttributes {
+    config.into_iter().filter(|(_, values)| !values.iter().all(|value| value.trim().is_empty())).collect()
+}
+
+fn check_profile(realm: &RealmView, component: &Component) -> Result<(), Error> {
+    let Some(line) = component.config(PROFILE) else { return Ok(()) };
+    let representation: JsonObject =
+        serde_json::from_str(line).map_err(|error| invalid(PROFILE, error.to_string()))?;
+    let scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
+    UserProfile::parse(&representation, &scopes).map(drop).map_err(|message| invalid(PROFILE, message))
+}
+
+/// Validates the configuration of a client registration policy.
+fn policy(component: &Component) -> Result<(), Error> {
+    let config = |name: &str| component.config(name).unwrap_or_default();
+    match component.provider_id.as_str() {
+        "max-clients" => {
+            let count = config("max-clients");
+            if count.is_empty() {
+                return Err(invalid("max-clients", "'Max Clients Per Realm' is required"));
+            }
+            if count.parse::<i64>().is_err() {
+                return Err(invalid("max-clients", "'Max Clients Per Realm' should be a number"));
+            }
+        }
+        "trusted-hosts" => {
+            for (name, label) in [
+                (
+                    "host-sending-registration-request-must-match",
+                    "Host Sending Client Registration Request Must Match",
+                ),
+                ("client-uris-must-match", "Client URIs Must Match"),
+            ] {
+                keys::check_boolean(component, name, label)?;
+                if config(name).is_empty() {
+                    return Err(invalid(name, format!("'{label}' is required")));
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bind_password_is_not_kept_for_another_ldap_server() {
+        let directory = |url: &str| {
+            let config = [("connectionUrl", url), (BIND_SECRET, "s")];
+            let config = config.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
+            Component { config: config.into_iter().collect(), ..Component::default() }
+        };
+        let was = directory("ldaps://people.test");
+
+        assert!(check_secret_destination(&was, &was).is_ok());
+        assert!(check_secret_destination(&directory("ldaps://evil.test"), &was).is_err());
+    }
+}

@@ -1,0 +1,134 @@
+//! Adds, deletes, labels and reorders a user's credentials.
+
+use keyraft_model::{Credential, CredentialId, Operation, UserId, credential_type};
+use keyraft_store::credentials;
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        merge::invalid,
+    },
+};
+
+/// The `field` of the [`Error::Invalid`] that refuses an empty label, and Keycloak's error code for it.
+pub const MISSING_LABEL: &str = "missingCredentialLabel";
+
+impl Core {
+    /// Adds a credential to a user's existing ones.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn add_credential(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        credential: &Credential,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        self.write(async |tx| credentials::insert(&tx, of, user, credential).await).await?;
+        Ok(())
+    }
+
+    /// Lists a user's credentials, without their secrets and without the password history.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_credentials(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<Vec<Credential>, Error> {
+        actor.require_or_self(realm, Permission::ViewUsers, user)?;
+        let held = self.credentials_with_counters(&realm.id, user).await?.into_iter();
+        let current = held.filter(|held| held.kind != credential_type::PASSWORD_HISTORY);
+        Ok(current.map(|held| Credential { secret_data: String::new(), ..held }).collect())
+    }
+
+    /// Deletes a credential. Users may delete only their own OTP credentials, and the caller of this function checks
+    /// their level of authentication.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn delete_credential(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        id: &CredentialId,
+    ) -> Result<(), Error> {
+        actor.require_or_self(realm, Permission::ManageUsers, user)?;
+        let of = &realm.id;
+        let found = self.credentials(of, user).await?.into_iter().find(|held| held.id == *id);
+        if actor.is_self(realm, user) {
+            if found.as_ref().ok_or(Error::NotFound("credential"))?.kind != credential_type::OTP {
+                return Err(Error::Denied("users cannot delete a credential of this type"));
+            }
+        } else {
+            // Prevents privilege escalation: without its OTP, a more privileged account would have only a password.
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound("user"))?;
+            actor.require_permissions_of_user(realm, &record)?;
+        }
+        let mut audit = actor.audit_user(realm, Operation::Action, user, &format!("/credentials/{id}"));
+        if let Some(found) = found {
+            audit = audit.detail("credential_type", &found.kind).detail("credential_id", id.as_str());
+            if let Some(label) = &found.user_label {
+                audit = audit.detail("credential_user_label", label);
+            }
+        }
+        let was_there =
+            self.write_audited(&audit, async |tx| credentials::delete(&tx, of, user, id).await).await?;
+        if was_there { Ok(()) } else { Err(Error::NotFound("credential")) }
+    }
+
+    /// Sets a credential's label. As in Keycloak, only its owner may set an empty one.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`], [`Error::NotFound`].
+    pub async fn label_credential(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        id: &CredentialId,
+        label: &str,
+    ) -> Result<(), Error> {
+        actor.require_or_self(realm, Permission::ManageUsers, user)?;
+        if label.is_empty() && !actor.is_self(realm, user) {
+            return Err(invalid(MISSING_LABEL, "Credential label must not be empty"));
+        }
+        crate::admin::merge::fits("userLabel", label, 255)?;
+        let of = &realm.id;
+        self.write(async |tx| {
+            let listed = credentials::list(&tx, of, user).await?;
+            let found = listed.into_iter().find(|held| held.value.id == *id);
+            let found = found.ok_or(Error::NotFound("credential"))?;
+            let named = Credential { user_label: Some(label.to_owned()), ..found.value };
+            credentials::update(&tx, of, user, &named, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// Moves a credential after another, or to the front. It keeps its position if the other does not exist.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn move_credential(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        id: &CredentialId,
+        behind: Option<&CredentialId>,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(user))?;
+        let of = &realm.id;
+        if !self.credentials(of, user).await?.iter().any(|held| held.id == *id) {
+            return Err(Error::NotFound("credential"));
+        }
+        self.write(async |tx| credentials::reorder(&tx, of, user, id, behind).await).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,101 @@
+//! Creates, replaces, deletes and masks authenticator configurations.
+
+use keyraft_model::{AuthenticatorConfig, FlowId, Operation, ResourceType};
+
+use super::{ConfigInput, FlowError, authorize, catalog, validate_alias};
+use crate::{
+    Core, RealmView,
+    admin::{actor::Actor, audit::IdPosition, input::AttributesInput, realms::MASKED},
+};
+
+const RESOURCE: ResourceType = ResourceType::AuthenticatorConfig;
+
+impl Core {
+    /// Creates a configuration, and returns its id. With an `execution` it replaces that execution's configuration.
+    ///
+    /// # Errors
+    /// [`Error::Denied`](crate::Error::Denied); [`FlowError::Rejected`], [`FlowError::NoAlias`],
+    /// [`FlowError::NoExecution`], [`FlowError::Taken`].
+    pub async fn create_authenticator_config(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        execution: Option<&FlowId>,
+        input: &ConfigInput,
+    ) -> Result<FlowId, FlowError> {
+        let path = execution.map_or_else(|| "config".to_owned(), |id| format!("executions/{id}/config"));
+        let audit = authorize(actor, realm, Operation::Create, RESOURCE, path)?;
+        let id = input.id.as_deref().filter(|id| !id.is_empty()).map_or_else(FlowId::random, FlowId::from);
+        let config = validated(id, input)?;
+        if config.alias.is_empty() {
+            return Err(FlowError::NoAlias);
+        }
+        let audit = match execution {
+            Some(_) => audit.input_with_id(input, &config.id, IdPosition::First),
+            None => audit.created(&config.id).input(input),
+        };
+        self.change_flows(&audit, realm, |flows| match execution {
+            Some(execution) => flows.configure(execution, config.clone()),
+            None => flows.add_config(config.clone()),
+        })
+        .await
+    }
+
+    /// Replaces a configuration. A masked value keeps the stored one, and so does an empty alias.
+    ///
+    /// # Errors
+    /// [`Error::Denied`](crate::Error::Denied); [`FlowError::NoConfig`], [`FlowError::Rejected`].
+    pub async fn update_authenticator_config(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &FlowId,
+        input: &ConfigInput,
+    ) -> Result<(), FlowError> {
+        let audit =
+            authorize(actor, realm, Operation::Update, RESOURCE, format!("config/{id}"))?.input(input);
+        let stored = realm.configs.iter().find(|config| config.id == *id).ok_or(FlowError::NoConfig)?;
+        let mut config = validated(id.clone(), input)?;
+        if config.alias.is_empty() {
+            config.alias.clone_from(&stored.alias);
+        }
+        for (name, value) in config.config.iter_mut().filter(|(_, value)| *value == MASKED) {
+            value.clone_from(stored.config.get(name).unwrap_or(&String::new()));
+        }
+        config.config.retain(|_, value| !value.is_empty());
+        self.change_flows(&audit, realm, |flows| flows.reconfigure(config.clone())).await
+    }
+
+    /// Deletes a configuration, and removes it from its executions.
+    ///
+    /// # Errors
+    /// [`Error::Denied`](crate::Error::Denied); [`FlowError::NoConfig`].
+    pub async fn delete_authenticator_config(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &FlowId,
+    ) -> Result<(), FlowError> {
+        let audit = authorize(actor, realm, Operation::Delete, RESOURCE, format!("config/{id}"))?;
+        self.change_flows(&audit, realm, |flows| flows.unconfigure(id)).await
+    }
+}
+
+impl RealmView {
+    /// A configuration for display. Keys that no provider describes may be secrets and are masked, as in Keycloak.
+    pub fn masked_config(&self, id: &str) -> Option<AuthenticatorConfig> {
+        let mut config = self.configs.iter().find(|config| config.id.as_str() == id)?.clone();
+        for (_, value) in config.config.iter_mut().filter(|(name, _)| !catalog::is_public(name)) {
+            MASKED.clone_into(value);
+        }
+        Some(config)
+    }
+}
+
+fn validated(id: FlowId, input: &ConfigInput) -> Result<AuthenticatorConfig, FlowError> {
+    let alias = input.alias.clone().unwrap_or_default();
+    validate_alias(&alias)?;
+    let mut config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
+    config.retain(|_, value| !value.is_empty());
+    Ok(AuthenticatorConfig { id, alias, config, ..AuthenticatorConfig::default() })
+}

@@ -1,0 +1,387 @@
+//! Stores a realm's identity providers and their mappers. Login through an identity provider is not supported yet.
+//!
+//! A mapper grants its role or group to every user who logs in through the provider, so it may name only what its
+//! creator may grant.
+
+mod check;
+pub mod discovery;
+mod input;
+mod mappers;
+mod providers;
+
+use keyraft_crypto::random;
+use keyraft_model::{
+    Attributes, IdentityProvider, IdentityProviderMapper, JsonObject, Operation, OrganizationId, Realm,
+    ResourceType, secrets::MASKED,
+};
+use serde_json::{Value, json};
+
+pub(crate) use self::{check::alias_error, mappers::imported_mapper};
+pub use self::{
+    input::{IdentityProviderInput, IdentityProviderMapperInput},
+    mappers::{find_mapper, mappers_of},
+    providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
+};
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        input::Input as _,
+        merge::invalid,
+    },
+};
+
+/// The admin API's path of a realm's identity providers.
+const PATH: &str = "identity-provider/instances";
+
+/// The fields of a representation that are derived or obsolete.
+const NOT_STORED: [&str; 3] = ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode"];
+
+/// Configuration keys that determine where the client secret is sent.
+const SECRET_DESTINATIONS: [&str; 5] =
+    ["tokenUrl", "tokenIntrospectionUrl", "userInfoUrl", "baseUrl", "apiUrl"];
+
+/// A realm's identity providers, sorted by alias.
+pub fn all(realm: &Realm) -> Vec<IdentityProvider> {
+    let mut all: Vec<_> = realm.identity_providers().collect();
+    all.sort_by(|a, b| a.alias.cmp(&b.alias));
+    all
+}
+
+/// The identity provider with that alias.
+pub fn find(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
+    realm.identity_provider(alias)
+}
+
+/// The identity provider with that alias, or else with that `internalId`.
+pub fn find_by_alias_or_id(realm: &Realm, wanted: &str) -> Option<IdentityProvider> {
+    find(realm, wanted)
+        .or_else(|| realm.identity_providers().find(|idp| idp.internal_id.as_deref() == Some(wanted)))
+}
+
+/// The identity provider with that alias, unless it is disabled.
+pub fn find_enabled(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
+    find(realm, alias).filter(IdentityProvider::is_enabled)
+}
+
+/// Links an identity provider to an organization, or unlinks it.
+///
+/// # Errors
+/// [`Error::NotFound`].
+pub(crate) fn set_organization(
+    realm: &mut Realm,
+    alias: &str,
+    organization: Option<&OrganizationId>,
+) -> Result<(), Error> {
+    find(realm, alias).ok_or(Error::NotFound("identity provider"))?;
+    realm.identity_providers_mut().edit(|idp| {
+        if idp.alias == alias {
+            idp.organization_id = organization.cloned();
+        }
+    });
+    Ok(())
+}
+
+/// Unlinks all identity providers of an organization. Returns whether there were any.
+pub(crate) fn release(realm: &mut Realm, organization: &OrganizationId) -> bool {
+    realm.identity_providers_mut().edit(|idp| {
+        idp.organization_id.take_if(|id| id == organization);
+    })
+}
+
+/// Points the providers that use the flow `was` to its new alias. Returns whether there were any.
+pub(crate) fn rename_flow(realm: &mut Realm, was: &str, is: &str) -> bool {
+    realm.identity_providers_mut().edit(|idp| {
+        let bindings = [&mut idp.first_broker_login_flow_alias, &mut idp.post_broker_login_flow_alias];
+        for alias in bindings.into_iter().flatten().filter(|alias| *alias == was) {
+            is.clone_into(alias);
+        }
+    })
+}
+
+/// The uses that an identity provider supports, such as `USER_AUTHENTICATION`.
+pub fn types(idp: &IdentityProvider) -> &'static [String] {
+    provider(&idp.provider_id).map_or(&[], |provider| provider.types.as_slice())
+}
+
+/// The full or brief `IdentityProviderRepresentation` of a provider, with its secrets masked.
+pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
+    let kind = idp.provider_id.as_str();
+    let mut shown = IdentityProvider {
+        alias: idp.alias.clone(),
+        display_name: idp.display_name.clone(),
+        internal_id: idp.internal_id.clone(),
+        provider_id: idp.provider_id.clone(),
+        enabled: Some(idp.is_enabled()),
+        config: Some(Attributes::default()),
+        ..IdentityProvider::default()
+    };
+    if !brief {
+        let mut config = idp.config.clone().unwrap_or_default();
+        for (_, value) in
+            config.iter_mut().filter(|(key, _)| IdentityProvider::SECRETS.contains(&key.as_str()))
+        {
+            MASKED.clone_into(value);
+        }
+        if let Some(issuer) = check::default_issuer(kind)
+            && (kind == "google" || idp.config("issuer").is_none_or(str::is_empty))
+        {
+            config.insert("issuer".into(), issuer.to_owned());
+        }
+        shown = IdentityProvider {
+            enabled: shown.enabled,
+            hide_on_login: if kind == "kubernetes" { Some(true) } else { idp.hide_on_login },
+            config: Some(config),
+            extra: provider(kind)
+                .map(|provider| ("types".to_owned(), json!(provider.types)))
+                .into_iter()
+                .collect(),
+            ..idp.clone()
+        };
+    }
+    if let Value::Object(fields) = json!(shown) { fields } else { JsonObject::new() }
+}
+
+/// The identity provider to store for an input. `was` is the one that it replaces.
+fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> IdentityProvider {
+    let mut extra = input.extra.clone();
+    extra.retain(|name, value| {
+        !value.is_null() && !NOT_STORED.contains(&name.as_str()) && !name.starts_with('_')
+    });
+    let mut config = input::filled(input.config.as_ref());
+    // The form of `hideOnLogin` before Keycloak 26.
+    let is_hidden = config.shift_remove("hideOnLoginPage").map(|hidden| hidden.eq_ignore_ascii_case("true"));
+    for key in IdentityProvider::SECRETS {
+        if config.get(key).is_some_and(|value| value == MASKED) {
+            config.shift_remove(key);
+            config.extend(
+                was.and_then(|was| was.config(key)).map(|secret| (key.to_owned(), secret.to_owned())),
+            );
+        }
+    }
+    let id = was.and_then(|was| was.internal_id.clone()).or_else(|| input.internal_id.clone());
+    IdentityProvider {
+        alias: was.map(|was| was.alias.clone()).or_else(|| input.alias.clone()).unwrap_or_default(),
+        display_name: input.display_name.clone(),
+        internal_id: Some(id.unwrap_or_else(random::uuid)),
+        provider_id: input.provider_id.clone().unwrap_or_default(),
+        enabled: Some(input.enabled.unwrap_or(true)),
+        trust_email: input.trust_email,
+        store_token: input.store_token,
+        add_read_token_role_on_create: input.add_read_token_role_on_create,
+        authenticate_by_default: input.authenticate_by_default,
+        link_only: input.link_only,
+        hide_on_login: is_hidden.or(input.hide_on_login),
+        first_broker_login_flow_alias: input.first_broker_login_flow_alias.clone(),
+        post_broker_login_flow_alias: input.post_broker_login_flow_alias.clone(),
+        organization_id: input.organization_id.clone(),
+        config: Some(config),
+        extra,
+    }
+}
+
+/// Refuses to keep the stored client secret if the URLs that it is sent to change. Otherwise an administrator could
+/// have a secret that they cannot read sent to their own server.
+fn check_secret_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {
+    let is_same = input.provider_id.as_deref().unwrap_or_default() == was.provider_id
+        && SECRET_DESTINATIONS
+            .iter()
+            .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default());
+    let secret = IdentityProvider::CLIENT_SECRET;
+    if input.config(secret) == Some(MASKED) && was.config(secret).is_some() && !is_same {
+        let rule = "The client secret must be given again when the URLs that it is sent to change";
+        return Err(invalid(secret, rule));
+    }
+    Ok(())
+}
+
+/// Validates an identity provider of a partial import, and returns the form to store.
+///
+/// # Errors
+/// As [`Core::create_identity_provider`].
+pub(crate) fn imported(view: &RealmView, representation: JsonObject) -> Result<IdentityProvider, Error> {
+    let input = IdentityProviderInput::from_object(representation)?;
+    let idp = stored(&input, None);
+    check::all(view, &input, &idp)?;
+    Ok(idp)
+}
+
+/// Gives an id to each provider and mapper of an imported realm that has none, so that the admin API can address it.
+pub(crate) fn assign_ids(realm: &mut Realm) {
+    realm.identity_providers_mut().edit(|idp| {
+        if idp.internal_id.as_deref().is_none_or(str::is_empty) {
+            idp.internal_id = Some(random::uuid());
+        }
+    });
+    realm.identity_provider_mappers_mut().edit(|mapper| {
+        if mapper.id.is_empty() {
+            mapper.id = random::uuid();
+        }
+    });
+}
+
+/// Adds identity providers and mappers to a realm, replacing those with the same alias or name.
+pub(crate) fn put(
+    realm: &mut Realm,
+    identity_providers: &[IdentityProvider],
+    mappers: &[IdentityProviderMapper],
+) {
+    let mut list = realm.identity_providers_mut();
+    list.remove(|old| identity_providers.iter().any(|new| old.alias == new.alias));
+    for idp in identity_providers {
+        list.push(idp);
+    }
+    let mut list = realm.identity_provider_mappers_mut();
+    list.remove(|old| {
+        mappers
+            .iter()
+            .any(|new| old.name == new.name && old.identity_provider_alias == new.identity_provider_alias)
+    });
+    for mapper in mappers {
+        list.push(mapper);
+    }
+}
+
+fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> Audit {
+    actor.audit(view, operation, ResourceType::IdentityProvider, format_args!("{PATH}/{alias}"))
+}
+
+impl Core {
+    /// Creates an identity provider.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] if the alias is taken; [`Error::Invalid`] with Keycloak's message;
+    /// [`Error::Internal`] for an unknown flow, as in Keycloak.
+    pub async fn create_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let idp = stored(input, None);
+        check::all(view, input, &idp)?;
+        let alias = input.alias.as_deref().ok_or_else(|| invalid("alias", "path is null"))?;
+        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH);
+        self.change_realm(&audit.created(alias).input(input), view, |realm| {
+            if find(realm, alias).is_some() {
+                return Err(Error::Conflict { what: "identity provider", name: alias.to_owned() });
+            }
+            realm.identity_providers_mut().push(&idp);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Replaces an identity provider. A masked secret keeps the stored one.
+    ///
+    /// # Errors
+    /// As [`Core::create_identity_provider`]; [`Error::NotFound`].
+    pub async fn update_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        input: &IdentityProviderInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let was = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        check::all(view, input, &stored(input, Some(&was)))?;
+        check_secret_destination(input, &was)?;
+        if input.alias.as_deref().is_some_and(|representation| representation != alias) {
+            return Err(invalid("alias", "Identity Provider alias cannot be changed"));
+        }
+        let domain = input.config("kc.org.domain").filter(|domain| *domain != "ANY");
+        let organization = was.organization_id.as_ref().and_then(|id| view.organizations.find(id));
+        if let (Some(domain), Some(organization)) = (domain, organization)
+            && organization.domains.iter().all(|own| own.name != domain)
+        {
+            return Err(invalid("config", "Domain does not match any domain from the organization"));
+        }
+        self.change_realm(&audit(actor, view, Operation::Update, alias).input(input), view, |realm| {
+            let was = find(realm, alias).ok_or(Error::NotFound("identity provider"))?;
+            check_secret_destination(input, &was)?;
+            realm.identity_providers_mut().replace(|idp| idp.alias == alias, &stored(input, Some(&was)));
+            Ok(())
+        })
+        .await
+    }
+
+    /// Deletes an identity provider with its mappers and the federated identities that refer to it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        // Delete federated identities first: after a failure, none may be left for a later provider with the same
+        // alias.
+        self.remove_federated_identities(view, alias).await?;
+        self.change_realm(&audit(actor, view, Operation::Delete, alias), view, |realm| {
+            realm.identity_providers_mut().remove(|idp| idp.alias == alias);
+            realm.identity_provider_mappers_mut().remove(|mapper| mapper.belongs_to(alias));
+            Ok(())
+        })
+        .await?;
+        // Delete those that were added in the meantime.
+        self.remove_federated_identities(view, alias).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn representation(value: &Value) -> IdentityProviderInput {
+        serde_json::from_value(value.clone()).expect("an input")
+    }
+
+    #[test]
+    fn secret_is_masked_and_a_masked_value_keeps_it() {
+        let body =
+            json!({"alias": "up", "providerId": "oidc", "config": {"clientSecret": "s", "clientId": ""}});
+        let idp = stored(&representation(&body), None);
+        assert_eq!(json!(idp.config), json!({"clientSecret": "s"}));
+        assert_eq!(shown(&idp, false)["config"]["clientSecret"], MASKED);
+
+        let again = stored(&representation(&shown(&idp, false).into()), Some(&idp));
+        assert_eq!(again.config("clientSecret"), Some("s"));
+        assert_eq!(again.internal_id, idp.internal_id);
+        let without = representation(&json!({"providerId": "oidc", "config": {"clientId": "c"}}));
+        assert_eq!(json!(stored(&without, Some(&idp)).config), json!({"clientId": "c"}));
+    }
+
+    #[test]
+    fn masked_secret_is_rejected_when_its_destination_changes() {
+        let idp = |secret: &str, url: &str| {
+            let config = json!({"clientSecret": secret, "tokenUrl": url, "clientId": "c"});
+            representation(&json!({"alias": "up", "providerId": "oidc", "config": config}))
+        };
+        let was = stored(&idp("s", "https://up.test/token"), None);
+
+        assert!(check_secret_destination(&idp(MASKED, "https://up.test/token"), &was).is_ok());
+        assert!(check_secret_destination(&idp("t", "https://evil.test/token"), &was).is_ok());
+        assert!(check_secret_destination(&idp(MASKED, "https://evil.test/token"), &was).is_err());
+        let mut other = idp(MASKED, "https://up.test/token");
+        other.provider_id = Some("github".into());
+        assert!(check_secret_destination(&other, &was).is_err());
+    }
+
+    #[test]
+    fn optional_booleans_are_returned_only_if_set() {
+        let shown = |body: Value| shown(&stored(&representation(&body), None), false);
+
+        let plain = shown(json!({"alias": "g", "providerId": "google", "trustEmail": false}));
+        assert_eq!((plain.get("trustEmail"), plain.get("linkOnly")), (Some(&json!(false)), None));
+        assert_eq!(plain["config"]["issuer"], "https://accounts.google.com");
+        assert_eq!(plain["types"], json!([]));
+        let full = shown(json!({"alias": "o", "providerId": "oidc", "trustEmail": true, "enabled": false}));
+        assert_eq!((&full["trustEmail"], &full["enabled"]), (&json!(true), &json!(false)));
+    }
+}

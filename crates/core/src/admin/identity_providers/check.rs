@@ -1,0 +1,114 @@
+//! Validates identity providers, with Keycloak's error messages.
+
+use std::net::IpAddr;
+
+use keyraft_model::IdentityProvider;
+use url::{Host, Url};
+
+use super::{IdentityProviderInput, provider};
+use crate::{
+    Error, RealmView,
+    admin::merge::{fits, invalid},
+};
+
+/// Characters that an alias must not contain, because it appears in URLs.
+const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
+
+/// The configuration keys that hold URLs, with their names in Keycloak's messages.
+const URLS: [(&str, &str); 8] = [
+    ("authorizationUrl", "authorization_url"),
+    ("tokenUrl", "token_url"),
+    ("logoutUrl", "logout_url"),
+    ("userInfoUrl", "userinfo_url"),
+    ("jwksUrl", "jwks_url"),
+    ("tokenIntrospectionUrl", "introspection_url"),
+    ("singleSignOnServiceUrl", "singleSignOnServiceUrl"),
+    ("singleLogoutServiceUrl", "singleLogoutServiceUrl"),
+];
+
+/// Returns the default issuer of a provider type. Google allows no other.
+pub(super) fn default_issuer(kind: &str) -> Option<&'static str> {
+    match kind {
+        "google" => Some("https://accounts.google.com"),
+        "kubernetes" => Some("https://kubernetes.default.svc.cluster.local"),
+        _ => None,
+    }
+}
+
+/// Returns the reason why an alias cannot appear in a URL, or `None` if it can.
+pub(crate) fn alias_error(alias: &str) -> Option<String> {
+    if alias.contains(char::is_whitespace) {
+        return Some("Empty Space not allowed.".to_owned());
+    }
+    let reserved = alias.chars().find(|character| RESERVED.contains(*character))?;
+    Some(format!("Character '{reserved}' not allowed."))
+}
+
+/// Validates an identity provider.
+///
+/// # Errors
+/// [`Error::Invalid`]; [`Error::Internal`] for an unknown flow.
+pub(super) fn all(
+    view: &RealmView,
+    input: &IdentityProviderInput,
+    idp: &IdentityProvider,
+) -> Result<(), Error> {
+    let alias = input.alias.as_deref().unwrap_or_default();
+    if let Some(fault) = alias_error(alias) {
+        return Err(invalid("reserved", fault));
+    }
+    fits("alias", alias, 255)?;
+    let kind = input.provider_id.as_deref().unwrap_or("null");
+    if provider(kind).is_none() {
+        return Err(invalid("providerId", format!("Invalid identity provider id [{kind}]")));
+    }
+    for (name, called) in URLS {
+        if let Some(address) = idp.config(name).filter(|address| !address.is_empty()) {
+            url(view, address, called)?;
+        }
+    }
+    if kind == "oauth2" && idp.config("userInfoUrl").is_none() {
+        return Err(invalid("userInfoUrl", "User Info URL not provided"));
+    }
+    if kind == "jwt-authorization-grant" && idp.config("issuer").is_none() {
+        return Err(invalid("issuer", "Issuer is required"));
+    }
+    for (name, flow) in [
+        ("firstBrokerLoginFlowAlias", &input.first_broker_login_flow_alias),
+        ("postBrokerLoginFlowAlias", &input.post_broker_login_flow_alias),
+    ] {
+        let named = flow.as_deref().filter(|flow| !flow.is_empty());
+        if let Some(flow) = named.filter(|flow| view.flow_by_alias(flow).is_none()) {
+            return Err(Error::Internal(format!("{name}: there is no flow {flow:?}")));
+        }
+    }
+    Ok(())
+}
+
+fn url(view: &RealmView, address: &str, called: &str) -> Result<(), Error> {
+    let malformed = || invalid(called, format!("The url [{called}] is malformed"));
+    let url = Url::parse(address).map_err(|_| malformed())?;
+    let host = url.host().filter(|_| matches!(url.scheme(), "http" | "https")).ok_or_else(malformed)?;
+    let needs_tls = match view.ssl_required.as_str() {
+        "none" => false,
+        "all" => true,
+        _ => !is_local_or_private(&host),
+    };
+    if needs_tls && url.scheme() != "https" {
+        return Err(invalid(called, format!("The url [{called}] requires secure connections")));
+    }
+    Ok(())
+}
+
+/// Whether a host is `localhost` or a loopback or private IP address.
+fn is_local_or_private(host: &Host<&str>) -> bool {
+    let address = match host {
+        Host::Domain(name) => return *name == "localhost",
+        Host::Ipv4(address) => IpAddr::V4(*address),
+        Host::Ipv6(address) => IpAddr::V6(*address),
+    };
+    match address {
+        IpAddr::V4(address) => address.is_loopback() || address.is_private() || address.is_link_local(),
+        IpAddr::V6(address) => address.is_loopback() || address.is_unique_local(),
+    }
+}

@@ -1,0 +1,85 @@
+//! Derives an identity provider's configuration from its discovery document (OpenID Connect Discovery 1.0 section 3).
+
+use keyraft_model::JsonObject;
+use serde_json::{Value, json};
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        merge::invalid,
+    },
+    services::outbound::UrlSource,
+};
+
+/// The document's fields and their configuration keys.
+const FIELDS: [(&str, &str); 7] = [
+    ("userinfo_endpoint", "userInfoUrl"),
+    ("introspection_endpoint", "tokenIntrospectionUrl"),
+    ("token_endpoint", "tokenUrl"),
+    ("authorization_endpoint", "authorizationUrl"),
+    ("jwks_uri", "jwksUrl"),
+    ("end_session_endpoint", "logoutUrl"),
+    ("issuer", "issuer"),
+];
+
+impl Core {
+    /// Fetches the metadata of an identity provider, and returns the configuration that it describes.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with the field `fromUrl` if the request fails, or as [`parse`].
+    pub async fn discover_broker_config(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider_id: &str,
+        url: &str,
+    ) -> Result<JsonObject, Error> {
+        actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let fetched = self.outbound.get(url, UrlSource::Administrator).await;
+        let document = fetched.map_err(|_| invalid("fromUrl", "The metadata could not be fetched"))?;
+        let mut config = parse(provider_id, &document)?;
+        config.insert("metadataDescriptorUrl".to_owned(), url.into());
+        Ok(config)
+    }
+}
+
+/// The configuration that a metadata document describes. It is empty unless the provider uses OpenID Connect.
+///
+/// # Errors
+/// [`Error::Invalid`] with the field `metadata` if the document is not JSON.
+pub fn parse(provider_id: &str, document: &[u8]) -> Result<JsonObject, Error> {
+    if !matches!(provider_id, "oidc" | "keycloak-oidc") {
+        return Ok(JsonObject::new());
+    }
+    let document: Value =
+        serde_json::from_slice(document).map_err(|_| invalid("metadata", "Cannot parse the JSON"))?;
+    Ok(document.as_object().map(config).unwrap_or_default())
+}
+
+/// Converts a discovery document to Keycloak's configuration keys.
+fn config(document: &JsonObject) -> JsonObject {
+    let mut config = JsonObject::new();
+    for (from, to) in FIELDS {
+        let text = document.get(from).and_then(Value::as_str).filter(|text| !text.is_empty());
+        config.extend(text.map(|text| (to.to_owned(), json!(text))));
+    }
+    if config.contains_key("jwksUrl") {
+        config.insert("validateSignature".into(), json!("true"));
+        config.insert("useJwksUrl".into(), json!("true"));
+    }
+    config
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn discovery_document_is_converted_to_a_configuration() {
+        let read = |document: Value| Value::from(config(document.as_object().expect("an object")));
+
+        assert_eq!(read(json!({"issuer": "https://i", "x": 1})), json!({"issuer": "https://i"}));
+        assert_eq!(read(json!({"jwks_uri": "https://j"}))["validateSignature"], "true");
+    }
+}

@@ -1,0 +1,154 @@
+//! Identity provider mappers.
+
+use keyraft_model::{IdentityProviderMapper, JsonObject, Operation, Realm, ResourceType};
+
+use super::{IdentityProviderMapperInput, PATH, input::filled};
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        groups::may_join,
+        input::Input as _,
+        merge::fits,
+    },
+};
+
+/// The mappers of the identity provider with that alias.
+pub fn mappers_of<'a>(realm: &'a Realm, alias: &'a str) -> impl Iterator<Item = IdentityProviderMapper> {
+    realm.identity_provider_mappers().filter(move |mapper| mapper.belongs_to(alias))
+}
+
+/// The mapper with that id.
+pub fn find_mapper(realm: &Realm, id: &str) -> Option<IdentityProviderMapper> {
+    realm.identity_provider_mappers().find(|mapper| !id.is_empty() && mapper.id == id)
+}
+
+/// The mapper to store for an input. It gets a random id if the input has none.
+fn stored(input: &IdentityProviderMapperInput) -> IdentityProviderMapper {
+    IdentityProviderMapper {
+        id: input.id.clone().filter(|id| !id.is_empty()).unwrap_or_else(keyraft_crypto::random::uuid),
+        name: input.name.clone(),
+        identity_provider_alias: input.identity_provider_alias.clone(),
+        identity_provider_mapper: input.identity_provider_mapper.clone(),
+        config: Some(filled(input.config.as_ref())),
+        extra: JsonObject::new(),
+    }
+}
+
+/// The form in which a mapper of a partial import is stored.
+///
+/// # Errors
+/// [`Error::Invalid`] for a field of the wrong type.
+pub(crate) fn imported_mapper(representation: JsonObject) -> Result<IdentityProviderMapper, Error> {
+    Ok(stored(&IdentityProviderMapperInput::from_object(representation)?))
+}
+
+/// The admin event for a change of the stored mapper with that id.
+fn audit(actor: &Actor, view: &RealmView, operation: Operation, id: &str) -> Result<Audit, Error> {
+    let mapper = find_mapper(&view.settings, id).ok_or(Error::NotFound("mapper"))?;
+    let path = format!("{PATH}/{}/mappers/{id}", mapper.identity_provider_alias.unwrap_or_default());
+    Ok(actor.audit(view, operation, ResourceType::IdentityProviderMapper, path))
+}
+
+impl Core {
+    /// Creates a mapper and returns its id.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`]: `broker mapper` if the name or id is taken, and `row` for a missing field, as in Keycloak;
+    /// [`Error::Denied`], also for a role or group that grants permissions that the caller lacks.
+    pub async fn add_identity_provider_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderMapperInput,
+    ) -> Result<String, Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let missing = |field: &str| Error::Conflict { what: "row", name: field.to_owned() };
+        let name = input.name.as_deref().ok_or_else(|| missing("name"))?;
+        let alias =
+            input.identity_provider_alias.as_deref().ok_or_else(|| missing("identityProviderAlias"))?;
+        input.identity_provider_mapper.as_ref().ok_or_else(|| missing("identityProviderMapper"))?;
+        fits("name", name, 255)?;
+        let mapper = stored(input);
+        self.check_identity_provider_mapper_grants(view, &mapper, actor).await?;
+        fits("id", &mapper.id, 36)?;
+        let path = format!("{PATH}/{alias}/mappers");
+        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
+        self.change_realm(&audit.created(&mapper.id).input(input), view, |realm| {
+            let is_taken = mappers_of(realm, alias).any(|other| other.name == mapper.name)
+                || find_mapper(realm, &mapper.id).is_some();
+            if is_taken {
+                return Err(Error::Conflict { what: "broker mapper", name: name.to_owned() });
+            }
+            realm.identity_provider_mappers_mut().push(&mapper);
+            Ok(())
+        })
+        .await?;
+        Ok(mapper.id)
+    }
+
+    /// Replaces a mapper.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`] as in [`Core::add_identity_provider_mapper`].
+    pub async fn update_identity_provider_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &str,
+        input: &IdentityProviderMapperInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let mapper = IdentityProviderMapper { id: id.to_owned(), ..stored(input) };
+        self.check_identity_provider_mapper_grants(view, &mapper, actor).await?;
+        let audit = audit(actor, view, Operation::Update, id)?.input(input);
+        self.change_realm(&audit, view, |realm| {
+            let is_replaced = realm.identity_provider_mappers_mut().replace(|old| old.id == id, &mapper);
+            if is_replaced { Ok(()) } else { Err(Error::NotFound("mapper")) }
+        })
+        .await
+    }
+
+    /// Deletes a mapper.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn remove_identity_provider_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let audit = audit(actor, view, Operation::Delete, id)?;
+        self.change_realm(&audit, view, |realm| {
+            realm.identity_provider_mappers_mut().remove(|mapper| mapper.id == id);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Rejects a mapper that grants a role or group that the caller may not grant.
+    pub(crate) async fn check_identity_provider_mapper_grants(
+        &self,
+        view: &RealmView,
+        mapper: &IdentityProviderMapper,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        let named = |name: &str| mapper.config(name).filter(|text| !text.is_empty());
+        if let Some(name) = named("role")
+            && let Some(role) = self.role_by_qualified_name(view, name).await?
+            && !actor.may_grant(view, &role)
+        {
+            return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+        }
+        if let Some(path) = named("group")
+            && let Some(group) = view.groups.find_by_path(path)
+            && !may_join(view, &group.id, actor)
+        {
+            return Err(Error::Denied("a mapper gives a group with more authority than its maker has"));
+        }
+        Ok(())
+    }
+}

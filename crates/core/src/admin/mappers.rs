@@ -1,0 +1,412 @@
+//! Protocol mappers of clients and client scopes.
+//!
+//! A mapper that puts a fixed role into tokens grants it to every user who signs in, so it may name only roles that its
+//! creator may grant.
+
+pub mod bounds;
+pub mod pairwise;
+
+use keyraft_model::{JsonObject, Operation, ProtocolMapper, ResourceType, RoleId};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        input::{AttributesInput, Input},
+        merge::{fits, invalid},
+    },
+    realm::settings::mappers::MAPPERS,
+};
+
+/// The known mapper types, including those of other protocols, which imports may contain.
+pub const TYPES: &[&str] = &{
+    let mut ids = [""; MAPPERS.len()];
+    let mut index = 0;
+    while index < ids.len() {
+        ids[index] = MAPPERS[index].id;
+        index += 1;
+    }
+    ids
+};
+
+/// Whether tokens that this mapper applies to must be refused, because it cannot run and could have narrowed them.
+///
+/// Only pairwise subjects and role renaming take something away. A mapper of unknown type, such as a script, is skipped,
+/// as Keycloak skips one whose provider is not deployed.
+pub fn blocks_tokens(mapper: &ProtocolMapper) -> bool {
+    mapper.protocol == "openid-connect"
+        && match mapper.protocol_mapper.as_str() {
+            pairwise::KIND => bounds::excess(mapper).is_some(),
+            "oidc-role-name-mapper" => {
+                bounds::excess(mapper).is_some()
+                    || (mapper.config("role").is_some() && mapper.config("new.role.name").is_none())
+            }
+            _ => false,
+        }
+}
+
+/// The owner of a mapper.
+#[derive(Clone, Debug)]
+pub enum MapperOwner {
+    /// A client.
+    Client(keyraft_model::ClientUuid),
+    /// A client scope.
+    Scope(keyraft_model::ScopeId),
+}
+
+impl MapperOwner {
+    fn resource(&self) -> Resource<'_> {
+        match self {
+            Self::Client(id) => Resource::Client(id),
+            Self::Scope(id) => Resource::ClientScope(id),
+        }
+    }
+
+    /// The admin event for `path` below the owner's `protocol-mappers`.
+    fn audit(&self, actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+        let path = match self {
+            Self::Client(id) => format!("clients/{id}/protocol-mappers/{path}"),
+            Self::Scope(id) => format!("client-scopes/{id}/protocol-mappers/{path}"),
+        };
+        actor.audit(realm, operation, ResourceType::ProtocolMapper, path)
+    }
+}
+
+/// The input for creating or changing a protocol mapper.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MapperInput {
+    /// The id. It is generated for a new mapper without one, and required in an update.
+    pub id: Option<String>,
+    /// The name, which is unique per protocol and may be empty.
+    pub name: Option<String>,
+    /// `openid-connect` or `saml`.
+    pub protocol: Option<String>,
+    /// The provider id, one of [`TYPES`].
+    pub protocol_mapper: Option<String>,
+    /// The whole configuration. Empty values are dropped.
+    pub config: Option<AttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Input for MapperInput {
+    const CLASS: &'static str = "ProtocolMapperRepresentation";
+}
+
+impl From<&ProtocolMapper> for MapperInput {
+    fn from(mapper: &ProtocolMapper) -> Self {
+        let config = mapper.config.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+        Self {
+            id: Some(mapper.id.clone()),
+            name: Some(mapper.name.clone()),
+            protocol: Some(mapper.protocol.clone()),
+            protocol_mapper: Some(mapper.protocol_mapper.clone()),
+            config: Some(AttributesInput(config.collect())),
+            extra: JsonObject::new(),
+        }
+    }
+}
+
+impl MapperInput {
+    /// The provider id, if it is one of [`TYPES`].
+    fn known_type(&self) -> Result<&str, Error> {
+        let known = self.protocol_mapper.as_deref().filter(|kind| TYPES.contains(kind));
+        known.ok_or(Error::NotFound("protocol mapper provider"))
+    }
+
+    /// The mapper to store.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] without a name, a protocol or a type.
+    fn to_mapper(&self) -> Result<ProtocolMapper, Error> {
+        let missing = |field: &str| invalid(field, format!("Protocol mapper has no {field}"));
+        let filled = |value: &Option<String>| value.clone().filter(|value| !value.is_empty());
+        let mut mapper = ProtocolMapper {
+            id: filled(&self.id).unwrap_or_else(|| keyraft_model::ComponentId::random().to_string()),
+            name: self.name.clone().ok_or_else(|| missing("name"))?,
+            protocol: filled(&self.protocol).ok_or_else(|| missing("protocol"))?,
+            protocol_mapper: filled(&self.protocol_mapper).ok_or_else(|| missing("protocolMapper"))?,
+            ..ProtocolMapper::default()
+        };
+        fits("id", &mapper.id, 36)?;
+        fits("name", &mapper.name, 255)?;
+        if let Some(config) = &self.config {
+            config.merge_dropping_empty(&mut mapper.config);
+        }
+        pairwise::salt(&mut mapper);
+        Ok(mapper)
+    }
+}
+
+/// The mappers in the `protocolMappers` of a client or client scope. Their types need not be known.
+///
+/// # Errors
+/// [`Error::Invalid`]; [`Error::Conflict`] for two with the same name.
+pub(crate) fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers: Vec<ProtocolMapper> = Vec::with_capacity(inputs.len());
+    for input in inputs {
+        let mapper = input.to_mapper()?;
+        if mappers.iter().any(|other| is_same_name(other, &mapper)) {
+            return Err(Error::Conflict { what: "protocol mapper", name: mapper.name });
+        }
+        mappers.push(mapper);
+    }
+    Ok(mappers)
+}
+
+/// The mappers of a new client or client scope. Keycloak copies `id.token.claim` to `userinfo.token.claim` for these,
+/// but not for a mapper that is added later.
+///
+/// # Errors
+/// As [`mappers_of`].
+pub(crate) fn initial_mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers = mappers_of(inputs)?;
+    for mapper in mappers.iter_mut().filter(|mapper| mapper.protocol_mapper.starts_with("oidc-")) {
+        if let Some(value) = mapper.config.get("id.token.claim").cloned() {
+            mapper.config.entry("userinfo.token.claim".to_owned()).or_insert(value);
+        }
+    }
+    Ok(mappers)
+}
+
+impl Core {
+    /// Adds a mapper and returns its id.
+    ///
+    /// # Errors
+    /// As [`Core::add_mappers`].
+    pub async fn add_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        input: &MapperInput,
+    ) -> Result<String, Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        input.known_type()?;
+        let mapper = input.to_mapper()?;
+        let audit = owner.audit(actor, realm, Operation::Create, "models").created(&mapper.id).input(input);
+        self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
+        Ok(mapper.id)
+    }
+
+    /// Adds mappers, all or none.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] for an unknown type, [`Error::Invalid`], [`Error::Conflict`] if a name is taken;
+    /// [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn add_mappers(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        inputs: &[MapperInput],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let added = inputs.iter().map(|input| input.known_type().and_then(|_| input.to_mapper()));
+        let added = added.collect::<Result<Vec<_>, _>>()?;
+        let audit = owner
+            .audit(actor, realm, Operation::Create, "add-models")
+            .representation("[ProtocolMapperRepresentation]", || {
+                inputs.iter().map(Input::to_object).collect()
+            });
+        self.insert_mappers(actor, realm, owner, &added, &audit).await
+    }
+
+    async fn insert_mappers(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        added: &[ProtocolMapper],
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        for mapper in added {
+            self.check_mapper(realm, mapper, actor).await?;
+        }
+        self.check_owner(realm, owner, added).await?;
+        self.change_mappers(audit, realm, owner, |mappers| {
+            for mapper in added {
+                if mappers.iter().any(|other| is_same_name(other, mapper) || other.id == mapper.id) {
+                    return Err(Error::Conflict { what: "protocol mapper", name: mapper.name.clone() });
+                }
+                mappers.push(mapper.clone());
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Replaces type and configuration of a mapper; name and protocol stay, as in Keycloak.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`], also for an unknown type; [`Error::Invalid`] if the input has another id;
+    /// [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn update_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        id: &str,
+        input: &MapperInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let mappers = self.mappers(realm, owner).await?;
+        let mut mapper =
+            mappers.into_iter().find(|mapper| mapper.id == id).ok_or(Error::NotFound("protocol mapper"))?;
+        input.known_type()?.clone_into(&mut mapper.protocol_mapper);
+        if input.id.as_deref() != Some(id) {
+            return Err(invalid("id", "The mapper's id does not match the path"));
+        }
+        let was = std::mem::take(&mut mapper.config);
+        if let Some(config) = &input.config {
+            config.merge_dropping_empty(&mut mapper.config);
+        }
+        if mapper.protocol_mapper == pairwise::KIND && mapper.config(pairwise::SALT).is_none() {
+            // Keep the salt: a new one would change every user's pairwise subject.
+            mapper
+                .config
+                .extend(was.get(pairwise::SALT).map(|salt| (pairwise::SALT.to_owned(), salt.clone())));
+            pairwise::salt(&mut mapper);
+        }
+        self.check_mapper(realm, &mapper, actor).await?;
+        self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
+        let audit = owner.audit(actor, realm, Operation::Update, &format!("models/{id}")).input(input);
+        self.change_mappers(&audit, realm, owner, |mappers| {
+            let stored = mappers.iter_mut().find(|stored| stored.id == id);
+            let stored = stored.ok_or(Error::NotFound("protocol mapper"))?;
+            // Store type and configuration as they were checked together: with another type, the same configuration may
+            // grant a role.
+            stored.protocol_mapper.clone_from(&mapper.protocol_mapper);
+            stored.config.clone_from(&mapper.config);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Removes a mapper.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn remove_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        id: &str,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let audit = owner.audit(actor, realm, Operation::Delete, &format!("models/{id}"));
+        self.change_mappers(&audit, realm, owner, |mappers| {
+            mappers.retain(|mapper| mapper.id != id);
+            Ok(())
+        })
+        .await
+    }
+
+    /// The mappers of a client or client scope.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`].
+    pub async fn mappers(
+        &self,
+        realm: &RealmView,
+        owner: &MapperOwner,
+    ) -> Result<Vec<ProtocolMapper>, Error> {
+        match owner {
+            MapperOwner::Client(id) => {
+                let client = self.client_by_id(realm, id).await?.ok_or(Error::NotFound("client"))?;
+                Ok(client.client.protocol_mappers.clone())
+            }
+            MapperOwner::Scope(id) => {
+                Ok(realm.scopes.get(id).ok_or(Error::NotFound("client scope"))?.protocol_mappers.clone())
+            }
+        }
+    }
+
+    /// Rejects a pairwise subject mapper for a client without a sector.
+    async fn check_owner(
+        &self,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        mappers: &[ProtocolMapper],
+    ) -> Result<(), Error> {
+        let MapperOwner::Client(id) = owner else { return Ok(()) };
+        let client = self.client_by_id(realm, id).await?.ok_or(Error::NotFound("client"))?;
+        self.check_sector(&client.client, mappers).await
+    }
+
+    async fn change_mappers(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        change: impl Fn(&mut Vec<ProtocolMapper>) -> Result<(), Error> + Send + Sync,
+    ) -> Result<(), Error> {
+        match owner {
+            MapperOwner::Client(id) => {
+                self.require_changeable(realm, id).await?;
+                self.change_client(audit, realm, id, |client| change(&mut client.protocol_mappers)).await
+            }
+            MapperOwner::Scope(id) => {
+                self.change_client_scope(audit, realm, id, |scope| change(&mut scope.protocol_mappers)).await
+            }
+        }
+    }
+
+    /// Rejects a mapper that puts a role into tokens that the caller may not grant, or that is too large to run.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`].
+    pub(crate) async fn check_mapper(
+        &self,
+        realm: &RealmView,
+        mapper: &ProtocolMapper,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        if let Some(excess) = bounds::excess(mapper) {
+            return Err(invalid("config", format!("Protocol mapper {:?}: {excess}", mapper.name)));
+        }
+        for name in roles_named(mapper) {
+            if let Some(role) = self.role_by_qualified_name(realm, name).await?
+                && !actor.may_grant(realm, &role)
+            {
+                return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Resolves `name` or `client.name` to a role. A client id may contain dots, so each split is tried.
+    pub(crate) async fn role_by_qualified_name(
+        &self,
+        realm: &RealmView,
+        name: &str,
+    ) -> Result<Option<RoleId>, Error> {
+        for (dot, _) in name.match_indices('.') {
+            if let Some(client) = self.client(realm, &name[..dot]).await?
+                && let Some(role) = realm.roles.find_by_name(Some(&client.client.id), &name[dot + 1..])
+            {
+                return Ok(Some(role.id.clone()));
+            }
+        }
+        Ok(realm.roles.find_by_name(None, name).map(|role| role.id.clone()))
+    }
+}
+
+/// Returns the role names that a mapper puts into tokens: hardcoded roles and the targets of renamings.
+fn roles_named(mapper: &ProtocolMapper) -> impl Iterator<Item = &str> {
+    let member = match mapper.protocol_mapper.as_str() {
+        "oidc-hardcoded-role-mapper" | "saml-hardcode-role-mapper" => Some("role"),
+        "oidc-role-name-mapper" | "saml-role-name-mapper" => Some("new.role.name"),
+        _ => None,
+    };
+    member.and_then(|member| mapper.config(member)).into_iter()
+}
+
+fn is_same_name(a: &ProtocolMapper, b: &ProtocolMapper) -> bool {
+    a.name == b.name && a.protocol == b.protocol
+}

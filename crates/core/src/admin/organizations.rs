@@ -1,0 +1,362 @@
+//! Creates, updates and deletes organizations, and manages their members and identity providers.
+
+mod check;
+mod deletion;
+mod invitations;
+mod representation;
+
+use keyraft_model::{
+    ClientScope, Group, GroupId, IdentityProvider, Membership, Operation, Organization, OrganizationId,
+    ResourceType, User, UserId,
+};
+use keyraft_store::{
+    Tx, Versioned,
+    organizations::{self, MemberQuery},
+    users,
+};
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::{Audit, IdPosition},
+        identity_providers,
+        input::Input,
+        merge::invalid,
+        roles::taken,
+    },
+};
+
+pub use invitations::InvitationInput;
+pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
+pub use representation::{DomainInput, OrganizationInput, representation};
+
+/// The entity kind in a name conflict.
+const WHAT: &str = "organization";
+
+impl Core {
+    /// Creates an organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] if the name or alias is taken; [`Error::Invalid`], also if the realm has
+    /// organizations disabled.
+    pub async fn create_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &OrganizationInput,
+    ) -> Result<Organization, Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Realm)?;
+        if !are_enabled(view) {
+            return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
+        }
+        let organization = check::created(view, input)?;
+        if view.organizations.find_by_name(&organization.name).is_some() {
+            return Err(Error::Conflict { what: WHAT, name: organization.name });
+        }
+        if view.organizations.find_by_alias(&organization.alias).is_some() {
+            return Err(Error::Conflict { what: "organization alias", name: organization.alias });
+        }
+        let audit = actor
+            .audit(view, Operation::Create, ResourceType::Organization, "organizations")
+            .created(&organization.id)
+            .input_with_id(input, &organization.id, IdPosition::First);
+        let (realm, stored) = (&view.id, &organization);
+        let inserted =
+            self.write_audited(&audit, async |tx| organizations::insert(&tx, realm, stored).await).await;
+        inserted.map_err(|error| taken(error, WHAT, &organization.name))?;
+        Ok(organization)
+    }
+
+    /// Replaces an organization. Absent attributes are kept; every other absent field is reset.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`]; [`Error::NotFound`]; [`Error::Denied`], also if it
+    /// would enable or disable a managed member who has permissions that the caller lacks.
+    pub async fn update_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        input: &OrganizationInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(&organization.id))?;
+        let name = input.name.as_deref().unwrap_or_default();
+        let is_free = view.organizations.find_by_name(name).is_none_or(|other| other.id == organization.id);
+        if name.trim().is_empty() || !is_free {
+            return Err(Error::Conflict { what: WHAT, name: name.to_owned() });
+        }
+        if input.alias.as_deref().is_some_and(|alias| alias != organization.alias) {
+            return Err(invalid("alias", "Cannot change the alias"));
+        }
+        let renewed = check::filled(view, input, organization)?;
+        if renewed.enabled != organization.enabled {
+            self.require_managed_members(view, &organization.id, actor).await?;
+        }
+        let (realm, id, renewed) = (&view.id, &organization.id, &renewed);
+        let path = format!("organizations/{id}");
+        let audit = actor.audit(view, Operation::Update, ResourceType::Organization, path).input(input);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                let found = organizations::find(&tx, realm, id).await?.ok_or(Error::NotFound(WHAT))?;
+                let mut renewed = renewed.clone();
+                if input.attributes.is_none() {
+                    renewed.attributes = found.value.attributes;
+                }
+                renewed.extra = found.value.extra;
+                organizations::update(&tx, realm, &renewed, found.ver).await?;
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, WHAT, name))
+    }
+
+    /// Refuses a caller who lacks a permission of a managed member: those are disabled and deleted with the organization.
+    async fn require_managed_members(
+        &self,
+        view: &RealmView,
+        id: &OrganizationId,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        if actor.has_every_permission() {
+            return Ok(());
+        }
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let (managed, remaining) =
+                organizations::managed_after(&self.store, &view.id, id, &after).await?;
+            for member in &managed {
+                if let Some(found) = users::load(&self.store, &view.id, member).await? {
+                    actor.require_permissions_of_user(view, &found.value)?;
+                }
+            }
+            next = remaining;
+        }
+        Ok(())
+    }
+
+    /// Adds a user to an organization as an unmanaged member.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] (`user`, `organization`); [`Error::Conflict`] if the user is a member.
+    pub async fn join_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let (realm, id) = (&view.id, &organization.id);
+        actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        let audit = audit_membership(actor, view, Operation::Create, organization, "members");
+        self.write_audited(&audit, async |tx| {
+            let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
+            join(&tx, view, id, found).await
+        })
+        .await
+    }
+
+    /// Removes a member from an organization. A managed member is deleted.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member has permissions that the caller lacks.
+    pub async fn leave_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        let audit =
+            audit_membership(actor, view, Operation::Delete, organization, &format!("members/{user}"));
+        let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
+        let is_gone = self
+            .write_audited(&audit, async |tx| {
+                let mut found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
+                let membership = found.value.membership(id).ok_or(Error::NotFound("member"))?;
+                if membership.managed {
+                    let record = users::load(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
+                    actor.require_permissions_of_user(view, &record.value)?;
+                    users::delete(&tx, realm, user).await?;
+                    return Ok(true);
+                }
+                found.value.organizations.retain(|other| other.id != *id);
+                users::update(&tx, realm, &found.value, found.ver, unique_email).await?;
+                for group in users::groups(&tx, realm, user).await? {
+                    if groups_of(view, id).any(|own| own.id == group) {
+                        users::leave_group(&tx, realm, user, &group).await?;
+                    }
+                }
+                organizations::leave(&tx, realm, id, user).await?;
+                Ok::<_, Error>(false)
+            })
+            .await?;
+        if is_gone {
+            self.sessions.end_of_user(realm, user, actor.request().issuer.as_deref()).await?;
+        }
+        Ok(())
+    }
+
+    /// Lists a page of an organization's members, by username. It is empty for a caller who may only query users.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_organization_members(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        query: &MemberQuery,
+        (first, max): (i64, Option<i64>),
+    ) -> Result<Vec<User>, Error> {
+        actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
+        if !actor.has(Permission::ViewMembers) {
+            return Ok(Vec::new());
+        }
+        let page = (first, max.unwrap_or(i64::MAX));
+        Ok(organizations::members(&self.store, &view.id, id, query, page).await?)
+    }
+
+    /// Counts an organization's members. The result is 0 for a caller who may only query users.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_organization_members(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<i64, Error> {
+        actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
+        if !actor.has(Permission::ViewMembers) {
+            return Ok(0);
+        }
+        Ok(organizations::count_members(&self.store, &view.id, id).await?)
+    }
+
+    /// Links an identity provider, given by its alias or `internalId`, to an organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] if it is linked to this organization already; [`Error::Invalid`] if it does
+    /// not exist or is linked to another organization.
+    pub async fn link_organization_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        alias_or_id: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
+        let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
+        let provider =
+            provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
+        let alias = &provider.alias;
+        match &provider.organization_id {
+            None => self.set_identity_provider_organization(view, alias, Some(id)).await,
+            Some(linked) if linked == id => {
+                Err(Error::Conflict { what: "organization identity provider", name: alias.clone() })
+            }
+            Some(_) => {
+                Err(invalid("alias", "Identity provider already associated with a different organization"))
+            }
+        }
+    }
+
+    /// Unlinks an identity provider, given by its alias or `internalId`, from an organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] unless it is linked to this organization.
+    pub async fn unlink_organization_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        alias_or_id: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
+        let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
+        let provider = provider.filter(|provider| provider.belongs_to(id));
+        let provider = provider.ok_or(Error::NotFound("identity provider"))?;
+        self.set_identity_provider_organization(view, &provider.alias, None).await
+    }
+
+    /// Sets or removes an identity provider's organization. It causes no admin event.
+    async fn set_identity_provider_organization(
+        &self,
+        view: &RealmView,
+        alias: &str,
+        organization: Option<&OrganizationId>,
+    ) -> Result<(), Error> {
+        self.change_realm(&Audit::default(), view, |realm| {
+            identity_providers::set_organization(realm, alias, organization)
+        })
+        .await
+    }
+}
+
+/// Describes a membership change. The event records the organization.
+fn audit_membership(
+    actor: &Actor,
+    view: &RealmView,
+    operation: Operation,
+    organization: &Organization,
+    subpath: &str,
+) -> Audit {
+    let path = format!("organizations/{}/{subpath}", organization.id);
+    actor
+        .audit(view, operation, ResourceType::OrganizationMembership, path)
+        .representation(OrganizationInput::CLASS, || representation(organization, true))
+}
+
+/// Adds a user who is not yet a member as an unmanaged member, whose account outlives the organization.
+async fn join(
+    tx: &Tx,
+    view: &RealmView,
+    id: &OrganizationId,
+    mut found: Versioned<User>,
+) -> Result<(), Error> {
+    let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
+    organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(WHAT))?;
+    if found.value.membership(id).is_some() {
+        return Err(Error::Conflict { what: "member", name: found.value.username });
+    }
+    let membership = Membership { id: id.clone(), managed: false };
+    organizations::join(tx, realm, &found.value.id, &membership).await?;
+    found.value.organizations.push(membership);
+    users::update(tx, realm, &found.value, found.ver, unique_email).await?;
+    Ok(())
+}
+
+/// The identity providers of an organization, by alias.
+pub fn identity_providers_of<'a>(
+    view: &'a RealmView,
+    id: &'a OrganizationId,
+) -> impl Iterator<Item = IdentityProvider> {
+    identity_providers::all(&view.settings).into_iter().filter(move |idp| idp.belongs_to(id))
+}
+
+/// Returns all groups of an organization, at any depth.
+pub fn groups_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Iterator<Item = &'a Group> {
+    view.organization_groups.iter().filter(move |group| of_group(view, &group.id) == Some(id.as_str()))
+}
+
+/// Returns the id of the organization that a group belongs to, at any depth.
+pub fn of_group<'a>(view: &'a RealmView, group: &GroupId) -> Option<&'a str> {
+    let top = view.organization_groups.with_ancestors(group).pop()?;
+    top.parent.as_ref().map(GroupId::as_str)
+}
+
+/// Whether a client scope requests organizations, which it does by having the organization membership mapper.
+pub fn is_organization_scope(scope: &ClientScope) -> bool {
+    scope
+        .protocol_mappers
+        .iter()
+        .any(|mapper| mapper.protocol_mapper == "oidc-organization-membership-mapper")
+}
+
+/// Whether a realm has organizations enabled.
+pub fn are_enabled(view: &RealmView) -> bool {
+    view.organizations_enabled()
+}

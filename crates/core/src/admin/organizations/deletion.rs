@@ -1,0 +1,93 @@
+//! Deletes an organization of any size.
+
+use keyraft_model::{GroupId, Operation, OrganizationId, RealmId, ResourceType, UserId};
+use keyraft_store::{
+    Tx,
+    dependents::{self, Cursor, Owner},
+    groups, organizations, realms, users,
+};
+
+use super::WHAT;
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        identity_providers,
+    },
+};
+
+/// The point at which the next transaction continues.
+enum Step {
+    /// Invitations and the memberships of the organization's groups.
+    Dependents(Cursor),
+    /// Managed members after this user id.
+    Members(String),
+}
+
+impl Core {
+    /// Deletes an organization with its managed members. Other members keep their accounts, and its identity providers
+    /// are unlinked. A large one takes several transactions; after a failure, calling it again continues the work.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member has permissions that the caller lacks.
+    pub async fn delete_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
+        self.require_managed_members(view, id, actor).await?;
+        let audit = actor.audit(
+            view,
+            Operation::Delete,
+            ResourceType::Organization,
+            format_args!("organizations/{id}"),
+        );
+        let realm = &view.id;
+        let mut next = Some(Step::Dependents(Cursor::default()));
+        while let Some(step) = next.take() {
+            let step = &step;
+            let (deleted, rest) =
+                self.write_audited(&audit, async |tx| run(&tx, realm, id, step).await).await?;
+            for user in deleted {
+                self.sessions.end_of_user(realm, &user, actor.request().issuer.as_deref()).await?;
+            }
+            next = rest;
+        }
+        Ok(())
+    }
+}
+
+/// Runs one transaction, and returns the users that it deleted and the next step.
+async fn run(
+    tx: &Tx,
+    realm: &RealmId,
+    id: &OrganizationId,
+    step: &Step,
+) -> Result<(Vec<UserId>, Option<Step>), Error> {
+    organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(WHAT))?;
+    let after = match step {
+        Step::Dependents(from) => {
+            match dependents::delete_batch(tx, realm, Owner::Organization(id), from).await? {
+                Some(next) => return Ok((Vec::new(), Some(Step::Dependents(next)))),
+                None => "",
+            }
+        }
+        Step::Members(after) => after.as_str(),
+    };
+    let (managed, next) = organizations::managed_after(tx, realm, id, after).await?;
+    for user in &managed {
+        users::delete(tx, realm, user).await?;
+    }
+    if next.is_none() {
+        let mut found = realms::find(tx, realm).await?.ok_or(Error::NotFound("realm"))?;
+        if identity_providers::release(&mut found.value, id) {
+            realms::update(tx, &found.value, found.ver).await?;
+        }
+        // The organization's id is the parent of its top-level groups.
+        groups::delete(tx, realm, &GroupId::from(id.as_str())).await?;
+        organizations::delete(tx, realm, id).await?;
+    }
+    Ok((managed, next.map(Step::Members)))
+}

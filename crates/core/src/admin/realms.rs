@@ -1,0 +1,339 @@
+//! Creates, updates and deletes realms.
+
+mod check;
+mod input;
+mod patch;
+mod settings;
+
+use keyraft_cluster::{command::FenceScope, session::Kind};
+pub use keyraft_model::secrets::MASKED;
+use keyraft_model::{Client, GroupId, JsonObject, Operation, Realm, ResourceType};
+use keyraft_store::{RolesOf, Tx, clients, realms, role_lists};
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, MASTER, Permission, Resource},
+        audit::Audit,
+        groups::may_join,
+        merge::{fits, invalid, text},
+        roles::taken,
+    },
+    realm::{authz, policies::password::PasswordPolicy},
+    transfer::import::{self, preview::Preview},
+};
+use check::{check, is_ssl_required, no_reserved};
+pub use input::{RealmDocument, RealmInput, RealmPatch};
+use settings::changed;
+
+/// Longest name of a realm.
+const MAX_NAME: usize = 255;
+
+/// A cache that an administrator can clear in Keycloak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cache {
+    /// Realm settings, clients, roles and groups.
+    Realm,
+    /// Users.
+    User,
+    /// Public keys of clients and identity providers.
+    Keys,
+    /// Certificate revocation lists.
+    Crl,
+}
+
+impl Cache {
+    fn path(self) -> &'static str {
+        match self {
+            Self::Realm => "clear-realm-cache",
+            Self::User => "clear-user-cache",
+            Self::Keys => "clear-keys-cache",
+            Self::Crl => "clear-crl-cache",
+        }
+    }
+}
+
+/// Rejects a password policy that is invalid or names a blacklist file that cannot be used.
+async fn check_password_policy(line: Option<&str>) -> Result<(), Error> {
+    let Some(line) = line else { return Ok(()) };
+    let rejected = |message: String| invalid("passwordPolicy", message);
+    PasswordPolicy::parse(line).map_err(rejected)?.check_files().await.map_err(rejected)
+}
+
+/// Checks the body of a realm update against a previewed realm, except for its flow bindings.
+///
+/// # Errors
+/// [`Error::Invalid`] with the admin API's message.
+pub fn check_update(preview: &Preview, body: &JsonObject) -> Result<(), Error> {
+    let mut body = body.clone();
+    body.retain(|name, value| !(name.ends_with("Flow") && value.is_string()));
+    let input = RealmInput::from_stored(body)?;
+    if let Some(policy) = &input.password_policy {
+        PasswordPolicy::parse(policy).map_err(|rule| invalid("passwordPolicy", rule))?;
+    }
+    check(&changed(&preview.view.settings, &input)?, &preview.view)
+}
+
+impl Core {
+    /// Creates a realm and returns its name. Its creator gets the admin roles for it that they do not already hold.
+    ///
+    /// As in Keycloak, there is no admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] (`new realm`); [`Error::Invalid`] with Keycloak's message or the JSON path
+    /// of the invalid value.
+    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<String, Error> {
+        if !actor.may_create_realms() {
+            return Err(Error::Denied("the caller may not create realms"));
+        }
+        let RealmDocument(representation) = document;
+        let name = text(&representation, "realm").unwrap_or_default().to_owned();
+        validate_name(&name)?;
+        check_password_policy(text(&representation, "passwordPolicy")).await?;
+        if text(&representation, "sslRequired").is_some_and(|value| !is_ssl_required(value)) {
+            return Err(invalid("sslRequired", "Invalid value for sslRequired"));
+        }
+        let conflict = || Error::Conflict { what: "new realm", name: name.clone() };
+        if self.realm(&name).await?.is_some() {
+            return Err(conflict());
+        }
+        // Prevents privilege escalation: holders of an existing client's roles would become administrators of the new
+        // realm.
+        let management_client_id = format!("{name}-realm");
+        if let Some(master) = self.realm(MASTER).await?
+            && self.client(&master, &management_client_id).await?.is_some()
+        {
+            return Err(Error::Conflict { what: "client", name: management_client_id });
+        }
+        let now = self.sessions.view().await?.now();
+        let created =
+            import::create_realm_with(&self.store, &self.hasher, representation, self.masked_secrets(), now)
+                .await;
+        if let Err(Error::Conflict { .. }) = created {
+            // A concurrent request took the name, or another realm has the id.
+            let is_name = realms::find_by_name(&self.store, &name).await?.is_some();
+            return Err(if is_name { conflict() } else { Error::Conflict { what: "realm id", name } });
+        }
+        created?;
+        self.grant_roles_to_creator(&name, actor).await?;
+        Ok(name)
+    }
+
+    /// Grants the roles of `<realm>-realm` to the administrator who created the realm.
+    async fn grant_roles_to_creator(&self, name: &str, actor: &Actor) -> Result<(), Error> {
+        let Some(creator) = actor.auth_details() else { return Ok(()) };
+        // Both changed with the new realm: its client's roles are new, and `admin` includes them.
+        let master = self.realm(MASTER).await?.ok_or(Error::NotFound("realm master"))?;
+        let Some(view) = self.realm(name).await? else { return Ok(()) };
+        let user = self.user(&master, &creator.user_id).await?;
+        let Some(user) = user.filter(|_| creator.realm_id == master.id) else { return Ok(()) };
+        let client = &view.master_admin_client;
+        let held: Vec<_> = authz::held_roles(&master, &user).iter().map(|role| role.id.clone()).collect();
+        // Keycloak creates `impersonation` after it has granted the creator's roles, so it never grants that one.
+        let representation = master.roles.of(Some(client)).filter(|role| role.name != "impersonation");
+        let missing: Vec<_> =
+            representation.map(|role| role.id.clone()).filter(|id| !held.contains(id)).collect();
+        if !client.is_empty() && !missing.is_empty() {
+            let (of, id, missing) = (&master.id, &user.user.id, &missing);
+            self.write(async |tx| role_lists::add(&tx, of, RolesOf::User(id), missing).await).await?;
+        }
+        Ok(())
+    }
+
+    /// Changes the settings that the input has. Attributes are replaced as a whole.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the new name is taken; [`Error::Invalid`] with Keycloak's message; [`Error::Denied`], also
+    /// for a new default group that grants permissions that the caller lacks.
+    pub async fn update_realm(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &RealmInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let audit = actor.audit(view, Operation::Update, ResourceType::Realm, "").input(input);
+        self.update_settings(actor, &audit, view, input).await
+    }
+
+    /// Validates and stores an update. The caller has checked the permission.
+    pub(crate) async fn update_settings(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        view: &RealmView,
+        input: &RealmInput,
+    ) -> Result<(), Error> {
+        self.update_settings_with(actor, audit, view, input, &|stored| changed(stored, input)).await
+    }
+
+    /// Validates and stores the settings that `change` derives from the stored ones by applying `input`.
+    async fn update_settings_with(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        view: &RealmView,
+        input: &RealmInput,
+        change: &(dyn Fn(&Realm) -> Result<Realm, Error> + Sync),
+    ) -> Result<(), Error> {
+        let name = input.realm.as_deref().unwrap_or(&view.name);
+        if name != view.name {
+            if view.name == MASTER {
+                return Err(invalid("realm", "Can't rename master realm"));
+            }
+            validate_name(name)?;
+            if self.realm(name).await?.is_some() {
+                return Err(Error::Conflict { what: "realm", name: name.to_owned() });
+            }
+        }
+        let wanted = change(&view.settings)?;
+        // Its administrators' tokens would stop working, so it could never be enabled again.
+        if view.name == MASTER && view.enabled && !wanted.enabled {
+            return Err(invalid("enabled", "Can't disable master realm"));
+        }
+        check(&wanted, view)?;
+        check_password_policy(input.password_policy.as_deref()).await?;
+        let default_groups = default_groups(view, input, actor)?;
+        let id = &view.id;
+        let written = self
+            .write_audited(audit, async |tx| {
+                let found = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?;
+                let mut changed = change(&found.value)?;
+                // Two changes that are valid alone can be invalid together.
+                check(&changed, view)?;
+                if let Some(groups) = &default_groups {
+                    changed.default_groups.clone_from(groups);
+                }
+                realms::update(&tx, &changed, found.ver).await?;
+                if changed.name != found.value.name {
+                    rename_clients(&tx, &found.value, &changed).await?;
+                }
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, "realm", name))
+    }
+
+    /// Drops everything that any node has cached of a realm. `cache` only decides the path of the admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn clear_cache(&self, actor: &Actor, view: &RealmView, cache: Cache) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let audit = actor.audit(view, Operation::Action, ResourceType::Realm, cache.path());
+        let id = &view.id;
+        self.write_audited(&audit, async |tx| {
+            realms::invalidate(&tx, id);
+            Ok::<_, Error>(())
+        })
+        .await?;
+        self.caches.drop_all(id);
+        Ok(())
+    }
+
+    /// Reads, changes and writes a realm's settings in one transaction.
+    pub(crate) async fn change_realm<T: Send + 'static>(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        change: impl Fn(&mut Realm) -> Result<T, Error> + Send + Sync,
+    ) -> Result<T, Error> {
+        let (id, change) = (&view.id, &change);
+        self.write_audited(audit, async |tx| {
+            let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound("realm"))?;
+            let done = change(&mut found.value)?;
+            realms::update(&tx, &found.value, found.ver).await?;
+            Ok::<_, Error>(done)
+        })
+        .await
+    }
+
+    /// Deletes a realm and its management client in `master`, and ends its sessions. Its rows are removed in the
+    /// background. There is no admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for `master`; [`Error::NotFound`].
+    pub async fn delete_realm(&self, actor: &Actor, view: &RealmView) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        if view.name == MASTER {
+            return Err(invalid("realm", "Can't remove master realm"));
+        }
+        let master = self.realm(MASTER).await?.ok_or(Error::NotFound("realm master"))?;
+        let (id, management_client_id) = (&view.id, &view.master_admin_client);
+        let master = &master.id;
+        let was_there = self
+            .write(async |tx| {
+                if !management_client_id.is_empty() {
+                    clients::delete(&tx, master, management_client_id).await?;
+                }
+                realms::delete(&tx, id).await
+            })
+            .await?;
+        if !was_there {
+            return Err(Error::NotFound("realm"));
+        }
+        self.sessions.end_before(FenceScope::Realm(id.clone()), &[Kind::Online, Kind::Offline]).await
+    }
+}
+
+/// Resolves the default groups of an update, if it has any.
+fn default_groups(
+    view: &RealmView,
+    input: &RealmInput,
+    actor: &Actor,
+) -> Result<Option<Vec<GroupId>>, Error> {
+    let Some(paths) = &input.default_groups else { return Ok(None) };
+    let group = |path: &String| {
+        let group = view.groups.find_by_path(path).map(|group| group.id.clone());
+        let group = group.ok_or_else(|| invalid("defaultGroups", "Failed to update realm"))?;
+        if !view.default_groups.contains(&group) && !may_join(view, &group, actor) {
+            return Err(Error::Denied("the group carries more authority than its giver has"));
+        }
+        Ok(group)
+    };
+    paths.iter().map(group).collect::<Result<_, _>>().map(Some)
+}
+
+/// Validates a realm name.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message.
+fn validate_name(name: &str) -> Result<(), Error> {
+    if name.trim().is_empty() {
+        return Err(invalid("realm", "Realm name cannot be empty"));
+    }
+    no_reserved("name", name)?;
+    // An import rejects these, so a realm with such a name could not be restored from its backup.
+    let is_unfit = |character: char| character.is_control() || "%\"'<>".contains(character);
+    if name.chars().any(is_unfit) || name == "." || name == ".." {
+        return Err(invalid("realm", "Realm name has characters that are not allowed"));
+    }
+    fits("realm", name, MAX_NAME)
+}
+
+/// Updates the clients that contain the realm's name: its management client in `master`, and its own consoles.
+async fn rename_clients(tx: &Tx, was: &Realm, is: &Realm) -> Result<(), Error> {
+    if !is.master_admin_client.is_empty()
+        && let Some(master) = realms::find_by_name(tx, MASTER).await?
+        && let Some(mut found) = clients::find(tx, &master.value.id, &is.master_admin_client).await?
+    {
+        found.value.client_id = format!("{}-realm", is.name);
+        clients::update(tx, &master.value.id, &found.value, found.ver).await?;
+    }
+    for client_id in ["account", "account-console", "security-admin-console"] {
+        if let Some(mut found) = clients::find_by_client_id(tx, &is.id, client_id).await? {
+            move_urls(&mut found.value, &was.name, &is.name);
+            clients::update(tx, &is.id, &found.value, found.ver).await?;
+        }
+    }
+    Ok(())
+}
+
+fn move_urls(client: &mut Client, was: &str, is: &str) {
+    for root in ["realms", "admin"] {
+        let (was, is) = (format!("/{root}/{was}/"), format!("/{root}/{is}/"));
+        for url in client.base_url.iter_mut().chain(&mut client.redirect_uris) {
+            *url = url.replace(&was, &is);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Validates a realm's settings.
+
+use keyraft_model::Realm;
+
+use super::MAX_NAME;
+use crate::{
+    Error, RealmView,
+    admin::merge::{fits, invalid},
+    auth::abuse_limits,
+    realm::{key_rotation, user_profile::is_email},
+};
+
+/// The reserved URL characters, which neither a realm's name nor a locale may contain.
+const RESERVED: &str = ":/?#[]@!$&()*+,;=\\";
+
+/// The additional characters that a locale must not contain.
+const RESERVED_IN_LOCALES: &str = "%{}";
+
+/// The second part of Keycloak's message for an invalid sender address.
+const NO_UTF8: &str = "If the address contains UTF-8 characters in the local part please ensure the SMTP server \
+    supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration.";
+
+/// Refuses settings that contradict each other or the realm.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message.
+pub(super) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
+    if !is_ssl_required(&realm.ssl_required) {
+        return Err(invalid("sslRequired", "Invalid value for sslRequired"));
+    }
+    let is_unknown = |alias: &&str| !alias.is_empty() && view.flow_by_alias(alias).is_none();
+    if let Some(alias) = realm.bound_flows().into_iter().find(is_unknown) {
+        return Err(invalid("browserFlow", format!("No flow {alias} in the realm")));
+    }
+    let from = realm.smtp_server.get("from").map_or("null", String::as_str);
+    if !realm.smtp_server.is_empty() && !is_email(from) {
+        return Err(invalid("smtpServer", format!("Invalid sender address '{from}'. {NO_UTF8}")));
+    }
+    for locale in realm.supported_locales.iter().flatten() {
+        no_reserved("supportedLocales", locale)?;
+        none_of(RESERVED_IN_LOCALES, "supportedLocales", locale)?;
+    }
+    check_times(realm)?;
+    check_brute_force(realm)?;
+    key_rotation::period(realm)?;
+    abuse_limits::check_settings(realm)?;
+    if realm.browser_security_headers.values().any(|value| value.contains(['\n', '\r'])) {
+        return Err(invalid("browserSecurityHeaders", "Newline not allowed."));
+    }
+    fits("displayName", realm.display_name.as_deref().unwrap_or_default(), MAX_NAME)
+}
+
+/// Refuses a name with a character that means something in URLs.
+pub(super) fn no_reserved(field: &str, name: &str) -> Result<(), Error> {
+    none_of(RESERVED, field, name)
+}
+
+fn none_of(reserved: &str, field: &str, name: &str) -> Result<(), Error> {
+    match name.chars().find(|character| reserved.contains(*character)) {
+        Some(found) => Err(invalid(field, format!("Character '{found}' not allowed."))),
+        None => Ok(()),
+    }
+}
+
+/// Checks that client session timeouts do not exceed those of the SSO session. They are in seconds, and 0 inherits.
+fn check_times(realm: &Realm) -> Result<(), Error> {
+    if realm.client_session_idle_timeout > realm.sso_session_idle_timeout {
+        let message = "Client Session Idle Timeout cannot be greater than Realm SSO Idle Timeout.";
+        return Err(invalid("clientSessionIdleTimeout", message));
+    }
+    if realm.client_session_max_lifespan > realm.sso_session_max_lifespan {
+        let message = "Client session max lifespan cannot exceed realm SSO session max lifespan.";
+        return Err(invalid("clientSessionMaxLifespan", message));
+    }
+    Ok(())
+}
+
+fn check_brute_force(realm: &Realm) -> Result<(), Error> {
+    let numbers = [
+        ("Maximum temporary lockouts", realm.max_temporary_lockouts),
+        ("Maximum failure wait seconds", realm.max_failure_wait_seconds),
+        ("Minimum quick login wait seconds", realm.minimum_quick_login_wait_seconds),
+        ("Wait increment seconds", realm.wait_increment_seconds),
+        ("Quick login check milliseconds", realm.quick_login_check_milli_seconds),
+        ("Maximum delta time seconds", realm.max_delta_time_seconds),
+        ("Failure factor", realm.failure_factor),
+        ("Maximum secondary authentication failures", realm.max_secondary_auth_failures),
+    ];
+    match numbers.into_iter().find(|(_, number)| *number < 0) {
+        Some((what, _)) => Err(invalid("bruteForce", format!("{what} may not be a negative value"))),
+        None => Ok(()),
+    }
+}
+
+/// Whether a value is valid for `sslRequired`, ignoring case.
+pub(super) fn is_ssl_required(value: &str) -> bool {
+    ["all", "external", "none"].iter().any(|known| value.eq_ignore_ascii_case(known))
+}

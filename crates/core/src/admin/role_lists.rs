@@ -1,0 +1,225 @@
+//! Grants and revokes roles: role mappings, scope mappings and composites.
+
+use keyraft_model::{ClientUuid, Operation, ResourceType, Role, RoleId};
+use keyraft_store::role_lists;
+
+pub use keyraft_store::RolesOf;
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        groups::Tree,
+        input::Input,
+        roles::{self, RoleInput},
+    },
+};
+
+/// A list of roles that the admin API changes as one resource.
+#[derive(Clone, Copy, Debug)]
+pub struct RoleList<'a> {
+    /// The owner of the role mappings, scope mappings or composites.
+    pub holder: RolesOf<'a>,
+    /// The client whose roles are mapped; `None` for realm roles. Composites can mix both, and ignore it.
+    pub client: Option<&'a ClientUuid>,
+}
+
+impl RoleList<'_> {
+    /// The role that a reference means, by the rules of Keycloak's endpoint for this kind of list.
+    fn resolve(self, realm: &RealmView, reference: &RoleInput) -> Result<RoleId, Error> {
+        let name = reference.name.as_deref();
+        let by_id = reference.id.as_deref().map(|id| realm.roles.find(&id.into()));
+        let by_name = |client: Option<&ClientUuid>| realm.roles.find_by_name(client, name?);
+        let is_listable = |role: &&Role| role.client.as_ref() == self.client;
+        let (found, kind) = match self.holder {
+            RolesOf::User(_) | RolesOf::Group(_) => {
+                let found = by_id.unwrap_or_else(|| by_name(self.client)).filter(is_listable);
+                (found.filter(|role| name.is_none_or(|name| role.name == name)), "role")
+            }
+            RolesOf::Client(_) | RolesOf::Scope(_) => {
+                (by_id.flatten().filter(is_listable).or_else(|| by_name(self.client)), "role")
+            }
+            RolesOf::Role(_) => {
+                let client = reference.container_id.as_deref().filter(|id| *id != realm.id.as_str());
+                let lacks_client = client.is_none() && reference.client_role == Some(true);
+                let named = || by_name(client.map(ClientUuid::from).as_ref()).filter(|_| !lacks_client);
+                (by_id.unwrap_or_else(named), "composite role")
+            }
+        };
+        found.map(|role| role.id.clone()).ok_or(Error::NotFound(kind))
+    }
+
+    fn audit(self, actor: &Actor, realm: &RealmView, operation: Operation) -> Result<Audit, Error> {
+        let role_mappings = (ResourceType::RealmRoleMapping, ResourceType::ClientRoleMapping);
+        let scope_mappings = (ResourceType::RealmScopeMapping, ResourceType::ClientScopeMapping);
+        let (path, (of_realm, of_client)) = match self.holder {
+            RolesOf::User(id) => (format!("users/{id}/role-mappings"), role_mappings),
+            RolesOf::Group(id) => {
+                (format!("{}/{id}/role-mappings", Tree::of(realm, Some(id)).path()), role_mappings)
+            }
+            RolesOf::Client(id) => (format!("clients/{id}/scope-mappings"), scope_mappings),
+            RolesOf::Scope(id) => (format!("client-scopes/{id}/scope-mappings"), scope_mappings),
+            RolesOf::Role(id) => {
+                let role = realm.roles.find(id).ok_or(Error::NotFound("role"))?;
+                let path = format!("{}/composites", roles::path(role));
+                return Ok(actor.audit(realm, operation, roles::resource_type(role), path));
+            }
+        };
+        Ok(match self.client {
+            Some(client) => actor.audit(realm, operation, of_client, format!("{path}/clients/{client}")),
+            None => actor.audit(realm, operation, of_realm, format!("{path}/realm")),
+        })
+    }
+
+    /// The referenced roles, which the actor must be allowed to grant, and the event that records the references.
+    fn prepare(
+        self,
+        actor: &Actor,
+        realm: &RealmView,
+        operation: Operation,
+        references: &[RoleInput],
+    ) -> Result<(Vec<RoleId>, Audit), Error> {
+        let roles = references.iter().map(|reference| self.resolve(realm, reference));
+        let roles = roles.collect::<Result<Vec<_>, _>>()?;
+        check_grants(realm, &roles, actor)?;
+        let recorded = || references.iter().map(Input::to_object).collect();
+        Ok((roles, self.audit(actor, realm, operation)?.representation("[RoleRepresentation]", recorded)))
+    }
+}
+
+impl Core {
+    /// Adds role mappings, scope mappings or composites.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] for an unknown role; [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn grant_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        list: RoleList<'_>,
+        roles: &[RoleInput],
+    ) -> Result<(), Error> {
+        self.require_manage_holder(actor, realm, list.holder).await?;
+        let (roles, audit) = list.prepare(actor, realm, Operation::Create, roles)?;
+        let (of, roles) = (&realm.id, &roles);
+        self.write_audited(&audit, async |tx| role_lists::add(&tx, of, list.holder, roles).await).await
+    }
+
+    /// Removes role mappings, scope mappings or composites.
+    ///
+    /// # Errors
+    /// As [`Core::grant_roles`].
+    pub async fn revoke_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        list: RoleList<'_>,
+        roles: &[RoleInput],
+    ) -> Result<(), Error> {
+        self.require_manage_holder(actor, realm, list.holder).await?;
+        let (roles, audit) = list.prepare(actor, realm, Operation::Delete, roles)?;
+        self.revoke_audited(&audit, realm, list.holder, &roles).await
+    }
+
+    /// Removes all of the holder's realm roles, or all of its roles of one client.
+    ///
+    /// # Errors
+    /// As [`Core::grant_roles`].
+    pub async fn take_all_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        list: RoleList<'_>,
+    ) -> Result<(), Error> {
+        self.require_manage_holder(actor, realm, list.holder).await?;
+        let held = self.direct_roles(realm, list.holder).await?;
+        let held = held.iter().filter_map(|id| realm.roles.find(id));
+        let held: Vec<&Role> = held.filter(|role| role.client.as_ref() == list.client).collect();
+        let roles: Vec<RoleId> = held.iter().map(|role| role.id.clone()).collect();
+        check_grants(realm, &roles, actor)?;
+        let audit = list.audit(actor, realm, Operation::Delete)?;
+        let audit = audit.verbatim(|| roles::representation::roles(realm, held, true));
+        self.revoke_audited(&audit, realm, list.holder, &roles).await
+    }
+
+    /// Removes realm and client roles together, for `ui-ext/role-mapping-delete`. It requires `manage-realm` for every
+    /// kind of holder, and writes no admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn revoke_roles_by_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+        roles: &[RoleId],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        if matches!(holder, RolesOf::Group(id) if realm.organization_groups.find(id).is_some()) {
+            return Err(Error::Denied("the group belongs to an organization"));
+        }
+        check_grants(realm, roles, actor)?;
+        self.revoke_audited(&Audit::default(), realm, holder, roles).await
+    }
+
+    async fn revoke_audited(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+        roles: &[RoleId],
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
+    }
+
+    async fn require_manage_holder(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+    ) -> Result<(), Error> {
+        match holder {
+            RolesOf::User(id) => actor.require(realm, Permission::ManageUsers, Resource::User(id)),
+            RolesOf::Group(id) => match Tree::of(realm, Some(id)) {
+                Tree::Realm => actor.require(realm, Permission::ManageUsers, Resource::Group(id)),
+                Tree::Organization(organization) => actor.require(
+                    realm,
+                    Permission::ManageMembers,
+                    Resource::Organization(&organization.into()),
+                ),
+            },
+            RolesOf::Client(id) => self.require_manage_client(actor, realm, id).await,
+            RolesOf::Scope(id) => actor.require(realm, Permission::ManageClients, Resource::ClientScope(id)),
+            RolesOf::Role(id) => {
+                let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
+                self.require_manage_roles(actor, realm, client, Resource::Role(id)).await
+            }
+        }
+    }
+
+    async fn direct_roles(&self, realm: &RealmView, holder: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
+        let (roles, kind) = match holder {
+            RolesOf::User(id) => (self.user(realm, id).await?.map(|user| user.roles.clone()), "user"),
+            RolesOf::Group(id) => (realm.tree_of(id).find(id).map(|group| group.roles.clone()), "group"),
+            RolesOf::Client(id) => {
+                (self.client_by_id(realm, id).await?.map(|client| client.scope_mappings.clone()), "client")
+            }
+            RolesOf::Scope(id) => {
+                (realm.scopes.get(id).map(|scope| scope.scope_mappings.clone()), "client scope")
+            }
+            RolesOf::Role(id) => (realm.roles.find(id).map(|role| role.composites.clone()), "role"),
+        };
+        roles.ok_or(Error::NotFound(kind))
+    }
+}
+
+/// Rejects roles that grant a permission that the caller lacks.
+fn check_grants(realm: &RealmView, roles: &[RoleId], actor: &Actor) -> Result<(), Error> {
+    if roles.iter().all(|role| actor.may_grant(realm, role)) {
+        Ok(())
+    } else {
+        Err(Error::Denied("a role carries more authority than its giver has"))
+    }
+}

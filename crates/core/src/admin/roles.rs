@@ -1,0 +1,283 @@
+//! Creates, updates and deletes roles.
+
+pub mod representation;
+
+use indexmap::IndexMap;
+use keyraft_model::{ClientUuid, JsonObject, Operation, ResourceType, Role, RoleId, User};
+use keyraft_store::{dependents::Owner, roles};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::{Audit, IdPosition},
+        input::{Input, List, MultiAttributesInput},
+        merge::{fits, invalid},
+    },
+};
+
+/// Longest name of a role.
+const MAX_NAME: usize = 255;
+
+/// The input for creating or changing a role, or a reference to a role in a list.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RoleInput {
+    /// In a reference, the role's id.
+    pub id: Option<String>,
+    /// The name, which creating and changing require.
+    pub name: Option<String>,
+    /// The description. As in Keycloak, an update without one removes it.
+    pub description: Option<String>,
+    /// Whether a new role gets `composites`.
+    pub composite: Option<bool>,
+    /// The roles that a new role includes.
+    pub composites: Option<CompositesInput>,
+    /// In a reference by name, whether it is a client role.
+    pub client_role: Option<bool>,
+    /// In a reference by name, the id of the role's client or realm.
+    pub container_id: Option<String>,
+    /// All attributes; `None` keeps the stored ones.
+    pub attributes: Option<MultiAttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Input for RoleInput {
+    const CLASS: &'static str = "RoleRepresentation";
+}
+
+impl From<&Role> for RoleInput {
+    /// A reference to the role.
+    fn from(role: &Role) -> Self {
+        Self { id: Some(role.id.to_string()), name: Some(role.name.clone()), ..Self::default() }
+    }
+}
+
+/// The names of the roles that a new composite role includes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CompositesInput {
+    /// The realm roles.
+    pub realm: Option<List<String>>,
+    /// The client roles, by `clientId`.
+    pub client: Option<IndexMap<String, Option<List<String>>>>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Core {
+    /// Checks that the actor may change the roles of `client`, or the realm roles.
+    pub(crate) async fn require_manage_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        resource: Resource<'_>,
+    ) -> Result<(), Error> {
+        let Some(client) = client else { return actor.require(realm, Permission::ManageRealm, resource) };
+        actor.require(realm, Permission::ManageClients, resource)?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Creates a realm role, or a role of `client`.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`], with the field `composites` for an included role
+    /// that does not exist; [`Error::Denied`], also for an included role that the caller may not grant.
+    pub async fn create_role(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        input: &RoleInput,
+    ) -> Result<Role, Error> {
+        self.require_manage_roles(actor, realm, client, client.map_or(Resource::Realm, Resource::Client))
+            .await?;
+        let name = input.name.as_deref().ok_or_else(|| invalid("name", "role has no name"))?;
+        fits("name", name, MAX_NAME)?;
+        fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
+        let composites = self.named_composites(realm, input).await?;
+        if !composites.iter().all(|role| actor.may_grant(realm, role)) {
+            return Err(Error::Denied("a composite role carries more authority than its giver has"));
+        }
+        let role = Role {
+            id: RoleId::random(),
+            name: name.to_owned(),
+            description: input.description.clone(),
+            client: client.cloned(),
+            attributes: input
+                .attributes
+                .as_ref()
+                .map(MultiAttributesInput::to_attributes)
+                .unwrap_or_default(),
+            composites,
+            ..Role::default()
+        };
+        if realm.roles.find_by_name(client, name).is_some() {
+            return Err(Error::Conflict { what: "role", name: name.to_owned() });
+        }
+        let audit = actor.audit(realm, Operation::Create, resource_type(&role), container_path(&role));
+        let audit = audit.created(name).input_with_id(input, &role.id, IdPosition::First);
+        let (of, stored) = (&realm.id, &role);
+        let inserted = self.write_audited(&audit, async |tx| roles::insert(&tx, of, stored).await).await;
+        inserted.map_err(|error| taken(error, "role", name))?;
+        Ok(role)
+    }
+
+    /// The roles that an input names in `composites`, if it says that it is `composite`.
+    async fn named_composites(&self, realm: &RealmView, input: &RoleInput) -> Result<Vec<RoleId>, Error> {
+        let (Some(true), Some(named)) = (input.composite, &input.composites) else { return Ok(vec![]) };
+        let mut found = Vec::new();
+        let unknown = |of: &str, name: &str| {
+            invalid("composites", format!("{of} Role with name {name} does not exist"))
+        };
+        for name in named.realm.as_deref().unwrap_or_default() {
+            let role = realm.roles.find_by_name(None, name);
+            found.push(role.ok_or_else(|| unknown("Realm", name))?.id.clone());
+        }
+        let Some(clients) = &named.client else { return Ok(found) };
+        for (client_id, names) in clients {
+            // As in Keycloak, roles of an unknown client are ignored.
+            let Some(client) = self.client(realm, client_id).await? else { continue };
+            for name in names.as_deref().unwrap_or_default() {
+                let role = realm.roles.find_by_name(Some(&client.client.id), name);
+                found.push(role.ok_or_else(|| unknown("Client", name))?.id.clone());
+            }
+        }
+        Ok(found)
+    }
+
+    /// Replaces the name, description and attributes of a role.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken, [`Error::Invalid`]; [`Error::Denied`], also for renaming an admin role.
+    pub async fn update_role(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        input: &RoleInput,
+    ) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let name = input.name.as_deref().filter(|name| !name.is_empty());
+        let name = name.ok_or_else(|| invalid("name", "role has no name"))?;
+        fits("name", name, MAX_NAME)?;
+        fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
+        if name != role.name && actor.is_admin_role(&role.id) {
+            return Err(Error::Denied("an admin role keeps its name"));
+        }
+        let audit = actor.audit(realm, Operation::Update, resource_type(role), path(role)).input(input);
+        let (of, id) = (&realm.id, &role.id);
+        self.write_audited(&audit, async |tx| {
+            let mut found = roles::find(&tx, of, id).await?.ok_or(Error::NotFound("role"))?;
+            name.clone_into(&mut found.value.name);
+            found.value.description.clone_from(&input.description);
+            if let Some(attributes) = &input.attributes {
+                found.value.attributes = attributes.to_attributes();
+            }
+            roles::update(&tx, of, &found.value, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+        .map_err(|error| taken(error, "role name", name))
+    }
+
+    /// Deletes a role.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for the realm's default role, [`Error::NotFound`]; [`Error::Denied`], also for a role that
+    /// the caller may not grant.
+    pub async fn delete_role(&self, actor: &Actor, realm: &RealmView, role: &Role) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let recorded = || json!({"id": role.id, "name": role.name, "description": role.description});
+        let audit = actor.audit(realm, Operation::Delete, resource_type(role), path(role));
+        self.delete_role_audited(actor, realm, role, &audit.representation(RoleInput::CLASS, recorded)).await
+    }
+
+    /// Like [`Core::delete_role`], with the admin event of `roles-by-id`, which has no representation.
+    ///
+    /// # Errors
+    /// As [`Core::delete_role`].
+    pub async fn delete_role_by_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+    ) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let audit =
+            actor.audit(realm, Operation::Delete, resource_type(role), format!("roles-by-id/{}", role.id));
+        self.delete_role_audited(actor, realm, role, &audit).await
+    }
+
+    async fn delete_role_audited(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        if role.id == realm.default_role {
+            let message = format!("{} is default role of the realm and cannot be removed.", role.name);
+            return Err(invalid("name", message));
+        }
+        // Also for a composite role: its holders would lose permissions, and could then be taken over.
+        if !actor.may_grant(realm, &role.id) {
+            return Err(Error::Denied("the role carries more authority than the caller has"));
+        }
+        let (of, id) = (&realm.id, &role.id);
+        let was_there = self
+            .delete_in_batches(audit, of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await)
+            .await?;
+        if was_there { Ok(()) } else { Err(Error::NotFound("role")) }
+    }
+
+    /// A page of the users who hold a role directly.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn list_role_members(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<User>, Error> {
+        let permission = if role.client.is_some() {
+            Permission::ViewClientRoleMembers
+        } else {
+            Permission::ViewRoleMembers
+        };
+        actor.require(realm, permission, Resource::Role(&role.id))?;
+        let found = roles::users_with(&self.store, &realm.id, &role.id, first, max.unwrap_or(i64::MAX));
+        Ok(found.await?.into_iter().map(|user| user.value).collect())
+    }
+}
+
+/// The resource type of a role's admin events.
+pub(crate) fn resource_type(role: &Role) -> ResourceType {
+    if role.client.is_some() { ResourceType::ClientRole } else { ResourceType::RealmRole }
+}
+
+/// The admin API's path of a role.
+pub(crate) fn path(role: &Role) -> String {
+    format!("{}/{}", container_path(role), role.name)
+}
+
+fn container_path(role: &Role) -> String {
+    role.client.as_ref().map_or_else(|| "roles".to_owned(), |client| format!("clients/{client}/roles"))
+}
+
+/// Converts a key conflict into a conflict that names the entity.
+pub(crate) fn taken(error: impl Into<Error>, what: &'static str, name: &str) -> Error {
+    match error.into() {
+        Error::Conflict { .. } => Error::Conflict { what, name: name.to_owned() },
+        other => other,
+    }
+}

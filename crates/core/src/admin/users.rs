@@ -1,0 +1,542 @@
+//! Creates, changes, finds and deletes users.
+//!
+//! A user's attributes pass through the realm's user profile, and their password through its policy; nothing is
+//! written if either refuses. To prevent privilege escalation, a caller who sets an account's password, email address or
+//! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
+//! which would let an administrator lock out a more privileged one.
+
+mod input;
+mod names;
+mod own_profile;
+mod patch;
+
+use keyraft_crypto::Secret;
+use keyraft_model::{
+    ClientUuid, Credential, GroupId, Invitation, MultiAttributes, Operation, ResourceType, UnixMs, User,
+    UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold, user_attribute,
+};
+use keyraft_store::{RolesOf, Source, credentials, invitations, role_lists, users};
+pub use keyraft_store::{UserQuery, users::search};
+use serde_json::json;
+
+pub use self::input::{CredentialInput, UserInput, UserPatch};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        federated_identities::FederatedIdentityInput,
+        groups::may_join,
+        input::{Input, MultiAttributesInput},
+        merge::invalid,
+    },
+    auth::{
+        attempts, eligibility,
+        passwords::{self, check_new},
+    },
+    realm::{
+        federation,
+        policies::password::PasswordPolicy,
+        user_profile::{self, Change, Editor},
+    },
+};
+
+/// The `field` of the [`Error::Invalid`] that refuses a credential for a service account.
+pub const SERVICE_ACCOUNT_FIELD: &str = "serviceAccountClientId";
+
+/// The prefix of a service account's username.
+pub const SERVICE_ACCOUNT: &str = "service-account-";
+
+/// A password that an administrator sets.
+#[derive(Clone, Debug)]
+pub struct NewPassword {
+    /// The password.
+    pub password: Secret,
+    /// Whether it must be changed at the next login.
+    pub temporary: bool,
+}
+
+/// A password or hash in a user's representation.
+struct NewCredential {
+    credential: Credential,
+    temporary: bool,
+}
+
+impl Core {
+    /// Creates a user with their credentials, groups and federated identities.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`email`, `username`), [`Error::Profile`], [`Error::Password`]; [`Error::Invalid`] for an
+    /// unknown group; [`Error::Denied`], also if a group grants permissions that the caller lacks.
+    pub async fn create_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+    ) -> Result<User, Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        let attributes = requested_attributes(input, None);
+        self.is_free(realm, &attributes, None).await?;
+        let values = check(realm, &attributes, None)?;
+        let now = self.sessions.view().await?.now();
+        let mut user = User {
+            id: UserId::random(),
+            email_verified: input.email_verified.unwrap_or(false),
+            enabled: input.enabled.unwrap_or(false),
+            created_timestamp: input.created_timestamp.unwrap_or(now.0),
+            required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
+            ..User::default()
+        };
+        user_profile::set_values(&mut user, values);
+        let identities = input.federated_identities.as_deref().unwrap_or_default();
+        for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
+            user.add_federated_identity(&identity);
+        }
+        let groups = initial_groups(realm, input, actor)?;
+        let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
+        add_temporary(&mut user, &new);
+        let credentials: Vec<_> = new.into_iter().map(|new| new.credential).collect();
+        let audit =
+            actor.audit(realm, Operation::Create, ResourceType::User, "users").created(&user.id).input(input);
+        self.insert_user(&audit, realm, &user, (&groups, &credentials), None).await?;
+        Ok(user)
+    }
+
+    /// Stores a new user with their groups, their credentials and the default role, and deletes their invitation.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`] if the invitation no longer exists.
+    pub(crate) async fn insert_user(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        user: &User,
+        (groups, held): (&[GroupId], &[Credential]),
+        invitation: Option<&Invitation>,
+    ) -> Result<(), Error> {
+        let (of, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        let default_role = std::slice::from_ref(&realm.default_role);
+        let written = self
+            .write_audited(audit, async |tx| {
+                if let Some(asked) = invitation
+                    && !invitations::delete(&tx, of, &asked.organization, &asked.id).await?
+                {
+                    return Ok(false);
+                }
+                users::insert(&tx, of, user, unique_email).await?;
+                role_lists::add(&tx, of, RolesOf::User(&user.id), default_role).await?;
+                for group in groups {
+                    users::join_group(&tx, of, &user.id, group).await?;
+                }
+                for credential in held {
+                    credentials::insert(&tx, of, &user.id, credential).await?;
+                }
+                Ok::<_, keyraft_store::Error>(true)
+            })
+            .await;
+        let is_written = self.named_conflict(realm, written, user).await?;
+        if is_written { Ok(()) } else { Err(Error::NotFound("invitation")) }
+    }
+
+    /// Updates a user. As in Keycloak, an input with `attributes` replaces the whole profile; otherwise absent fields
+    /// keep their values.
+    ///
+    /// # Errors
+    /// As [`Core::create_user`]; [`Error::Denied`] if the user has permissions that the caller lacks and would be taken
+    /// over, enabled or disabled; [`Error::Invalid`] for an ambiguous `enabled`, or credentials for a service account.
+    pub async fn update_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        input: &UserInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        if !input.credentials().is_empty() {
+            may_have_credentials(&record.user)?;
+        }
+        let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(input);
+        self.update_user_with(actor, &audit, realm, record, &|_| Ok(input.clone())).await
+    }
+
+    /// Updates a user with an input whose `attributes` may depend on the stored user.
+    async fn update_user_with(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        record: &UserRecord,
+        build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
+    ) -> Result<(), Error> {
+        let (representation, ip) = (&build_update(&record.user)?, &actor.request().ip);
+        if representation.credentials.is_some() {
+            // Hashing is expensive, so validate first.
+            validate_update(&self.store, realm, record, representation, actor).await?;
+            // After the permission check: the response reveals whether a password is the user's current one.
+            for new in representation.credentials() {
+                let Some(password) = new.value.as_deref() else { continue };
+                let checked = self.meets_policy(realm, &record.user, &Secret::new(password), ip).await?;
+                checked.map_err(Error::Password)?;
+            }
+        }
+        let now = self.sessions.view().await?.now();
+        let new = self.new_credentials(realm, &record.user, representation, now, ip).await?;
+        let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
+        let (of, id, unique_email) = (&realm.id, &record.user.id, !realm.duplicate_emails_allowed);
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let (new, actions, policy) = (&new, &actions, &policy);
+        let written = self
+            .write_audited(audit, async |tx| {
+                // Merge into the current row, so that concurrent changes to other fields are kept.
+                let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
+                let representation = &build_update(&found.value.user)?;
+                let values = validate_update(&tx, realm, &found.value, representation, actor).await?;
+                let mut user = found.value.user;
+                change(&mut user, values, representation, actions.as_deref());
+                add_temporary(&mut user, new);
+                users::update(&tx, of, &user, found.ver, unique_email).await?;
+                for new in new {
+                    if new.credential.kind == PASSWORD {
+                        passwords::replace(&tx, (of, id), &new.credential, policy, now).await?;
+                    } else {
+                        credentials::insert(&tx, of, id, &new.credential).await?;
+                    }
+                }
+                Ok::<_, Error>(())
+            })
+            .await;
+        if let Err(Error::Conflict { .. }) = written {
+            // Two concurrent requests may both have found a name free. The store decides, and this finds which field
+            // conflicted.
+            validate_update(&self.store, realm, record, representation, actor).await?;
+            return Err(Error::Conflict { what: "user", name: record.user.username.clone() });
+        }
+        written?;
+        if representation.enabled == Some(true) && attempts::policy(&realm.settings).is_some() {
+            attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
+        }
+        if representation.enabled == Some(false) {
+            self.log_out_disabled_user(actor, realm, id).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a user with all their data, and ends their sessions.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(&user.id))?;
+        let audit = actor
+            .audit_user(realm, Operation::Delete, &user.id, "")
+            .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
+        self.remove_user(actor, &audit, realm, &user.id).await
+    }
+
+    /// Deletes a user as part of an operation that has checked its own permission.
+    pub(crate) async fn remove_user(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        self.write_audited(audit, async |tx| {
+            let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound("user"))?;
+            actor.require_permissions_of_user(realm, &found.value)?;
+            users::delete(&tx, of, id).await?;
+            Ok::<_, Error>(())
+        })
+        .await?;
+        self.sessions.end_of_user(of, id, actor.request().issuer.as_deref()).await
+    }
+
+    /// Sets a user's password. A temporary one must be changed at the next login.
+    ///
+    /// # Errors
+    /// [`Error::Password`]; [`Error::Invalid`] for a blank password (`password`) or a service account;
+    /// [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn reset_password(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        new: NewPassword,
+    ) -> Result<(), Error> {
+        let (user, ip) = (&record.user, &actor.request().ip);
+        actor.require(realm, Permission::ManageUsers, Resource::User(&user.id))?;
+        if new.password.expose().trim().is_empty() {
+            return Err(invalid("password", "Empty password not allowed"));
+        }
+        may_have_credentials(user)?;
+        actor.require_permissions_of_user(realm, record)?;
+        self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
+        let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
+        self.set_password_audited(&audit, realm, &user.id, new, ip).await
+    }
+
+    /// Builds the service account user of a client.
+    pub(crate) fn service_account_of(client: &ClientUuid, client_id: &str, now: UnixMs) -> User {
+        User {
+            id: UserId::random(),
+            username: fold::lower(&format!("{SERVICE_ACCOUNT}{client_id}")),
+            enabled: true,
+            created_timestamp: now.0,
+            service_account_client: Some(client.clone()),
+            ..User::default()
+        }
+    }
+
+    /// Rejects a username or email address that a user other than `own` has. If both are taken, the email address is
+    /// reported.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`email`, `username`).
+    pub async fn is_free(
+        &self,
+        realm: &RealmView,
+        representation: &MultiAttributes,
+        own: Option<&UserId>,
+    ) -> Result<(), Error> {
+        names::are_free(&self.store, realm, representation, own).await
+    }
+
+    /// Converts a store conflict into one that names the field. Two concurrent requests may both have found a name
+    /// free.
+    async fn named_conflict<T>(
+        &self,
+        realm: &RealmView,
+        written: Result<T, Error>,
+        user: &User,
+    ) -> Result<T, Error> {
+        match written {
+            Err(Error::Conflict { .. }) => {
+                self.is_free(realm, &user_profile::values_of(user), Some(&user.id)).await?;
+                Err(Error::Conflict { what: "user", name: user.username.clone() })
+            }
+            other => other,
+        }
+    }
+
+    /// Reads the credentials of a representation. Passwords are validated and hashed; hashes are stored as they are.
+    async fn new_credentials(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        representation: &UserInput,
+        now: UnixMs,
+        ip: &str,
+    ) -> Result<Vec<NewCredential>, Error> {
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let mut new = Vec::new();
+        for representation in representation.credentials() {
+            let representation = representation.in_current_format()?;
+            // Keycloak reads `temporary` only from a credential of type `password`.
+            let temporary =
+                representation.temporary == Some(true) && representation.kind.as_deref() == Some(PASSWORD);
+            let credential = match (
+                representation.value.as_deref(),
+                (representation.secret_data, representation.credential_data),
+            ) {
+                (Some(password), _) => {
+                    let password = Secret::new(password);
+                    check_new(&policy, user, &password).await.map_err(Error::Password)?;
+                    self.new_password(realm, password, now, ip).await?
+                }
+                (None, (Some(secret_data), Some(credential_data))) => Credential {
+                    id: keyraft_model::CredentialId::random(),
+                    kind: representation.kind.unwrap_or_else(|| PASSWORD.to_owned()),
+                    user_label: representation.user_label,
+                    created_date: representation.created_date.unwrap_or(now.0),
+                    secret_data,
+                    credential_data,
+                    ..Credential::default()
+                },
+                _ => return Err(invalid("credentials", "No password provided")),
+            };
+            new.push(NewCredential { credential, temporary });
+        }
+        Ok(new)
+    }
+}
+
+impl Actor {
+    /// Starts a `USER` event. `subpath` follows the user's path, and is empty or starts with a slash.
+    pub(crate) fn audit_user(
+        &self,
+        realm: &RealmView,
+        operation: Operation,
+        user: &UserId,
+        subpath: &str,
+    ) -> Audit {
+        self.audit(realm, operation, ResourceType::User, format_args!("users/{user}{subpath}"))
+    }
+}
+
+/// Refuses credentials for a service account, which authenticates through its client.
+fn may_have_credentials(user: &User) -> Result<(), Error> {
+    match user.service_account_client {
+        Some(_) => Err(invalid(SERVICE_ACCOUNT_FIELD, "You can not manage credentials for this user")),
+        None => Ok(()),
+    }
+}
+
+/// Returns a new user's groups: the realm's default groups and those that the representation names by path.
+fn initial_groups(
+    realm: &RealmView,
+    representation: &UserInput,
+    actor: &Actor,
+) -> Result<Vec<GroupId>, Error> {
+    let mut groups = realm.default_groups.clone();
+    for path in representation.groups.as_deref().unwrap_or_default() {
+        let message = || format!("Unable to find group specified by path: {path}");
+        let group = realm.groups.find_by_path(path).ok_or_else(|| invalid("groups", message()))?;
+        if !may_join(realm, &group.id, actor) {
+            return Err(Error::Denied("the group carries more authority than its giver has"));
+        }
+        if !groups.contains(&group.id) {
+            groups.push(group.id.clone());
+        }
+    }
+    Ok(groups)
+}
+
+/// Validates an update and returns the user's new attributes.
+async fn validate_update(
+    on: &impl Source,
+    realm: &RealmView,
+    record: &UserRecord,
+    representation: &UserInput,
+    actor: &Actor,
+) -> Result<MultiAttributes, Error> {
+    let stored = user_profile::values_of(&record.user);
+    let attributes = requested_attributes(representation, Some(&stored));
+    names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
+    let values = check(realm, &attributes, Some((&record.user, &stored)))?;
+    let changes_access = [user_attribute::USERNAME, user_attribute::EMAIL]
+        .iter()
+        .any(|name| values.get(*name) != stored.get(*name))
+        || !representation.credentials().is_empty()
+        || representation.enabled.is_some_and(|enabled| enabled != record.user.enabled)
+        || (unlinks(representation) && federation::link(&record.user).is_some());
+    if changes_access {
+        actor.require_permissions_of_user(realm, record)?;
+    }
+    keep_enabled(realm, &record.user, representation)?;
+    Ok(values)
+}
+
+/// Whether a representation makes the user a local one: its `federationLink` is blank.
+fn unlinks(representation: &UserInput) -> bool {
+    representation.federation_link.as_deref().is_some_and(|link| link.trim().is_empty())
+}
+
+/// Protects the stored `enabled` from a read-modify-write.
+///
+/// A user whose organization or federation provider is disabled is shown with `enabled: false`. Storing that would keep
+/// the user disabled after the cause is gone, and ignoring it would drop a deliberate change. So it is refused, as Keycloak
+/// refuses it, unless it is the only field and thus cannot have come from a read.
+fn keep_enabled(realm: &RealmView, stored: &User, representation: &UserInput) -> Result<(), Error> {
+    let is_ambiguous = stored.enabled
+        && representation.enabled == Some(false)
+        && representation.to_object().keys().any(|name| name != "enabled");
+    match eligibility::check_account(realm, stored) {
+        Err(cause) if is_ambiguous => Err(invalid(
+            "enabled",
+            format!("The user is shown as disabled because {cause}. Leave out 'enabled', or send it alone."),
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Applies a representation to a user. `actions` are its required actions.
+fn change(user: &mut User, values: MultiAttributes, representation: &UserInput, actions: Option<&[String]>) {
+    user_profile::set_values(user, values);
+    user.email_verified = representation.email_verified.unwrap_or(user.email_verified);
+    if let Some(actions) = actions {
+        user.required_actions = actions.to_vec();
+    }
+    if unlinks(representation) {
+        user.federation_link = None;
+    }
+    if let Some(enabled) = representation.enabled {
+        user.enabled = enabled;
+        if enabled {
+            user.attributes.shift_remove(user_attribute::DISABLED_REASON);
+        }
+    }
+}
+
+fn check(
+    realm: &RealmView,
+    representation: &MultiAttributes,
+    stored: Option<(&User, &MultiAttributes)>,
+) -> Result<MultiAttributes, Error> {
+    let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
+    let email_as_username = realm.registration_email_as_username && is_person;
+    let change = Change {
+        editor: Editor::Admin,
+        stored: stored.map(|(_, values)| values),
+        submitted: representation,
+        // The username follows the email address, or the old address would remain a valid login.
+        username_editable: realm.edit_username_allowed || email_as_username,
+        email_as_username,
+        scopes: &[],
+    };
+    realm.profile().check(&change).map_err(Error::Profile)
+}
+
+/// Returns the attributes of an update: the representation's, or else the stored ones, overridden by its username,
+/// email and name fields.
+fn requested_attributes(representation: &UserInput, stored: Option<&MultiAttributes>) -> MultiAttributes {
+    let own = representation.attributes.as_ref().map(MultiAttributesInput::to_attributes);
+    let mut attributes = match (own, stored) {
+        (Some(mut own), Some(stored)) => {
+            if !own.contains_key(user_attribute::USERNAME) {
+                own.extend(
+                    stored
+                        .get(user_attribute::USERNAME)
+                        .map(|name| (user_attribute::USERNAME.to_owned(), name.clone())),
+                );
+            }
+            own
+        }
+        (Some(own), None) => own,
+        (None, stored) => stored.cloned().unwrap_or_default(),
+    };
+    for (name, value) in [
+        (user_attribute::USERNAME, &representation.username),
+        (user_attribute::EMAIL, &representation.email),
+        (user_attribute::FIRST_NAME, &representation.first_name),
+        (user_attribute::LAST_NAME, &representation.last_name),
+    ] {
+        if let Some(value) = value.as_deref() {
+            // A name that consists only of spaces is empty.
+            let is_none = matches!(name, user_attribute::FIRST_NAME | user_attribute::LAST_NAME)
+                && value.trim_matches(' ').is_empty();
+            attributes.insert(name.to_owned(), vec![if is_none { String::new() } else { value.to_owned() }]);
+        }
+    }
+    attributes
+}
+
+/// Keeps the required actions that the realm has. Keycloak silently drops others.
+fn known_actions(realm: &RealmView, wanted: &[String]) -> Vec<String> {
+    let mut known: Vec<String> = Vec::new();
+    for action in wanted {
+        if realm.required_actions.iter().any(|registered| registered.alias == *action)
+            && !known.contains(action)
+        {
+            known.push(action.clone());
+        }
+    }
+    known
+}
+
+fn add_temporary(user: &mut User, new: &[NewCredential]) {
+    let temporary = new.iter().any(|new| new.temporary);
+    if temporary && !user.required_actions.iter().any(|action| action == UPDATE_PASSWORD) {
+        user.required_actions.push(UPDATE_PASSWORD.to_owned());
+    }
+}

@@ -1,0 +1,63 @@
+//! Applies a JSON Merge Patch to a user.
+
+use keyraft_model::{JsonObject, Operation, User};
+use serde_json::{Value, json};
+
+use super::{UserInput, UserPatch, may_have_credentials};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        input::Input,
+        merge_patch::{fields, merge, removed, require_kept},
+    },
+    realm::user_profile::{self, ROOT},
+};
+
+impl Core {
+    /// Applies a JSON Merge Patch (RFC 7396) to a user as stored when the transaction runs.
+    ///
+    /// # Errors
+    /// As [`Core::update_user`].
+    pub async fn patch_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        UserPatch(patch): &UserPatch,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        if patch.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
+            may_have_credentials(&record.user)?;
+        }
+        require_kept(patch, "username")?;
+        let audit =
+            actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
+        self.update_user_with(actor, &audit, realm, record, &|stored| as_update(stored, patch)).await
+    }
+}
+
+/// The input whose update has the effect of the patch.
+fn as_update(stored: &User, patch: &JsonObject) -> Result<UserInput, Error> {
+    let mut update = patch.clone();
+    update.retain(|_, value| !value.is_null());
+    for name in removed(patch) {
+        let empty = match name {
+            "firstName" | "lastName" | "email" | "federationLink" => json!(""),
+            "enabled" | "emailVerified" => json!(false),
+            "requiredActions" => json!([]),
+            _ => continue,
+        };
+        update.insert(name.to_owned(), empty);
+    }
+    // An update that has `attributes` replaces the whole profile, including the names and the email address.
+    if let Some(changes) = patch.get("attributes") {
+        let mut profile = fields(&user_profile::values_of(stored))?;
+        match changes {
+            Value::Object(changes) => merge(&mut profile, changes),
+            _ => profile.retain(|name, _| ROOT.contains(&name.as_str())),
+        }
+        update.insert("attributes".to_owned(), profile.into());
+    }
+    UserInput::from_object(update)
+}

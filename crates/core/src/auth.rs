@@ -1,0 +1,17 @@
+//! Authenticates users and keeps their sessions, for every protocol.
+
+pub mod abuse_limits;
+pub mod action_tokens;
+pub mod attempts;
+pub mod conditions;
+pub mod consent_screen;
+pub mod credential_check;
+pub(crate) mod devices;
+pub mod eligibility;
+pub(crate) mod hotp_counters;
+pub mod logout;
+pub mod passwords;
+pub mod registration;
+pub mod sessions;
+pub(crate) mod sign_ins;
+pub(crate) mod timing_equalization;

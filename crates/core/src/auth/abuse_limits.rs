@@ -1,0 +1,143 @@
+//! Limits how often a client IP address may fail to log in, register or cause email, and how much email a user gets.
+//!
+//! The counts are cluster-wide (`counters`) and the rates are realm attributes (`settings`). Failed logins are limited
+//! inside [`Core::check_password`] and [`Core::check_otp`] (`logins`). The operator's view is in `docs/abuse-limits.md`.
+
+mod counters;
+mod logins;
+mod network;
+mod settings;
+
+use std::net::IpAddr;
+
+use keyraft_model::{Event, EventType, UserId};
+
+use self::{counters::Counter, settings::Limit};
+pub(crate) use self::{counters::Counters, logins::RecentFailures, settings::check_settings};
+use crate::{Core, Error, RealmView};
+
+/// The `error` of an event about a request that a limit refused.
+pub const EVENT_ERROR: &str = "rate_limited";
+
+/// The action that is limited. Each action has counters of its own, so a flood of one does not block another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Action {
+    Login,
+    Registration,
+    ResetMail,
+    VerificationMail,
+}
+
+impl Action {
+    /// The event type of a refusal.
+    fn event(self) -> EventType {
+        match self {
+            Self::Login => EventType::LoginError,
+            Self::Registration => EventType::RegisterError,
+            Self::ResetMail => EventType::SendResetPasswordError,
+            Self::VerificationMail => EventType::SendVerifyEmailError,
+        }
+    }
+}
+
+/// One request, with everything that selects its counters.
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    action: Action,
+    realm: &'a RealmView,
+    ip: IpAddr,
+    /// The recipient of an email.
+    user: Option<&'a UserId>,
+}
+
+impl Core {
+    /// Counts a self-registration whose form is valid. Call it before the account is created.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`]; [`Error::Unavailable`].
+    pub async fn admit_registration(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
+        let request = Request { action: Action::Registration, realm, ip, user: None };
+        self.admit(request, &[Limit::Registrations]).await?.then_some(()).ok_or(Error::RateLimited)
+    }
+
+    /// Counts a verification email that a login is about to send.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`]; [`Error::Unavailable`].
+    pub async fn admit_verification_mail(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        ip: IpAddr,
+    ) -> Result<(), Error> {
+        let request = Request { action: Action::VerificationMail, realm, ip, user: Some(user) };
+        let limits = [Limit::UserMailsFromAddress, Limit::UserMails, Limit::AddressMails];
+        self.admit(request, &limits).await?.then_some(()).ok_or(Error::RateLimited)
+    }
+
+    /// Counts a password reset request against its IP address, and returns whether it may go on.
+    ///
+    /// To prevent account enumeration, call it before the username is looked up and give the same response either way.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_request_reset(&self, realm: &RealmView, ip: IpAddr) -> Result<bool, Error> {
+        let request = Request { action: Action::ResetMail, realm, ip, user: None };
+        self.admit(request, &[Limit::AddressMails]).await
+    }
+
+    /// Counts a password reset email against its recipient, and returns whether it may be sent.
+    ///
+    /// Call it after the response: the time that it takes would reveal that the account exists.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_send_reset_mail(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        ip: IpAddr,
+    ) -> Result<bool, Error> {
+        let request = Request { action: Action::ResetMail, realm, ip, user: Some(user) };
+        self.admit(request, &[Limit::UserMailsFromAddress, Limit::UserMails]).await
+    }
+
+    /// Counts a request against those of `limits` that apply to it. Returns `false`, with an event, if one is reached.
+    async fn admit(&self, request: Request<'_>, limits: &[Limit]) -> Result<bool, Error> {
+        let counters: Vec<_> = limits.iter().filter_map(|limit| Counter::of(request, *limit)).collect();
+        let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
+        note_refusal(limit);
+        self.events.emit(&Event {
+            kind: request.action.event().to_string(),
+            realm_id: request.realm.id.clone(),
+            user_id: request.user.map(ToString::to_string),
+            ip_address: Some(request.ip.to_string()),
+            error: Some(EVENT_ERROR.to_owned()),
+            details: [("limit".to_owned(), limit.name().to_owned())].into_iter().collect(),
+            ..Event::default()
+        });
+        Ok(false)
+    }
+
+    /// Returns the limit that is reached, if any.
+    async fn count_all(&self, counters: &[Counter]) -> Result<Option<Limit>, Error> {
+        if counters.is_empty() {
+            return Ok(None);
+        }
+        let view = self.sessions.view().await?;
+        // All are read first, so that a request that one limit refuses uses up none of the others.
+        if let Some(full) = counters.iter().find(|counter| counter.is_full(&view)) {
+            return Ok(Some(full.limit));
+        }
+        for counter in counters {
+            if !self.abuse_counters.count(&self.sessions, &view, counter).await? {
+                return Ok(Some(counter.limit));
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn note_refusal(limit: Limit) {
+    metrics::counter!("keyraft_abuse_limit_refused_total", "limit" => limit.name()).increment(1);
+}

@@ -1,0 +1,215 @@
+//! Keeps sliding-window counts in the cluster's single-use markers.
+//!
+//! A counter for a rate of N per window has N slots. Counting takes a free slot with one `TakeOnce` command, and the
+//! marker expires after the window. A counter without a free slot is full, which a read shows: a refused request writes
+//! nothing. Nodes of earlier releases apply the same command, so the limits need no new cluster version.
+//!
+//! An unauthenticated caller with many IP addresses could create counters without end. Two bounds prevent that, and
+//! beyond either one a request is admitted without being counted: each node has a write budget, and the markers are
+//! charged to [`MARKER_REALM`] instead of the realm's own share of the replicated state.
+
+use std::{
+    collections::HashMap,
+    hash::{BuildHasher as _, RandomState},
+    sync::{Mutex, PoisonError},
+};
+
+use keyraft_cluster::{
+    View,
+    command::{OnceKey, OnceKind},
+};
+use keyraft_crypto::random;
+use keyraft_model::{DurationMs, UnixMs};
+
+use super::{
+    Request, network,
+    settings::{self, Limit, Rate},
+};
+use crate::{Error, auth::sessions::Sessions};
+
+/// The realm id of all markers. The cluster gives one realm at most half of the capacity that the others leave free.
+const MARKER_REALM: &str = "keyraft:abuse-limits";
+/// The most commands that one node proposes for one per-address limit in a minute.
+const WRITES_PER_MINUTE: u32 = 12_000;
+/// The number of queues that counters are hashed to.
+const QUEUES: usize = 256;
+
+/// One limit for one IP address, user or both.
+#[derive(Debug)]
+pub(super) struct Counter {
+    pub(super) limit: Limit,
+    rate: Rate,
+    /// Identifies the counter in the cluster.
+    pub(super) name: String,
+}
+
+impl Counter {
+    /// The counter of `limit` that a request counts against; `None` if the limit does not apply to it.
+    pub(super) fn of(request: Request<'_>, limit: Limit) -> Option<Self> {
+        let realm = &request.realm.settings;
+        let rate = settings::rate(realm, limit, request.ip)?;
+        let unit = if limit.is_per_address() { network::unit(request.ip).to_string() } else { String::new() };
+        let user = request.user.filter(|_| limit.is_per_user()).map_or("", |user| user.as_str());
+        // The window is part of the name, so that markers of a longer window stop counting when it is shortened.
+        let (event, secs) = (request.action.event(), rate.window.secs());
+        Some(Self { limit, rate, name: format!("{event}|{secs}|{}|{unit}|{user}", realm.id) })
+    }
+
+    pub(super) fn window(&self) -> DurationMs {
+        self.rate.window
+    }
+
+    pub(super) fn is_full(&self, view: &View) -> bool {
+        self.slots().all(|slot| view.is_taken(&slot))
+    }
+
+    /// Every slot once. The start is random, so that nodes rarely compete for the same slot.
+    fn slots(&self) -> impl Iterator<Item = OnceKey> {
+        let start = u16::from_be_bytes(random::bytes()) % self.rate.count;
+        (start..self.rate.count).chain(0..start).map(|number| {
+            let mut id = [0; 32];
+            id[..2].copy_from_slice(&number.to_be_bytes());
+            // Any existing kind would do, because the realm id keeps these keys apart from all others.
+            let kind = OnceKind::CredentialAction;
+            OnceKey { kind, realm: MARKER_REALM.into(), owner: self.name.clone(), id }
+        })
+    }
+}
+
+/// This node's side of the counters.
+#[derive(Debug)]
+pub(crate) struct Counters {
+    /// Requests for one counter take turns. Otherwise a burst would propose one command each for the last free slot.
+    queues: Vec<tokio::sync::Mutex<()>>,
+    hasher: RandomState,
+    budgets: Mutex<HashMap<Limit, Budget>>,
+}
+
+impl Default for Counters {
+    fn default() -> Self {
+        let queues = std::iter::repeat_with(tokio::sync::Mutex::default).take(QUEUES).collect();
+        Self { queues, hasher: RandomState::new(), budgets: Mutex::default() }
+    }
+}
+
+impl Counters {
+    /// Counts one request. Returns `false` if the counter is full.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub(super) async fn count(
+        &self,
+        sessions: &Sessions,
+        view: &View,
+        counter: &Counter,
+    ) -> Result<bool, Error> {
+        let _turn = self.queue(counter).lock().await;
+        for slot in counter.slots() {
+            if view.is_taken(&slot) {
+                continue;
+            }
+            if !self.may_write(counter.limit, view.now()) {
+                note_uncounted(counter.limit, "write_budget");
+                return Ok(true);
+            }
+            match sessions.take_once(slot, counter.window()).await {
+                Ok(true) => return Ok(true),
+                // Another node took the slot first.
+                Ok(false) => {}
+                Err(Error::Busy) => {
+                    note_uncounted(counter.limit, "state_full");
+                    return Ok(true);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether the counter is full once the requests that are already queued on this node have been counted.
+    pub(super) async fn is_full_in_turn(&self, view: &View, counter: &Counter) -> bool {
+        let _turn = self.queue(counter).lock().await;
+        counter.is_full(view)
+    }
+
+    fn queue(&self, counter: &Counter) -> &tokio::sync::Mutex<()> {
+        let [byte, ..] = self.hasher.hash_one(&counter.name).to_be_bytes();
+        &self.queues[usize::from(byte) % QUEUES]
+    }
+
+    /// A limit that is only per user needs no budget: the number of users bounds its writes.
+    fn may_write(&self, limit: Limit, now: UnixMs) -> bool {
+        let mut budgets = self.budgets.lock().unwrap_or_else(PoisonError::into_inner);
+        !limit.is_per_address() || budgets.entry(limit).or_default().spend(now)
+    }
+}
+
+/// The commands proposed in the current minute.
+#[derive(Debug, Default)]
+struct Budget {
+    minute: i64,
+    spent: u32,
+}
+
+impl Budget {
+    fn spend(&mut self, now: UnixMs) -> bool {
+        let minute = now.secs() / 60;
+        if minute > self.minute {
+            *self = Self { minute, spent: 0 };
+        }
+        self.spent = self.spent.saturating_add(1);
+        self.spent <= WRITES_PER_MINUTE
+    }
+}
+
+fn note_uncounted(limit: Limit, reason: &'static str) {
+    metrics::counter!("keyraft_abuse_limit_uncounted_total", "limit" => limit.name(), "reason" => reason)
+        .increment(1);
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_cluster::{Cluster, Settings};
+
+    use super::*;
+
+    #[test]
+    fn abuse_limit_write_budget_is_per_limit_and_renews_every_minute() {
+        let counters = Counters::default();
+        let allowed = |limit, secs| {
+            let tries = 0..WRITES_PER_MINUTE + 10;
+            tries.map(|_| u32::from(counters.may_write(limit, UnixMs::from_secs(secs)))).sum::<u32>()
+        };
+
+        assert_eq!(allowed(Limit::FailedLogins, 60), WRITES_PER_MINUTE);
+        assert_eq!(allowed(Limit::FailedLogins, 119), 0);
+        assert_eq!(allowed(Limit::Registrations, 119), WRITES_PER_MINUTE);
+        assert_eq!(allowed(Limit::FailedLogins, 120), WRITES_PER_MINUTE);
+        assert_eq!(allowed(Limit::UserMails, 120), WRITES_PER_MINUTE + 10);
+    }
+
+    #[tokio::test]
+    async fn abuse_limit_markers_at_their_capacity_refuse_nobody_and_leave_room_for_realms() {
+        let folder = std::env::temp_dir().join(format!("keyraft-abuse-limits-{}", random::uuid()));
+        let settings = Settings { max_state_bytes: 4_000, ..Settings::new(&folder) };
+        let sessions = Sessions::new(Cluster::open(settings).await.expect("opens"));
+        let (counters, view) = (Counters::default(), sessions.view().await.expect("reads"));
+        let rate = Rate { count: 1, window: DurationMs::from_secs(3_600) };
+
+        let mut is_counted = true;
+        for number in 0..10_000 {
+            let counter = Counter { limit: Limit::FailedLogins, rate, name: number.to_string() };
+            assert!(counters.count(&sessions, &view, &counter).await.expect("is admitted"));
+            is_counted = counter.is_full(&view);
+            if !is_counted {
+                break;
+            }
+        }
+
+        assert!(!is_counted, "the capacity was never reached");
+        let key =
+            OnceKey { kind: OnceKind::OtpStep, realm: "shop".into(), owner: "alice".into(), id: [0; 32] };
+        assert!(sessions.take_once(key, rate.window).await.expect("a realm still has room"));
+        let _ = std::fs::remove_dir_all(&folder);
+    }
+}

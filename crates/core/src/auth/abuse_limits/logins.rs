@@ -1,0 +1,113 @@
+//! Limits failed logins per client IP address.
+//!
+//! A successful login must not cost a Raft command, so nothing is reserved before a credential is checked. Instead the
+//! result is disclosed only if the counter still has room afterwards: a burst of parallel guesses learns no more than
+//! the limit allows, even though more of them were checked.
+
+use std::hash::{BuildHasher as _, RandomState};
+
+use keyraft_cluster::{View, command::AttemptOutcome};
+use keyraft_crypto::Secret;
+use keyraft_model::UnixMs;
+use quick_cache::sync::Cache;
+
+use super::{Action, Request, counters::Counter, note_refusal, settings::Limit};
+use crate::{
+    Core, Error, RealmView,
+    auth::{attempts, credential_check::CredentialCheck},
+};
+
+/// The most failed passwords that a node remembers.
+const REMEMBERED: usize = 10_000;
+
+/// The failed passwords that this node has counted, as keyed 64-bit hashes with the end of their window.
+///
+/// Repeating one is not a new guess. Counting it again would let a script with a stale password lock out its office.
+pub(crate) struct RecentFailures {
+    hasher: RandomState,
+    counted_until: Cache<u64, UnixMs>,
+}
+
+impl Default for RecentFailures {
+    fn default() -> Self {
+        Self { hasher: RandomState::new(), counted_until: Cache::new(REMEMBERED) }
+    }
+}
+
+/// A credential check that the limit applies to and has let begin.
+pub(crate) struct LimitedLogin {
+    counter: Counter,
+    view: View,
+    /// The key in [`RecentFailures`]; none for an OTP, where the same digits are a new guess in each time step.
+    password: Option<u64>,
+}
+
+impl Core {
+    /// Lets a credential check begin. Returns `None` if the limit does not apply to `ip`.
+    ///
+    /// `password` has the username as it was typed: using the user's id would reveal which names are one account.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`]; [`Error::Unavailable`].
+    pub(crate) async fn begin_limited_login(
+        &self,
+        realm: &RealmView,
+        ip: &str,
+        password: Option<(&str, &Secret)>,
+    ) -> Result<Option<Box<LimitedLogin>>, Error> {
+        let ip = ip.parse().map_err(|_| Error::Internal("the client IP address does not parse".into()))?;
+        let request = Request { action: Action::Login, realm, ip, user: None };
+        let Some(counter) = Counter::of(request, Limit::FailedLogins) else { return Ok(None) };
+        let view = self.sessions.view().await?;
+        if counter.is_full(&view) {
+            return Err(refuse());
+        }
+        let hasher = &self.recent_failures.hasher;
+        let password = password.map(|(name, secret)| hasher.hash_one((&counter.name, name, secret.expose())));
+        Ok(Some(Box::new(LimitedLogin { counter, view, password })))
+    }
+
+    /// Counts a failure, and passes the result on unless the limit was reached in the meantime.
+    ///
+    /// Attempts at a locked-out user count too, or the counter would reveal that the account exists.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`]; [`Error::Unavailable`].
+    pub(crate) async fn end_limited_login(
+        &self,
+        login: Option<Box<LimitedLogin>>,
+        result: CredentialCheck,
+    ) -> Result<CredentialCheck, Error> {
+        let Some(login) = login else { return Ok(result) };
+        // Boxed to keep the futures of all logins small.
+        if Box::pin(self.is_within_limit(&login, matches!(result, CredentialCheck::Valid(_)))).await? {
+            return Ok(result);
+        }
+        if let CredentialCheck::Valid(attempt) = result {
+            Box::pin(attempts::settle(&self.sessions, attempt.reservation, AttemptOutcome::Released, ""))
+                .await?;
+        }
+        Err(refuse())
+    }
+
+    async fn is_within_limit(&self, login: &LimitedLogin, is_valid: bool) -> Result<bool, Error> {
+        let LimitedLogin { counter, view, password } = login;
+        let recent = &self.recent_failures.counted_until;
+        let is_repeated = password.and_then(|key| recent.get(&key)).is_some_and(|until| until > view.now());
+        if is_valid || is_repeated {
+            return Ok(!self.abuse_counters.is_full_in_turn(view, counter).await);
+        }
+        let is_admitted = self.abuse_counters.count(&self.sessions, view, counter).await?;
+        // Remember only counted failures: the refused guesses of a burst could otherwise be repeated for free.
+        if is_admitted && let Some(key) = *password {
+            recent.insert(key, view.now().plus(counter.window()));
+        }
+        Ok(is_admitted)
+    }
+}
+
+/// The caller emits the `LOGIN_ERROR` event, as for any other failed login, because it knows the client.
+fn refuse() -> Error {
+    note_refusal(Limit::FailedLogins);
+    Error::RateLimited
+}

@@ -1,0 +1,185 @@
+//! Reads and validates the realm attributes `keyraft.abuseLimits.*`. Defaults live here and are never stored.
+
+use std::net::IpAddr;
+
+use keyraft_model::{DurationMs, Realm, realm_attribute};
+
+use super::network::{self, Network};
+use crate::{Error, admin::merge::invalid};
+
+const PREFIX: &str = realm_attribute::ABUSE_LIMITS_PREFIX;
+/// Networks that no limit applies to.
+const EXEMPT: &str = "exemptNetworks";
+/// Networks whose addresses may stand for many users, so that only per-user limits apply.
+const SHARED: &str = "sharedNetworks";
+
+/// The highest count of a rate. Refusing a request reads that many markers.
+const MAX_COUNT: u16 = 2_000;
+/// The longest window of a rate. It bounds both memory and how long anyone can be refused.
+const MAX_WINDOW_SECS: i64 = 3_600;
+/// The most networks in one list.
+const MAX_NETWORKS: usize = 100;
+
+/// One limit that a realm can set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Limit {
+    FailedLogins,
+    Registrations,
+    AddressMails,
+    UserMails,
+    /// Lower than [`Limit::UserMails`], so that one caller cannot use up another user's emails.
+    UserMailsFromAddress,
+}
+
+impl Limit {
+    const ALL: [Self; 5] = [
+        Self::FailedLogins,
+        Self::Registrations,
+        Self::AddressMails,
+        Self::UserMails,
+        Self::UserMailsFromAddress,
+    ];
+
+    /// Its name in attributes, events and metrics.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::FailedLogins => "failedLoginsPerAddress",
+            Self::Registrations => "registrationsPerAddress",
+            Self::AddressMails => "mailsPerAddress",
+            Self::UserMails => "mailsPerUser",
+            Self::UserMailsFromAddress => "mailsPerUserAndAddress",
+        }
+    }
+
+    /// The per-user windows equal the default lifespan of a link: a user who is refused has a valid link already.
+    fn default_rate(self) -> Rate {
+        let (count, minutes) = match self {
+            Self::FailedLogins => (200, 3),
+            Self::Registrations => (200, 10),
+            Self::AddressMails => (100, 5),
+            Self::UserMails => (10, 5),
+            Self::UserMailsFromAddress => (5, 5),
+        };
+        Rate { count, window: DurationMs::from_secs(minutes * 60) }
+    }
+
+    /// Whether each client IP address has its own counter.
+    pub(super) fn is_per_address(self) -> bool {
+        self != Self::UserMails
+    }
+
+    /// Whether each recipient has its own counter.
+    pub(super) fn is_per_user(self) -> bool {
+        matches!(self, Self::UserMails | Self::UserMailsFromAddress)
+    }
+}
+
+/// At most `count` in any period of length `window`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Rate {
+    pub(super) count: u16,
+    pub(super) window: DurationMs,
+}
+
+impl Rate {
+    /// Parses a rate such as `200/3m`.
+    fn parse(text: &str) -> Option<Self> {
+        let (count, window) = text.split_once('/')?;
+        let count = count.parse().ok().filter(|count| (1..=MAX_COUNT).contains(count))?;
+        let secs = [('s', 1), ('m', 60), ('h', 3_600)]
+            .into_iter()
+            .find_map(|(unit, secs)| window.strip_suffix(unit)?.parse::<i64>().ok()?.checked_mul(secs))?;
+        (1..=MAX_WINDOW_SECS).contains(&secs).then(|| Self { count, window: DurationMs::from_secs(secs) })
+    }
+}
+
+/// The rate of a limit for requests from `ip`; `None` if the limit is off or does not apply to that address.
+///
+/// A stored value that does not parse, which only an earlier release can have accepted, counts as the default.
+pub(super) fn rate(realm: &Realm, limit: Limit, ip: IpAddr) -> Option<Rate> {
+    let ip = network::canonical(ip);
+    let is_in = |name: &str| {
+        let networks = attribute(realm, name).and_then(parse_networks)?;
+        Some(networks.iter().any(|network| network.contains(ip)))
+    };
+    if is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback()) {
+        return None;
+    }
+    if limit.is_per_address() && is_in(SHARED).unwrap_or_else(|| network::is_private(ip)) {
+        return None;
+    }
+    match attribute(realm, limit.name()) {
+        Some("off") => None,
+        text => Some(text.and_then(Rate::parse).unwrap_or_else(|| limit.default_rate())),
+    }
+}
+
+fn attribute<'a>(realm: &'a Realm, name: &str) -> Option<&'a str> {
+    realm.attribute(&format!("{PREFIX}{name}")).map(str::trim)
+}
+
+/// Parses `none`, or comma-separated addresses and CIDR ranges.
+fn parse_networks(text: &str) -> Option<Vec<Network>> {
+    if text == "none" {
+        return Some(Vec::new());
+    }
+    let parts = text.split(',').take(MAX_NETWORKS + 1);
+    let networks: Vec<_> = parts.map(|part| Network::parse(part.trim())).collect::<Option<_>>()?;
+    (networks.len() <= MAX_NETWORKS).then_some(networks)
+}
+
+/// Validates a realm's abuse limit attributes. An empty value selects the default.
+///
+/// # Errors
+/// [`Error::Invalid`] for a value that does not parse and for an unknown name, which would otherwise be ignored.
+pub(crate) fn check_settings(realm: &Realm) -> Result<(), Error> {
+    for (key, value) in &realm.attributes {
+        let (Some(name), value) = (key.strip_prefix(PREFIX), value.trim()) else { continue };
+        let rule = if name == EXEMPT || name == SHARED {
+            if value.is_empty() || parse_networks(value).is_some() {
+                continue;
+            }
+            format!("must be none, or at most {MAX_NETWORKS} comma-separated IP addresses and CIDR ranges")
+        } else if Limit::ALL.iter().any(|limit| limit.name() == name) {
+            if value.is_empty() || value == "off" || Rate::parse(value).is_some() {
+                continue;
+            }
+            format!(
+                "must be off, or a count from 1 to {MAX_COUNT} and a window from 1s to 1h, such as 100/5m"
+            )
+        } else {
+            "is not an abuse limit setting".to_owned()
+        };
+        return Err(invalid(key, format!("{key} {rule}")));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn abuse_limit_rates_parse_within_their_bounds() {
+        for (text, count, secs) in [("1/1s", 1, 1), ("200/3m", 200, 180), ("2000/1h", 2_000, 3_600)] {
+            assert_eq!(Rate::parse(text), Some(Rate { count, window: DurationMs::from_secs(secs) }));
+        }
+        let huge = format!("1/{}h", i64::MAX);
+        for text in ["", "5", "5/", "5/60", "0/1m", "2001/1m", "5/0s", "5/-1m", "5/61m", "5/1d", "5/é", &huge]
+        {
+            assert_eq!(Rate::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn abuse_limit_with_an_unreadable_stored_value_keeps_its_default() {
+        let mut realm = Realm::default();
+        for name in [EXEMPT, SHARED, Limit::FailedLogins.name()] {
+            realm.attributes.insert(format!("{PREFIX}{name}"), "everything".to_owned());
+        }
+
+        let found = rate(&realm, Limit::FailedLogins, IpAddr::from([192, 0, 2, 1]));
+
+        assert_eq!(found, Some(Limit::FailedLogins.default_rate()));
+    }
+}

@@ -1,0 +1,330 @@
+//! Action tokens: the signed, expiring, single-use tokens in emailed links.
+//!
+//! A token has Keycloak's claims and is signed with the realm's HMAC key. It is bound to the email address that it was
+//! sent to and names the authentication session that requested it (`asid`), so the requesting browser continues
+//! directly and any other must confirm first. Its `nonce` is consumed when the action is performed, not when the link
+//! is opened, because mail scanners open links. An invitation's token is consumed with the invitation's row.
+//!
+//! A link that can set a password is also bound to the password that the user had when it was issued (`pwv`). All of a
+//! user's outstanding reset links share one `nonce`, so using any of them spends the others.
+
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_crypto::{digest, encoding, jose, keys::Algorithm, random};
+use keyraft_model::{
+    Credential, DurationMs, Invitation, OrganizationId, Realm, UnixMs, User, UserId,
+    action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
+    realm_attribute::USER_ACTION_TOKEN_LIFESPAN_PREFIX,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{Core, Error, RealmView, auth::sessions::predates_epoch};
+
+/// Time for which the single-use marker outlives its token.
+const MARKER_GRACE_SECS: i64 = 86_400;
+
+/// The most shared nonces that are tried for one password. After that, each reset link keeps its random one.
+const MAX_SHARED_NONCES: u32 = 100;
+
+/// The type of an action token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// A password reset that the user requested.
+    ResetCredentials,
+    /// Verification of the email address.
+    VerifyEmail,
+    /// Required actions that an administrator requested.
+    ExecuteActions,
+    /// An invitation to an organization.
+    JoinOrganization,
+}
+
+impl Purpose {
+    const ALL: [Self; 4] =
+        [Self::ResetCredentials, Self::VerifyEmail, Self::ExecuteActions, Self::JoinOrganization];
+
+    /// Returns Keycloak's name: the token's `typ`, and the suffix of the realm attribute that sets its lifespan.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ResetCredentials => "reset-credentials",
+            Self::VerifyEmail => "verify-email",
+            Self::ExecuteActions => "execute-actions",
+            Self::JoinOrganization => "ORGIVT",
+        }
+    }
+
+    fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|purpose| purpose.name() == name)
+    }
+
+    /// Returns the lifespan of a user-initiated token: the realm's setting for this type, or else its general one.
+    pub fn lifespan(self, realm: &Realm) -> DurationMs {
+        let own = realm.attribute(&format!("{USER_ACTION_TOKEN_LIFESPAN_PREFIX}{}", self.name()));
+        let secs = own.and_then(|secs| secs.parse().ok()).filter(|secs| *secs > 0);
+        DurationMs::from_secs(secs.unwrap_or(realm.action_token_generated_by_user_lifespan))
+    }
+}
+
+/// The claims of an action token, in Keycloak's order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActionToken {
+    /// The expiry time in Unix seconds.
+    pub exp: i64,
+    /// The issue time in Unix seconds.
+    pub iat: i64,
+    /// The token's id; for an invitation, the invitation's id.
+    pub jti: String,
+    /// The realm's issuer.
+    pub iss: String,
+    /// The realm's issuer, which is the only party that accepts the token.
+    pub aud: String,
+    /// The user's id; empty if the invitee has no account.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub sub: String,
+    /// [`Purpose::name`].
+    pub typ: String,
+    /// The `client_id` of the client to return to.
+    pub azp: String,
+    /// The single-use value. A confirmed token shares it with the emailed one.
+    pub nonce: String,
+    /// The authentication session that the token continues.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub asid: Option<String>,
+    /// The email address that the token was sent to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub eml: Option<String>,
+    /// The authentication session that requested the token, if another browser confirmed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oasid: Option<String>,
+    /// The required actions that an administrator requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rqac: Option<Vec<String>>,
+    /// The final redirect URI.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reduri: Option<String>,
+    /// The organization of an invitation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub org_id: Option<OrganizationId>,
+    /// The version of the password that the link may replace; set by [`ActionToken::sign`]. Keycloak has no such claim.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pwv: Option<String>,
+}
+
+/// The reason why an action token is rejected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ActionTokenError {
+    /// Forged, modified or issued by another realm.
+    Invalid,
+    /// Authentic but expired.
+    Expired(Box<ActionToken>),
+}
+
+impl ActionToken {
+    /// Creates a token for a user of the realm with this `issuer`.
+    pub fn new(
+        purpose: Purpose,
+        issuer: &str,
+        user: &User,
+        client_id: &str,
+        now: UnixMs,
+        lifespan: DurationMs,
+    ) -> Self {
+        Self {
+            exp: now.plus(lifespan).secs(),
+            iat: now.secs(),
+            jti: random::uuid(),
+            iss: issuer.to_owned(),
+            aud: issuer.to_owned(),
+            sub: user.id.to_string(),
+            typ: purpose.name().to_owned(),
+            azp: client_id.to_owned(),
+            nonce: random::uuid(),
+            asid: None,
+            eml: user.email.clone(),
+            oasid: None,
+            rqac: None,
+            reduri: None,
+            org_id: None,
+            pwv: None,
+        }
+    }
+
+    /// Creates the token of an invitation for an existing or future user, with `redirect_uri` as its final destination.
+    pub fn invitation(
+        issuer: &str,
+        invitation: &Invitation,
+        user: Option<&User>,
+        client_id: &str,
+        redirect_uri: &str,
+    ) -> Self {
+        let nobody = User::default();
+        let (user, lifespan) = (user.unwrap_or(&nobody), invitation.expires.since(invitation.sent));
+        Self {
+            jti: invitation.id.to_string(),
+            eml: Some(invitation.email.clone()),
+            reduri: Some(redirect_uri.to_owned()),
+            org_id: Some(invitation.organization.clone()),
+            ..Self::new(Purpose::JoinOrganization, issuer, user, client_id, invitation.sent, lifespan)
+        }
+    }
+
+    /// Returns the token's type.
+    ///
+    /// # Panics
+    /// Never: [`ActionToken::read`] rejects unknown types.
+    pub fn purpose(&self) -> Purpose {
+        Purpose::parse(&self.typ).expect("only known token types are created or read")
+    }
+
+    /// Signs the token for the link's `key` parameter. A token that can set a password is bound to the user's current
+    /// one.
+    ///
+    /// That may read the database, so sign a reset link after the response, whose timing must not reveal the account.
+    ///
+    /// # Errors
+    /// As [`Core::sign_internal_token`].
+    pub async fn sign(&self, core: &Core, realm: &RealmView) -> Result<String, Error> {
+        if self.pwv.is_some() || !self.sets_password() {
+            return core.sign_internal_token(realm, self).await;
+        }
+        let user = UserId::from(self.sub.as_str());
+        let version = password_version(&core.credentials(&realm.id, &user).await?);
+        let mut bound = self.clone();
+        // A confirmed link (`oasid`) must keep the nonce of the one that was mailed.
+        if self.purpose() == Purpose::ResetCredentials && self.oasid.is_none() {
+            let view = core.sessions.view().await?;
+            let mut shared = (0..MAX_SHARED_NONCES)
+                .map(|number| Self { nonce: shared_nonce(&user, &version, number), ..self.clone() });
+            bound =
+                shared.find(|link| !view.is_taken(&link.ticket().once_key(realm, &user))).unwrap_or(bound);
+        }
+        bound.pwv = Some(version);
+        core.sign_internal_token(realm, &bound).await
+    }
+
+    fn sets_password(&self) -> bool {
+        self.purpose() == Purpose::ResetCredentials
+            || self.rqac.iter().flatten().any(|action| action == UPDATE_PASSWORD)
+    }
+
+    /// Whether the password was set or removed since the link was issued.
+    fn is_superseded(&self, credentials: &[Credential]) -> bool {
+        match &self.pwv {
+            Some(version) => *version != password_version(credentials),
+            // Issued by an earlier release. Within the second of `iat` the order is unknown, and the link stays valid.
+            None => passwords(credentials).any(|password| UnixMs(password.created_date).secs() > self.iat),
+        }
+    }
+
+    /// Verifies a link's `key`: its signature, issuer, audience, type and expiry.
+    ///
+    /// # Errors
+    /// [`ActionTokenError`].
+    pub fn read(realm: &RealmView, issuer: &str, key: &str, now: UnixMs) -> Result<Self, ActionTokenError> {
+        let keys = realm.keys.verifying(Algorithm::HS512);
+        let verified = jose::verify(keys, &[Algorithm::HS512], key).map_err(|_| ActionTokenError::Invalid)?;
+        let token: Self = verified.into_claims().map_err(|_| ActionTokenError::Invalid)?;
+        // Check the type first to prevent token confusion: identity cookies are signed with the same key.
+        let is_ours = Purpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
+        if !is_ours {
+            return Err(ActionTokenError::Invalid);
+        }
+        if now.secs() >= token.exp { Err(ActionTokenError::Expired(Box::new(token))) } else { Ok(token) }
+    }
+
+    /// Returns the ticket that is consumed when the token is used.
+    pub fn ticket(&self) -> Ticket {
+        Ticket { id: digest::sha256(format!("{}|{}", self.typ, self.nonce).as_bytes()), exp: self.exp }
+    }
+}
+
+fn passwords(credentials: &[Credential]) -> impl Iterator<Item = &Credential> {
+    credentials.iter().filter(|credential| credential.kind == PASSWORD)
+}
+
+/// Changes whenever a password is set or removed. A hash upgrade keeps the credential's id and date, and so the version.
+fn password_version(credentials: &[Credential]) -> String {
+    let parts: Vec<_> =
+        passwords(credentials).map(|held| format!("{}|{}", held.id, held.created_date)).collect();
+    encoding::base64url(&digest::sha256(parts.join("|").as_bytes())[..12])
+}
+
+/// The nonce of the reset links issued after `number` of them were used without changing the password.
+///
+/// It is formatted as a UUID, like Keycloak's. It need not be secret, because the link is signed.
+fn shared_nonce(user: &UserId, version: &str, number: u32) -> String {
+    let hex = encoding::hex(&digest::sha256(format!("{user}|{version}|{number}").as_bytes()));
+    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..32]].join("-")
+}
+
+/// The single-use part of an action token, small enough to be carried in an authentication session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ticket {
+    id: [u8; 32],
+    /// The token's expiry time in Unix seconds.
+    exp: i64,
+}
+
+impl Ticket {
+    fn once_key(&self, realm: &RealmView, user: &UserId) -> OnceKey {
+        let owner = user.to_string();
+        OnceKey { kind: OnceKind::ActionToken, realm: realm.id.clone(), owner, id: self.id }
+    }
+}
+
+impl Core {
+    /// Whether a link was used, was superseded by a password change, or was issued before the Raft log was lost.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn is_action_token_spent(&self, realm: &RealmView, token: &ActionToken) -> Result<bool, Error> {
+        // The use of an invitation is recorded in the database.
+        if token.purpose() == Purpose::JoinOrganization {
+            return Ok(false);
+        }
+        let (view, user) = (self.sessions.view().await?, UserId::from(token.sub.as_str()));
+        if view.is_taken(&token.ticket().once_key(realm, &user))
+            || predates_epoch(&view, UnixMs::from_secs(token.iat))
+        {
+            return Ok(true);
+        }
+        Ok(token.sets_password() && token.is_superseded(&self.credentials(&realm.id, &user).await?))
+    }
+
+    /// Consumes a user's action token. Returns `true` if this is its first use.
+    ///
+    /// `opened` is when [`Core::is_action_token_spent`] accepted the link. If the Raft log was lost since, the link is refused.
+    ///
+    /// # Errors
+    /// [`Error::Busy`], [`Error::Unavailable`].
+    pub async fn consume_action_token(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        ticket: &Ticket,
+        opened: UnixMs,
+    ) -> Result<bool, Error> {
+        let now = self.sessions.view().await?.now();
+        // A page opened from the link can outlive the token by up to a day, and the marker must outlive the page.
+        let left = ticket.exp.saturating_sub(now.secs()).max(0).saturating_add(MARKER_GRACE_SECS);
+        self.sessions.take_issued(ticket.once_key(realm, user), opened, DurationMs::from_secs(left)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reset_link_without_a_password_version_is_superseded_by_a_later_second() {
+        let (user, issued) = (User::default(), UnixMs(10_500));
+        let link =
+            ActionToken::new(Purpose::ResetCredentials, "iss", &user, "shop", issued, DurationMs(60_000));
+        let held = |kind: &str, created_date| {
+            [Credential { kind: kind.into(), created_date, ..Credential::default() }]
+        };
+
+        assert!(!link.is_superseded(&held(PASSWORD, 10_999)));
+        assert!(link.is_superseded(&held(PASSWORD, 11_000)));
+        assert!(!link.is_superseded(&held("otp", 11_000)));
+    }
+}

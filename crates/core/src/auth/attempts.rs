@@ -1,0 +1,260 @@
+//! Brute-force detection: counts each login attempt before its credential is checked.
+//!
+//! Verification takes milliseconds, so counting afterwards would admit all parallel attempts (CVE-2024-4629). An
+//! attempt is therefore reserved first; if none is left, later ones wait for those in flight. Realms without
+//! brute-force detection reserve nothing, and an unknown username only spends the same time.
+
+use std::time::Duration;
+
+use keyraft_cluster::command::{
+    AfterStep, Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, OnceKey, Outcome, SessionStep,
+    SignIn, TakeStep,
+};
+use keyraft_crypto::random;
+use keyraft_model::{DurationMs, Realm, RealmId, UserId};
+use tokio::time::Instant;
+
+use crate::{Error, auth::sessions::Sessions};
+
+/// The longest that an attempt waits for those in flight before it is rejected with 503.
+const MAX_WAIT: Duration = Duration::from_secs(10);
+/// The first retry delay. It grows with each retry, so that many waiting attempts do not flood the Raft log.
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The longest retry delay.
+const MAX_RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// A reserved attempt, which must be settled.
+#[derive(Debug)]
+#[must_use = "an attempt that is not settled counts as failed"]
+pub struct Reservation(ReservedFor);
+
+#[derive(Debug)]
+enum ReservedFor {
+    UnknownUser,
+    User { realm: RealmId, user: UserId, attempt: u64, policy: AttemptPolicy },
+}
+
+/// A successful attempt that is not yet recorded in the Raft log. The default value holds no attempt.
+///
+/// The command that starts the session settles it ([`Sessions::sign_in`]). A request that does not get that far settles
+/// it before it responds, and before it makes another attempt, which might have to wait for this one. An OTP counts as
+/// verified only once either has succeeded.
+#[derive(Debug, Default)]
+#[must_use = "an attempt that is not settled counts as failed, and its OTP is not consumed"]
+pub struct SuccessfulAttempt {
+    pub(crate) reservation: Option<Reservation>,
+    pub(crate) step: Option<Box<OtpStep>>,
+}
+
+/// The time step of an OTP, and how long that OTP could be accepted.
+pub(crate) type OtpStep = (OnceKey, DurationMs);
+
+impl SuccessfulAttempt {
+    /// Settles the attempt if it is still pending. Earlier failures are kept: a password alone must not reset OTP
+    /// failures.
+    ///
+    /// # Errors
+    /// [`Error::CodeUsed`]; as [`settle`].
+    pub async fn settle(&mut self, sessions: &Sessions) -> Result<(), Error> {
+        if self.reservation.is_none() && self.step.is_none() {
+            return Ok(());
+        }
+        // Boxed, because every login page calls this and few have anything to settle.
+        Box::pin(std::mem::take(self).write(sessions)).await
+    }
+
+    async fn write(self, sessions: &Sessions) -> Result<(), Error> {
+        let taken = match self.take_step() {
+            None => Ok(()),
+            Some(command) => match sessions.write(command).await {
+                Ok(Outcome::Taken(true) | Outcome::Settled(_)) => return Ok(()),
+                Ok(_) => Err(Error::CodeUsed),
+                Err(error) => Err(error),
+            },
+        };
+        settle(sessions, self.reservation, AttemptOutcome::Success { clears: false }, "").await?;
+        taken
+    }
+
+    /// Returns the command that consumes the OTP and settles the attempt if it was reserved.
+    fn take_step(&self) -> Option<Command> {
+        let (key, lifespan) = self.step.as_deref()?.clone();
+        let Some(Reservation(ReservedFor::User { user, attempt, policy, .. })) = &self.reservation else {
+            return Some(Command::TakeOnce { key, lifespan });
+        };
+        let then = AfterStep::Settle(user.clone(), *attempt, *policy);
+        Some(Command::TakeStep(Box::new(TakeStep { key, lifespan, then })))
+    }
+
+    /// Returns the command that settles the attempt and starts the session.
+    pub(crate) fn sign_in(&self, realm: &Realm, session: SessionStep) -> Command {
+        let attempt = match self.reservation {
+            Some(Reservation(ReservedFor::User { attempt, .. })) => Some(attempt),
+            Some(Reservation(ReservedFor::UnknownUser)) | None => None,
+        };
+        let sign_in = SignIn { session, attempt, is_counted: policy(realm).is_some() };
+        let Some((key, lifespan)) = self.step.as_deref().cloned() else { return Command::SignIn(sign_in) };
+        Command::TakeStep(Box::new(TakeStep { key, lifespan, then: AfterStep::SignIn(Box::new(sign_in)) }))
+    }
+
+    /// Admits the same user's next credential in this request. A correct password used up no attempt, so its
+    /// reservation is reused.
+    pub(crate) async fn admit_next(
+        mut self,
+        sessions: &Sessions,
+        realm: &Realm,
+        user: &UserId,
+    ) -> Result<Admission, Error> {
+        if self.reservation.is_some() && self.step.is_none() {
+            return Ok(Admission::Allowed(self.reservation));
+        }
+        self.settle(sessions).await?;
+        reserve(sessions, realm, Some(user)).await
+    }
+}
+
+/// Whether a credential may be checked.
+#[derive(Debug)]
+pub enum Admission {
+    /// It may be checked. The reservation is `None` if the realm has no brute-force detection.
+    Allowed(Option<Reservation>),
+    /// The user is locked out.
+    Locked,
+}
+
+/// Returns the realm's brute-force settings, or `None` if detection is off.
+pub fn policy(realm: &Realm) -> Option<AttemptPolicy> {
+    let count = |number: i64| u32::try_from(number.max(0)).unwrap_or(u32::MAX);
+    realm.brute_force_protected.then(|| AttemptPolicy {
+        failure_factor: count(realm.failure_factor),
+        linear: realm.brute_force_strategy == "LINEAR",
+        wait_increment: DurationMs::from_secs(realm.wait_increment_seconds),
+        max_failure_wait: DurationMs::from_secs(realm.max_failure_wait_seconds),
+        quick_login_check: DurationMs(realm.quick_login_check_milli_seconds.max(0)),
+        minimum_quick_login_wait: DurationMs::from_secs(realm.minimum_quick_login_wait_seconds),
+        max_delta: DurationMs::from_secs(realm.max_delta_time_seconds),
+        permanent: realm.permanent_lockout,
+        max_temporary_lockouts: count(realm.max_temporary_lockouts),
+        max_secondary_failures: count(realm.max_secondary_auth_failures),
+    })
+}
+
+/// Reserves one attempt for a user, and waits while all remaining ones are in flight. For `None`, an unknown username,
+/// it takes equally long and writes nothing.
+///
+/// # Errors
+/// [`Error::Busy`] after ten seconds of waiting; [`Error::Unavailable`].
+pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) -> Result<Admission, Error> {
+    let Some(policy) = policy(realm) else { return Ok(Admission::Allowed(None)) };
+    let Some(user) = user else {
+        simulate_command(sessions).await?;
+        return Ok(Admission::Allowed(Some(Reservation(ReservedFor::UnknownUser))));
+    };
+    let attempt = u64::from_be_bytes(random::bytes());
+    let deadline = Instant::now() + MAX_WAIT;
+    let mut pause = FIRST_RETRY_DELAY;
+    loop {
+        let command =
+            Command::ReserveAttempt { realm: realm.id.clone(), user: user.clone(), attempt, policy };
+        match timed(sessions, command).await? {
+            Outcome::Attempt(Attempt::Reserved) => {
+                let (realm, user) = (realm.id.clone(), user.clone());
+                let whose = ReservedFor::User { realm, user, attempt, policy };
+                return Ok(Admission::Allowed(Some(Reservation(whose))));
+            }
+            Outcome::Attempt(Attempt::Locked { .. }) => {
+                // There is nothing to settle, and timing must not reveal that either.
+                simulate_command(sessions).await?;
+                return Ok(Admission::Locked);
+            }
+            Outcome::Attempt(Attempt::Wait) if Instant::now() < deadline => {
+                tokio::time::sleep(pause).await;
+                pause = (pause * 3 / 2).min(MAX_RETRY_DELAY);
+            }
+            Outcome::Attempt(Attempt::Wait) => return Err(Error::Busy),
+            _ => return Err(Error::Internal("unexpected outcome of reserving a login attempt".into())),
+        }
+    }
+}
+
+/// Records the outcome of an attempt and returns its consequence.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the attempt then counts as failed automatically.
+pub async fn settle(
+    sessions: &Sessions,
+    reservation: Option<Reservation>,
+    outcome: AttemptOutcome,
+    ip_address: &str,
+) -> Result<Lockout, Error> {
+    let (realm, user, attempt, policy) = match reservation {
+        None => return Ok(Lockout::None),
+        Some(Reservation(ReservedFor::UnknownUser)) => {
+            simulate_command(sessions).await?;
+            return Ok(Lockout::None);
+        }
+        Some(Reservation(ReservedFor::User { realm, user, attempt, policy })) => {
+            (realm, user, attempt, policy)
+        }
+    };
+    let command =
+        Command::SettleAttempt { realm, user, attempt, outcome, policy, ip_address: ip_address.to_owned() };
+    match timed(sessions, command).await? {
+        Outcome::Settled(lockout) => Ok(lockout),
+        _ => Err(Error::Internal("unexpected outcome of settling a login attempt".into())),
+    }
+}
+
+/// Clears the login failures of one user, or of all users of a realm.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub(crate) async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
+    let command = Command::ClearFailures { realm: realm.clone(), user: user.cloned() };
+    sessions.write(command).await.map(|_| ())
+}
+
+/// Runs a command and records its duration.
+async fn timed(sessions: &Sessions, command: Command) -> Result<Outcome, Error> {
+    let begun = Instant::now();
+    let outcome = sessions.write(command).await?;
+    sessions.timing.note(begun.elapsed());
+    Ok(outcome)
+}
+
+/// Waits as long as a command takes, without counting an attempt.
+async fn simulate_command(sessions: &Sessions) -> Result<(), Error> {
+    let no_op = Command::ClearFailures { realm: RealmId::default(), user: Some(UserId::default()) };
+    sessions.timing.spend(async { timed(sessions, no_op).await.map(|_| ()) }).await
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_cluster::{Cluster, Settings};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn unknown_username_takes_the_time_of_two_commands_and_counts_nothing() {
+        let folder = std::env::temp_dir().join(format!("keyraft-attempts-{}", random::uuid()));
+        let sessions = Sessions::new(Cluster::open(Settings::new(&folder)).await.expect("opens"));
+        let realm = Realm { id: "shop".into(), brute_force_protected: true, ..Realm::default() };
+        let command = Duration::from_millis(150);
+        (0..100).for_each(|_| sessions.timing.note(command));
+
+        let begun = Instant::now();
+        let Ok(Admission::Allowed(Some(attempt))) = reserve(&sessions, &realm, None).await else {
+            panic!("an unknown user is never locked out")
+        };
+        let wrong = AttemptOutcome::Failure { secondary: false };
+        let lockout = settle(&sessions, Some(attempt), wrong, "192.0.2.7").await.expect("is settled");
+        let lasted = begun.elapsed();
+
+        assert_eq!(lockout, Lockout::None);
+        // Allow for the overshoot of the first wait.
+        assert!(lasted >= (2 * command).saturating_sub(Duration::from_millis(1)), "{lasted:?}");
+        let plain = Realm { brute_force_protected: false, ..realm };
+        assert!(matches!(reserve(&sessions, &plain, None).await, Ok(Admission::Allowed(None))));
+        let _ = std::fs::remove_dir_all(&folder);
+    }
+}

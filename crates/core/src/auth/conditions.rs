@@ -1,0 +1,141 @@
+//! Evaluates the user role and user attribute conditions of authentication flows, for all flow bindings.
+
+use std::collections::HashMap;
+
+use keyraft_model::RoleId;
+
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::{authz, pattern::Pattern, user_profile},
+};
+
+/// The setting of `conditional-user-role` that names the role.
+const ROLE: &str = "condUserRole";
+/// The most prefixes of a role name that are tried as a client id, as in Keycloak.
+const MAX_CLIENTS: usize = 25;
+
+/// The roles that a realm's conditions name. They are resolved in advance, because the flow interpreter does no I/O.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NamedRoles(HashMap<String, RoleId>);
+
+impl NamedRoles {
+    /// Returns the names of those that the user has.
+    pub fn held_by(&self, realm: &RealmView, user: Option<&UserRecord>) -> Vec<&str> {
+        let Some(user) = user.filter(|_| !self.0.is_empty()) else { return Vec::new() };
+        let held = authz::held_roles(realm, user);
+        let named = self.0.iter().filter(|(_, id)| held.iter().any(|role| role.id == **id));
+        named.map(|(name, _)| name.as_str()).collect()
+    }
+}
+
+impl Core {
+    /// Finds the roles that the conditions of a realm's flows name.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn roles_of_conditions(&self, realm: &RealmView) -> Result<NamedRoles, Error> {
+        let mut found = HashMap::new();
+        for name in realm.configs.iter().filter_map(|config| config.config.get(ROLE)) {
+            if !found.contains_key(name)
+                && let Some(role) = self.role_named(realm, name).await?
+            {
+                found.insert(name.clone(), role);
+            }
+        }
+        Ok(NamedRoles(found))
+    }
+
+    /// Resolves `client.role` or a realm role's name. Both parts may contain dots: the longest prefix that is a client
+    /// wins, and only its roles are searched.
+    pub(crate) async fn role_named(&self, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
+        for (dot, _) in name.rmatch_indices('.').take(MAX_CLIENTS) {
+            if let Some(client) = self.client(realm, &name[..dot]).await? {
+                let role = realm.roles.find_by_name(Some(&client.client.id), &name[dot + 1..]);
+                return Ok(role.map(|role| role.id.clone()));
+            }
+        }
+        Ok(realm.roles.find_by_name(None, name).map(|role| role.id.clone()))
+    }
+}
+
+/// The attribute that `conditional-user-attribute` requires.
+#[derive(Clone, Copy, Debug)]
+pub struct WantedAttribute<'a> {
+    /// The attribute's name; `username`, `email`, `firstName` and `lastName` are attributes too.
+    pub name: &'a str,
+    /// The value that one of its values must have.
+    pub value: &'a str,
+    /// Whether `value` is a regular expression that must match a whole value.
+    pub is_pattern: bool,
+    /// Whether attributes of the user's groups and their ancestors count too.
+    pub with_groups: bool,
+}
+
+impl WantedAttribute<'_> {
+    /// Whether the user has the attribute. Returns `None` if the regular expression is not supported.
+    pub fn is_held_by(&self, realm: &RealmView, user: &UserRecord) -> Option<bool> {
+        let pattern = if self.is_pattern { Some(Pattern::new(self.value)?) } else { None };
+        let fits = |value: &String| match &pattern {
+            Some(pattern) => pattern.matches(value),
+            None => value == self.value,
+        };
+        let own = user_profile::values_of(&user.user);
+        let groups = user.groups.iter().filter(|_| self.with_groups);
+        let mut inherited = groups
+            .flat_map(|id| realm.groups.with_ancestors(id))
+            .filter_map(|group| group.attributes.get(self.name));
+        let is_own = own.get(self.name).is_some_and(|values| values.iter().any(fits));
+        Some(is_own || inherited.any(|values| values.iter().any(fits)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::{Group, Realm, User};
+    use keyraft_store::RealmParts;
+
+    use super::*;
+
+    fn realm_and_user() -> (RealmView, UserRecord) {
+        let attributes = |of: &[(&str, &str)]| {
+            of.iter().map(|(name, value)| ((*name).to_owned(), vec![(*value).to_owned()])).collect()
+        };
+        let top = Group {
+            id: "top".into(),
+            attributes: attributes(&[("floor", "1"), ("wing", "east")]),
+            ..Group::default()
+        };
+        let night = Group {
+            id: "night".into(),
+            parent: Some("top".into()),
+            attributes: attributes(&[("floor", "2")]),
+            ..Group::default()
+        };
+        let parts = RealmParts { realm: Realm::default(), groups: vec![top, night], ..RealmParts::default() };
+        let user = User {
+            email: Some("alice@example.com".into()),
+            attributes: attributes(&[("tier", "gold")]),
+            ..User::default()
+        };
+        (RealmView::of(parts), UserRecord { user, groups: vec!["night".into()], ..UserRecord::default() })
+    }
+
+    #[test]
+    fn attribute_condition_matches_user_and_group_attributes() {
+        let (realm, alice) = realm_and_user();
+        let held = |name, value, is_pattern, with_groups| {
+            WantedAttribute { name, value, is_pattern, with_groups }.is_held_by(&realm, &alice)
+        };
+
+        assert_eq!(held("tier", "gold", false, false), Some(true));
+        assert_eq!(held("email", "alice@example.com", false, false), Some(true));
+        assert_eq!(held("tier", "go.*", false, false), Some(false));
+        assert_eq!(held("tier", "go.*", true, false), Some(true));
+        assert_eq!(held("tier", "go", true, false), Some(false), "a pattern is for all of a value");
+        assert_eq!(held("floor", "2", false, false), Some(false));
+        for (name, value) in [("floor", "2"), ("floor", "1"), ("wing", "east"), ("tier", "gold")] {
+            assert_eq!(held(name, value, false, true), Some(true), "{name}={value}");
+        }
+        assert_eq!(held("tier", "[", true, false), None, "nobody can say whether it matches");
+    }
+}

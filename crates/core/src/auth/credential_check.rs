@@ -1,0 +1,418 @@
+//! Checks passwords and OTPs, in the same way for every flow binding.
+//!
+//! To prevent account enumeration, an unknown user and a wrong password get the same response and take the same time.
+//! An unknown username, a user without a password and a locked-out user are all checked against a decoy hash with the
+//! algorithm and cost of the realm's hashes.
+
+use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
+use keyraft_crypto::{
+    Secret, digest,
+    otp::{Otp, OtpKind},
+    password::{self, Hash, HashParameters},
+};
+use keyraft_model::{Credential, DurationMs, Event, EventType, UnixMs, User, UserId, credential_type, text};
+
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    auth::{
+        attempts::{self, Admission, OtpStep, SuccessfulAttempt},
+        sessions::predates_epoch,
+    },
+    realm::policies::password::PasswordPolicy,
+};
+
+/// The maximum length of a password that is checked, in bytes.
+pub const MAX_PASSWORD: usize = 1024;
+
+/// Time for which the Raft log also marks a used HOTP counter value, in case the database loses its last writes.
+const HOTP_MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(3600);
+
+/// The result of checking a credential.
+#[derive(Debug)]
+pub enum CredentialCheck {
+    /// The credential is correct. The caller must settle the attempt.
+    Valid(SuccessfulAttempt),
+    /// The credential is wrong, or the user has none of that type.
+    Invalid,
+    /// The user is locked out; the credential was not checked.
+    Locked,
+}
+
+impl Core {
+    /// Checks a password. `user` is `None` for an unknown username, and `name` is the username as it was typed.
+    ///
+    /// A correct password whose hash does not match the policy is rehashed in the background.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`] if the hashing queue is full;
+    /// [`Error::Unavailable`].
+    pub async fn check_password(
+        &self,
+        realm: &RealmView,
+        user: Option<&UserRecord>,
+        name: &str,
+        password: Secret,
+        ip: &str,
+    ) -> Result<CredentialCheck, Error> {
+        let limited = self.begin_limited_login(realm, ip, Some((name, &password))).await?;
+        let result = self.verify_password(realm, user, name, password, ip).await?;
+        self.end_limited_login(limited, result).await
+    }
+
+    async fn verify_password(
+        &self,
+        realm: &RealmView,
+        user: Option<&UserRecord>,
+        name: &str,
+        password: Secret,
+        ip: &str,
+    ) -> Result<CredentialCheck, Error> {
+        let is_possible = !password.is_empty() && password.expose().len() <= MAX_PASSWORD;
+        let id = user.map(|user| &user.user.id);
+        let reservation = match attempts::reserve(&self.sessions, &realm.settings, id).await? {
+            Admission::Allowed(reservation) => reservation,
+            Admission::Locked => {
+                self.compare_decoy(realm, id, name, password, ip).await?;
+                return Ok(CredentialCheck::Locked);
+            }
+        };
+        // Any error from here on releases the attempt, so that a database outage locks no user out.
+        let result = async {
+            let stored = match id {
+                Some(id) => self.credentials(&realm.id, id).await?,
+                None => Vec::new(),
+            };
+            let stored =
+                stored.iter().find(|credential| credential.kind == credential_type::PASSWORD && is_possible);
+            match user.zip(stored) {
+                Some((user, credential)) => self.compare(realm, &user.user, credential, password, ip).await,
+                None => self.compare_decoy(realm, id, name, password, ip).await.map(|()| false),
+            }
+        }
+        .await;
+        let outcome = match &result {
+            Ok(true) => return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, step: None })),
+            Ok(false) => AttemptOutcome::Failure { secondary: false },
+            Err(_) => AttemptOutcome::Released,
+        };
+        let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
+        if let Some(id) = id {
+            self.act_on(realm, id, lockout, ip).await?;
+        }
+        result.map(|_| CredentialCheck::Invalid)
+    }
+
+    /// Checks an OTP against the user's chosen or first `otp` credential. Each time step or counter value is accepted
+    /// once. `before` is the user's successful attempt in the same request, if any.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Unavailable`].
+    pub async fn check_otp(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        (chosen, code): (Option<&str>, &str),
+        ip: &str,
+        mut before: SuccessfulAttempt,
+    ) -> Result<CredentialCheck, Error> {
+        let limited = match self.begin_limited_login(realm, ip, None).await {
+            Ok(limited) => limited.filter(|_| is_guess(code)),
+            Err(error) => {
+                before.settle(&self.sessions).await?;
+                return Err(error);
+            }
+        };
+        let result = self.verify_otp(realm, user, (chosen, code), ip, before).await?;
+        self.end_limited_login(limited, result).await
+    }
+
+    /// Rejects an OTP for an unknown username. It takes as long, and counts against `ip`, like a wrong OTP of a user.
+    ///
+    /// # Errors
+    /// As [`Core::check_otp`].
+    pub async fn reject_otp_of_unknown_user(
+        &self,
+        realm: &RealmView,
+        code: &str,
+        ip: &str,
+    ) -> Result<(), Error> {
+        let limited = self.begin_limited_login(realm, ip, None).await?.filter(|_| is_guess(code));
+        if let Admission::Allowed(reservation) =
+            attempts::reserve(&self.sessions, &realm.settings, None).await?
+        {
+            attempts::settle(&self.sessions, reservation, AttemptOutcome::Failure { secondary: true }, ip)
+                .await?;
+        }
+        self.end_limited_login(limited, CredentialCheck::Invalid).await.map(drop)
+    }
+
+    async fn verify_otp(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        (chosen, code): (Option<&str>, &str),
+        ip: &str,
+        before: SuccessfulAttempt,
+    ) -> Result<CredentialCheck, Error> {
+        let reservation = match before.admit_next(&self.sessions, &realm.settings, &user.user.id).await? {
+            Admission::Allowed(reservation) => reservation,
+            Admission::Locked => return Ok(CredentialCheck::Locked),
+        };
+        let result = self.match_otp(realm, user, chosen, code).await;
+        let outcome = match result {
+            Ok(Some(right)) => return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, ..right })),
+            Ok(None) => AttemptOutcome::Failure { secondary: true },
+            Err(_) => AttemptOutcome::Released,
+        };
+        let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
+        self.act_on(realm, &user.user.id, lockout, ip).await?;
+        result.map(|_| CredentialCheck::Invalid)
+    }
+
+    async fn compare(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        credential: &Credential,
+        password: Secret,
+        ip: &str,
+    ) -> Result<bool, Error> {
+        let hash = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
+            .map_err(|error| self.unusable(realm, user, credential, &error))?;
+        let again = password.clone();
+        if !self.hasher.verify(ip, &hash, password).await.map_err(hashing)? {
+            return Ok(false);
+        }
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let wanted =
+            HashParameters::from_policy(policy.hash_algorithm(), policy.hash_iterations().map(i64::from));
+        if let Ok(wanted) = wanted
+            && hash.needs_rehash(&wanted)
+        {
+            self.rehash(realm, user, credential.clone(), again, wanted);
+        }
+        Ok(true)
+    }
+
+    /// Fails the login with an error that names a credential that cannot be checked. Counting it as a wrong password
+    /// would hide the fault, and it must not be skipped.
+    fn unusable(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        credential: &Credential,
+        error: &keyraft_crypto::Error,
+    ) -> Error {
+        self.events.emit(&Event {
+            kind: EventType::LoginError.to_string(),
+            realm_id: realm.id.clone(),
+            user_id: Some(user.id.to_string()),
+            error: Some("credential_not_supported".into()),
+            details: [
+                ("credential_id".to_owned(), credential.id.to_string()),
+                ("reason".to_owned(), error.to_string()),
+            ]
+            .into_iter()
+            .collect(),
+            ..Event::default()
+        });
+        Error::Invalid { field: "credential".into(), rule: error.to_string() }
+    }
+
+    async fn compare_decoy(
+        &self,
+        realm: &RealmView,
+        user: Option<&UserId>,
+        name: &str,
+        password: Secret,
+        ip: &str,
+    ) -> Result<(), Error> {
+        let decoy = self.decoy(realm, user, name).await?;
+        self.hasher.verify(ip, &decoy, password).await.map(drop).map_err(hashing)
+    }
+
+    /// Returns the decoy hash for a password that cannot be correct.
+    ///
+    /// The cost is the same for every spelling of a username and every password, whether or not the user is locked out.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn decoy(&self, realm: &RealmView, user: Option<&UserId>, name: &str) -> Result<Hash, Error> {
+        let held = match user {
+            Some(id) => self.credentials(&realm.id, id).await?,
+            None => Vec::new(),
+        };
+        let own = held.iter().find(|credential| credential.kind == credential_type::PASSWORD);
+        let kinds = match own.and_then(|own| Hash::from_keycloak(&own.credential_data, &own.secret_data).ok())
+        {
+            Some(hash) => vec![*hash.parameters()],
+            None => self.hash_kinds(realm).await?,
+        };
+        let seed = self.keys.derive("decoy", realm.id.as_str());
+        let seed = seed.current().keyed_hash(b"seed");
+        Ok(password::decoy(&seed, &text::lower(name.trim()), &kinds))
+    }
+
+    /// Returns a sample of the hash parameters of a realm's users, from which a decoy is chosen.
+    async fn hash_kinds(&self, realm: &RealmView) -> Result<Vec<HashParameters>, Error> {
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let wanted =
+            HashParameters::from_policy(policy.hash_algorithm(), policy.hash_iterations().map(i64::from));
+        let sampled = self.caches.hash_kinds(&self.store, &realm.id).await?;
+        if sampled.is_empty() {
+            return Ok(wanted.into_iter().collect());
+        }
+        Ok(sampled.to_vec())
+    }
+
+    fn rehash(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        credential: Credential,
+        password: Secret,
+        wanted: HashParameters,
+    ) {
+        let (core, realm, user) = (self.clone(), realm.id.clone(), user.id.clone());
+        tokio::spawn(async move {
+            let Ok(hash) = core.hasher.hash("rehash", wanted, password).await else { return };
+            let renewed = Credential {
+                credential_data: hash.credential_data(),
+                secret_data: hash.secret_data(),
+                ..credential.clone()
+            };
+            if let Err(error) = core.replace_credential(&realm, &user, &credential, &renewed).await {
+                tracing::warn!(%error, "failed to rehash a password; will retry at the next login");
+            }
+        });
+    }
+
+    /// Returns `None` if the OTP is wrong or was used.
+    async fn match_otp(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        chosen: Option<&str>,
+        code: &str,
+    ) -> Result<Option<SuccessfulAttempt>, Error> {
+        let code: String = code.chars().filter(|c| !c.is_whitespace()).collect();
+        let window = u32::try_from(realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
+        let stored = self.credentials(&realm.id, &user.user.id).await?;
+        let mut of_kind = stored.iter().filter(|credential| credential.kind == credential_type::OTP);
+        // As in Keycloak, the first credential is used unless the user chose another.
+        let Some(credential) = (match chosen.filter(|id| !id.is_empty()) {
+            Some(id) => of_kind.find(|credential| credential.id.as_str() == id),
+            None => of_kind.next(),
+        }) else {
+            return Ok(None);
+        };
+        let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data)
+            .map_err(|error| self.unusable(realm, &user.user, credential, &error))?;
+        let view = self.sessions.view().await?;
+        let step = match otp.parameters().sub_type {
+            OtpKind::Totp => {
+                let now_secs = view.now().secs().unsigned_abs();
+                let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(None) };
+                let to_take = step_to_take(realm, user, credential, &otp, step);
+                // Prevents replay: the step's marker may have been lost with the Raft log.
+                if to_take.is_some() && predates_epoch(&view, accepted_from(&otp, step, window)) {
+                    return Ok(None);
+                }
+                to_take
+            }
+            OtpKind::Hotp => {
+                // Store the counter before responding: an HOTP never expires, so a lost update would allow a replay.
+                let spent = self.consume_hotp(&realm.id, &user.user.id, &credential.id, (&code, window));
+                let Some(count) = Box::pin(spent).await? else { return Ok(None) };
+                Some((once_key(realm, user, credential, count), HOTP_MARKER_LIFESPAN))
+            }
+        };
+        let is_used = step.as_ref().is_some_and(|(key, _)| view.is_taken(key));
+        Ok((!is_used).then(|| SuccessfulAttempt { reservation: None, step: step.map(Box::new) }))
+    }
+
+    /// Consumes a time step of a TOTP credential. Returns `false` if it was used before and the realm allows no reuse
+    /// (RFC 6238 section 5.2).
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn take_otp_step(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        credential: &Credential,
+        otp: &Otp,
+        step: u64,
+    ) -> Result<bool, Error> {
+        match step_to_take(realm, user, credential, otp, step) {
+            Some((key, lifespan)) => self.sessions.take_once(key, lifespan).await,
+            None => Ok(true),
+        }
+    }
+
+    async fn act_on(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        lockout: Lockout,
+        ip: &str,
+    ) -> Result<(), Error> {
+        let kind = match lockout {
+            Lockout::None | Lockout::Unknown => return Ok(()),
+            Lockout::Temporary { .. } => EventType::UserDisabledByTemporaryLockout,
+            Lockout::Permanent => {
+                self.lock_out_permanently(realm, user).await?;
+                EventType::UserDisabledByPermanentLockout
+            }
+        };
+        self.events.emit(&Event {
+            kind: kind.to_string(),
+            realm_id: realm.id.clone(),
+            user_id: Some(user.to_string()),
+            ip_address: Some(ip.to_owned()),
+            ..Event::default()
+        });
+        Ok(())
+    }
+}
+
+/// A missing OTP is not a guess: a client of the password grant may first try without one.
+fn is_guess(code: &str) -> bool {
+    !code.is_empty()
+}
+
+/// The earliest time at which the OTP of a TOTP step is accepted, given the look-ahead window.
+fn accepted_from(otp: &Otp, step: u64, window: u32) -> UnixMs {
+    let secs = step.saturating_sub(window.into()).saturating_mul(otp.parameters().period);
+    UnixMs::from_secs(i64::try_from(secs).unwrap_or(0))
+}
+
+/// Returns `None` if the realm allows OTP reuse.
+fn step_to_take(
+    realm: &RealmView,
+    user: &UserRecord,
+    credential: &Credential,
+    otp: &Otp,
+    step: u64,
+) -> Option<OtpStep> {
+    let period = i64::try_from(otp.parameters().period).unwrap_or(30);
+    let steps = realm.otp_policy_look_ahead_window.max(0).saturating_add(1).saturating_mul(2);
+    let lifespan = DurationMs::from_secs(period.saturating_mul(steps));
+    (!realm.otp_policy_code_reusable).then(|| (once_key(realm, user, credential, step), lifespan))
+}
+
+fn once_key(realm: &RealmView, user: &UserRecord, credential: &Credential, factor: u64) -> OnceKey {
+    OnceKey {
+        kind: OnceKind::OtpStep,
+        realm: realm.id.clone(),
+        owner: user.user.id.to_string(),
+        id: digest::sha256(format!("{}|{factor}", credential.id).as_bytes()),
+    }
+}
+
+fn hashing(error: keyraft_crypto::Error) -> Error {
+    match error {
+        keyraft_crypto::Error::Busy => Error::Busy,
+        other => Error::Internal(other.to_string()),
+    }
+}

@@ -1,0 +1,91 @@
+//! Decides whether a user may have tokens now.
+//!
+//! Every path that issues or accepts a token, an identity cookie or an emailed link calls these checks instead of
+//! reading an `enabled` field. They are pure functions of the cached realm, client and user. They therefore cost no
+//! I/O, take effect on every node with the cache invalidation, and work while the database is unavailable.
+//!
+//! Logout and revocation skip them, so that access can always be ended.
+
+use keyraft_model::User;
+
+use crate::{ClientView, RealmView, UserRecord, admin::organizations, realm::federation};
+
+/// The reason why tokens are neither issued nor accepted. The texts are for logs and administrators.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Ineligible {
+    /// The realm is disabled.
+    #[error("the realm is disabled")]
+    RealmDisabled,
+    /// The client is disabled.
+    #[error("the client is disabled")]
+    ClientDisabled,
+    /// The user's own `enabled` field is false.
+    #[error("the user is disabled")]
+    UserDisabled,
+    /// The user is a managed member of a disabled organization, or the realm has organizations turned off.
+    #[error("the organization that manages the user is disabled")]
+    OrganizationDisabled,
+    /// The user is linked to a disabled user federation provider.
+    #[error("the user's federation provider is disabled")]
+    ProviderDisabled,
+    /// The user is linked to a user federation provider that the realm does not have. Keycloak deletes such a user.
+    #[error("the user's federation provider does not exist")]
+    ProviderMissing,
+}
+
+/// Checks the realm, the client and the user, in that order.
+///
+/// # Errors
+/// The first reason that applies.
+pub fn check(realm: &RealmView, client: &ClientView, user: &UserRecord) -> Result<(), Ineligible> {
+    check_client(realm, client)?;
+    check_user(realm, user)
+}
+
+/// Checks the realm alone.
+///
+/// # Errors
+/// [`Ineligible::RealmDisabled`].
+pub fn check_realm(realm: &RealmView) -> Result<(), Ineligible> {
+    if realm.enabled { Ok(()) } else { Err(Ineligible::RealmDisabled) }
+}
+
+/// Checks the realm and the client, for callers that do not know the user yet.
+///
+/// # Errors
+/// [`Ineligible::RealmDisabled`], [`Ineligible::ClientDisabled`].
+pub fn check_client(realm: &RealmView, client: &ClientView) -> Result<(), Ineligible> {
+    check_realm(realm)?;
+    if client.client.enabled { Ok(()) } else { Err(Ineligible::ClientDisabled) }
+}
+
+/// Checks the user, their federation provider and the organization that manages them, but not the realm.
+///
+/// # Errors
+/// The first reason that applies. Users and clients see all of them as a disabled account, as in Keycloak.
+pub fn check_user(realm: &RealmView, user: &UserRecord) -> Result<(), Ineligible> {
+    check_account(realm, &user.user)
+}
+
+/// As [`check_user`], for a user without roles and groups. The admin API shows the result as `enabled`.
+///
+/// # Errors
+/// The first reason that applies.
+pub fn check_account(realm: &RealmView, user: &User) -> Result<(), Ineligible> {
+    if !user.enabled {
+        return Err(Ineligible::UserDisabled);
+    }
+    if let Some(link) = federation::link(user) {
+        let provider = federation::provider(realm, link).ok_or(Ineligible::ProviderMissing)?;
+        if !provider.enabled {
+            return Err(Ineligible::ProviderDisabled);
+        }
+    }
+    // Deleting an organization deletes its managed members, so one that is not found fails closed.
+    let is_active =
+        |id| organizations::are_enabled(realm) && realm.organizations.find(id).is_some_and(|of| of.enabled);
+    if user.organizations.iter().any(|membership| membership.managed && !is_active(&membership.id)) {
+        return Err(Ineligible::OrganizationDisabled);
+    }
+    Ok(())
+}

@@ -1,0 +1,138 @@
+//! Ends sessions and queues back-channel logout notifications for their clients.
+//!
+//! A logout token names its issuer, which only the request knows. For an actor whose request has no issuer, sessions
+//! end without notifications.
+
+mod ending;
+mod operations;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyraft_cluster::{
+    backing::SessionOwner,
+    command::{EndUser, NewNotification, NotificationTargets},
+    session::{Kind, UserSession},
+};
+use keyraft_model::{Client, ClientUuid, RealmId, UserId, client_attribute};
+
+pub use self::ending::{end, end_several};
+use crate::{Core, Error, RealmView, admin::actor::Actor, auth::sessions::Sessions};
+
+/// The most sessions of which one `logout-all` notifies clients. Notifications wait in every node's memory.
+const MAX_NOTIFIED_SESSIONS: usize = 100_000;
+
+const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
+
+/// The `backchannel.logout.url` of an enabled client.
+pub fn backchannel_url(client: &Client) -> Option<&str> {
+    client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).filter(|_| client.enabled)
+}
+
+fn notification(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -> NewNotification {
+    NewNotification {
+        issuer: issuer.to_owned(),
+        realm: session.realm.clone(),
+        user: session.user.clone(),
+        sid: session.sid.clone(),
+        kind: session.kind,
+        clients,
+    }
+}
+
+impl Sessions {
+    /// Ends the sessions of a deleted user. With an `issuer`, clients are notified, also of offline sessions.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        issuer: Option<&str>,
+    ) -> Result<(), Error> {
+        let Some(issuer) = issuer else { return self.end_online(realm, user).await };
+        let (mut seen, mut notifications) = (BTreeSet::new(), Vec::new());
+        for session in self.of_user(realm, user, &BOTH_KINDS).await? {
+            // An offline session has the `sid` of the online one that it came from.
+            let is_new = |client: &&ClientUuid| seen.insert((session.sid.clone(), (*client).clone()));
+            let clients: Vec<_> = session.clients.keys().filter(is_new).cloned().collect();
+            if !clients.is_empty() {
+                notifications.push(notification(issuer, &session, clients));
+            }
+        }
+        let (online, offline) =
+            notifications.into_iter().partition(|notification| notification.kind == Kind::Online);
+        // Delivery skips clients without a back-channel logout URL.
+        let end = EndUser {
+            realm: realm.clone(),
+            user: user.clone(),
+            notify: NotificationTargets { issuer: issuer.to_owned(), clients: None },
+        };
+        self.end_user_and_notify(end, online).await?;
+        self.notify(offline).await
+    }
+}
+
+impl Core {
+    /// Ends those online sessions of a disabled user in which a client expects a back-channel logout.
+    ///
+    /// As in Keycloak, the others stay and work again if the user is enabled.
+    pub(crate) async fn log_out_disabled_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let Some(issuer) = actor.request().issuer.clone() else { return Ok(()) };
+        let (mut ending, mut listeners) = (BTreeSet::new(), BTreeSet::new());
+        for session in self.sessions.of_user(&realm.id, user, &[Kind::Online]).await? {
+            for id in session.clients.keys() {
+                if self
+                    .client_by_id(realm, id)
+                    .await?
+                    .is_some_and(|view| backchannel_url(&view.client).is_some())
+                {
+                    ending.insert((session.sid.clone(), session.kind));
+                    listeners.insert(id.clone());
+                }
+            }
+        }
+        let notify = NotificationTargets { issuer, clients: Some(Vec::from_iter(listeners)) };
+        self.sessions.end_several(&Vec::from_iter(ending), notify).await.map(drop)
+    }
+
+    async fn notifications_of_realm(
+        &self,
+        actor: &Actor,
+        realm: &RealmId,
+        clients: &[Client],
+    ) -> Result<Vec<NewNotification>, Error> {
+        let Some(issuer) = actor.request().issuer.clone() else { return Ok(Vec::new()) };
+        let (mut by_sid, mut is_cut) = (BTreeMap::new(), false);
+        for kind in BOTH_KINDS {
+            for client in clients.iter().filter(|client| backchannel_url(client).is_some()) {
+                let whose = SessionOwner::Client(realm.clone(), client.id.clone());
+                for session in self.sessions.page(&whose, kind, (0, MAX_NOTIFIED_SESSIONS + 1)).await? {
+                    if by_sid.len() == MAX_NOTIFIED_SESSIONS && !by_sid.contains_key(&session.sid) {
+                        is_cut = true;
+                        continue;
+                    }
+                    let entry = by_sid.entry(session.sid.clone());
+                    let listeners =
+                        &mut entry.or_insert_with(|| notification(&issuer, &session, Vec::new())).clients;
+                    if !listeners.contains(&client.id) {
+                        listeners.push(client.id.clone());
+                    }
+                }
+            }
+        }
+        if is_cut {
+            tracing::warn!(
+                %realm,
+                limit = MAX_NOTIFIED_SESSIONS,
+                "logout-all ends more sessions than the limit for back-channel logout; the rest get no notification"
+            );
+        }
+        Ok(by_sid.into_values().collect())
+    }
+}

@@ -1,0 +1,151 @@
+//! Ends sessions and queues their back-channel logout notifications in the same command.
+
+use std::collections::BTreeSet;
+
+use keyraft_cluster::{
+    command::{EndAndNotify, EndUser, FenceScope, NotificationTargets},
+    session::{Kind, UserSession},
+};
+use keyraft_model::{Client, ClientUuid, UserId};
+
+use super::{BOTH_KINDS, backchannel_url, notification};
+use crate::{Core, Error, RealmView, admin::actor::Actor};
+
+/// Ends a session, notifies those of its clients that have a back-channel logout URL, and returns the ended sessions.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn end(
+    core: &Core,
+    (realm, issuer): (&RealmView, &str),
+    (sid, kind): (&str, Kind),
+) -> Result<Vec<UserSession>, Error> {
+    let view = core.sessions.view_of(sid, kind).await?;
+    let Some(session) = view.session(sid, kind) else { return Ok(Vec::new()) };
+    let clients = listeners(core, realm, session.clients.keys()).await;
+    if clients.is_empty() {
+        return core.sessions.end(sid, kind).await;
+    }
+    let end = EndAndNotify {
+        sid: sid.to_owned(),
+        kind,
+        client: None,
+        or_session: true,
+        notify: NotificationTargets { issuer: issuer.to_owned(), clients: Some(clients) },
+    };
+    let ended = core.sessions.end_and_notify(end).await;
+    core.hurry();
+    ended
+}
+
+/// Like [`end`] for several sessions at once.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn end_several(
+    core: &Core,
+    (realm, issuer): (&RealmView, &str),
+    which: &[(String, Kind)],
+) -> Result<Vec<UserSession>, Error> {
+    let mut clients = BTreeSet::new();
+    for (sid, kind) in which {
+        if let Some(session) = core.sessions.view_of(sid, *kind).await?.session(sid, *kind) {
+            clients.extend(session.clients.keys().cloned());
+        }
+    }
+    let clients = Some(listeners(core, realm, clients.iter()).await);
+    let ended =
+        core.sessions.end_several(which, NotificationTargets { issuer: issuer.to_owned(), clients }).await;
+    core.hurry();
+    ended
+}
+
+impl Core {
+    /// Ends all online sessions of a user, and notifies their clients.
+    pub(super) async fn end_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        let Some(issuer) = &actor.request().issuer else { return self.sessions.end_online(of, user).await };
+        let mut notifications = Vec::new();
+        for session in self.sessions.of_user(of, user, &[Kind::Online]).await? {
+            let clients = listeners(self, realm, session.clients.keys()).await;
+            if !clients.is_empty() {
+                notifications.push(notification(issuer, &session, clients));
+            }
+        }
+        if notifications.is_empty() {
+            return self.sessions.end_online(of, user).await;
+        }
+        // A client may join a session before it ends, so all are named. Delivery skips those without a URL.
+        let notify = NotificationTargets { issuer: issuer.clone(), clients: None };
+        let end = EndUser { realm: of.clone(), user: user.clone(), notify };
+        let ended = self.sessions.end_user_and_notify(end, notifications).await;
+        self.hurry();
+        ended
+    }
+
+    /// Removes a client from all sessions of a user, who stays signed in.
+    ///
+    /// As in Keycloak, the client is notified only of the online sessions.
+    pub(crate) async fn end_client_at_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        client: &Client,
+    ) -> Result<(), Error> {
+        let (of, id) = (&realm.id, &client.id);
+        if let (Some(issuer), Some(_)) = (&actor.request().issuer, backchannel_url(client)) {
+            let mut sessions = self.sessions.of_user(of, user, &[Kind::Online]).await?;
+            sessions.retain(|session| session.clients.contains_key(id));
+            for session in sessions {
+                let end = EndAndNotify {
+                    sid: session.sid.clone(),
+                    kind: session.kind,
+                    client: Some(id.clone()),
+                    or_session: false,
+                    notify: NotificationTargets { issuer: issuer.clone(), clients: None },
+                };
+                self.sessions.end_and_notify(end).await?;
+            }
+            self.hurry();
+        }
+        let scope = FenceScope::ClientAtUser(of.clone(), user.clone(), id.clone());
+        self.sessions.end_before(scope, &BOTH_KINDS).await
+    }
+
+    /// Ends one session, and notifies its clients if the actor's request has an issuer.
+    pub(crate) async fn end_for(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        sid: &str,
+        kind: Kind,
+    ) -> Result<Vec<UserSession>, Error> {
+        match &actor.request().issuer {
+            Some(issuer) => end(self, (realm, issuer), (sid, kind)).await,
+            None => self.sessions.end(sid, kind).await,
+        }
+    }
+}
+
+/// The clients that have a back-channel logout URL. One that cannot be read now is included, and checked at delivery.
+async fn listeners<'a>(
+    core: &Core,
+    realm: &RealmView,
+    clients: impl Iterator<Item = &'a ClientUuid> + Send,
+) -> Vec<ClientUuid> {
+    let mut listeners = Vec::new();
+    for id in clients {
+        match core.client_by_id(realm, id).await {
+            Ok(Some(client)) if backchannel_url(&client.client).is_none() => {}
+            Ok(None) => {}
+            Ok(Some(_)) | Err(_) => listeners.push(id.clone()),
+        }
+    }
+    listeners
+}

@@ -1,0 +1,291 @@
+//! Sets passwords: applies the realm's policy, hashes off the async threads and maintains the history.
+
+use keyraft_crypto::{
+    Secret,
+    password::{Hash, HashParameters},
+    random,
+};
+use keyraft_model::{
+    Credential, RealmId, UnixMs, User, UserId,
+    action_id::UPDATE_PASSWORD,
+    credential_type::{PASSWORD, PASSWORD_HISTORY},
+};
+use keyraft_store::{Tx, credentials, users};
+
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    admin::{audit::Audit, users::NewPassword},
+    auth::credential_check::MAX_PASSWORD,
+    realm::{
+        federation,
+        policies::password::{PasswordPolicy, Subject, Violation},
+    },
+};
+
+/// The password belongs to a user federation provider.
+const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };
+
+/// One day in milliseconds.
+const DAY_MS: i64 = 86_400_000;
+
+impl Core {
+    /// Checks whether a user may choose a password. The inner error is the first violated policy.
+    ///
+    /// A user who is linked to a user federation provider can only replace a password that is stored here. If the provider
+    /// is read-only, that password must also be temporary or expired, because the user could not sign in otherwise.
+    ///
+    /// # Errors
+    /// [`Error::Busy`]; [`Error::Unavailable`].
+    pub async fn validate_new_password(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        password: &Secret,
+        ip: &str,
+    ) -> Result<Result<(), Violation>, Error> {
+        if federation::link(&user.user).is_some() && !self.may_replace_linked(realm, &user.user).await? {
+            return Ok(Err(READ_ONLY));
+        }
+        self.meets_policy(realm, &user.user, password, ip).await
+    }
+
+    async fn may_replace_linked(&self, realm: &RealmView, user: &User) -> Result<bool, Error> {
+        let stored = self.credentials(&realm.id, &user.id).await?;
+        let now = self.sessions.view().await?.now();
+        let is_due = user.required_actions.iter().any(|action| action == UPDATE_PASSWORD)
+            || PasswordPolicy::of(realm.password_policy.as_deref()).has_expired(&stored, now);
+        Ok(stored.iter().any(|held| held.kind == PASSWORD)
+            && (is_due || !federation::is_read_only(realm, user)))
+    }
+
+    /// Checks a new password of an existing user against the realm's policy, including the history.
+    pub(crate) async fn meets_policy(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        password: &Secret,
+        ip: &str,
+    ) -> Result<Result<(), Violation>, Error> {
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        if let Err(violation) = check_new(&policy, user, password).await {
+            return Ok(Err(violation));
+        }
+        let stored = self.credentials(&realm.id, &user.id).await?;
+        self.is_unused(&policy, &stored, password, ip).await
+    }
+
+    async fn is_unused(
+        &self,
+        policy: &PasswordPolicy,
+        stored: &[Credential],
+        password: &Secret,
+        ip: &str,
+    ) -> Result<Result<(), Violation>, Error> {
+        let now = self.sessions.view().await?.now();
+        let history_to_check = history_to_check(policy, stored, now);
+        for credential in history_to_check {
+            let Ok(hash) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data) else {
+                continue;
+            };
+            if self.hasher.verify(ip, &hash, password.clone()).await.map_err(hashing)? {
+                return Ok(Err(policy.history().map_or_else(Violation::generic, Violation::history)));
+            }
+        }
+        Ok(Ok(()))
+    }
+
+    /// Creates a password credential, hashed according to the realm's policy.
+    ///
+    /// # Errors
+    /// [`Error::Busy`]; [`Error::Invalid`] when the policy asks for more than this server hashes.
+    pub async fn new_password(
+        &self,
+        realm: &RealmView,
+        password: Secret,
+        now: UnixMs,
+        ip: &str,
+    ) -> Result<Credential, Error> {
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let wanted =
+            HashParameters::from_policy(policy.hash_algorithm(), policy.hash_iterations().map(i64::from))
+                .map_err(|error| Error::Invalid {
+                    field: "passwordPolicy".into(),
+                    rule: error.to_string(),
+                })?;
+        let hash = self.hasher.hash(ip, wanted, password).await.map_err(hashing)?;
+        Ok(Credential {
+            id: random::uuid().into(),
+            kind: PASSWORD.into(),
+            created_date: now.0,
+            credential_data: hash.credential_data(),
+            secret_data: hash.secret_data(),
+            ..Credential::default()
+        })
+    }
+
+    /// Sets a password that the caller has validated. A temporary one adds the required action `UPDATE_PASSWORD`; any
+    /// other removes it.
+    ///
+    /// # Errors
+    /// [`Error::Busy`]; [`Error::Unavailable`].
+    pub async fn set_password(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        password: Secret,
+        temporary: bool,
+        ip: &str,
+    ) -> Result<(), Error> {
+        self.set_password_audited(&Audit::default(), realm, user, NewPassword { password, temporary }, ip)
+            .await
+    }
+
+    /// Like [`Self::set_password`], with an admin event.
+    pub(crate) async fn set_password_audited(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        user: &UserId,
+        NewPassword { password, temporary }: NewPassword,
+        ip: &str,
+    ) -> Result<(), Error> {
+        let now = self.sessions.view().await?.now();
+        let credential = self.new_password(realm, password, now, ip).await?;
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let (id, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        self.write_audited(audit, async |tx| {
+            let Some(mut found) = users::find(&tx, id, user).await? else { return Ok(()) };
+            replace(&tx, (id, user), &credential, &policy, now).await?;
+            found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
+            if temporary {
+                found.value.required_actions.push(UPDATE_PASSWORD.to_owned());
+            }
+            users::update(&tx, id, &found.value, found.ver, unique_email).await?;
+            Ok::<_, keyraft_store::Error>(())
+        })
+        .await?;
+        Ok(())
+    }
+}
+
+/// Stores a user's new password under the id and at the position of the previous one, as Keycloak does.
+///
+/// The previous one joins the history, which is trimmed to what the policy needs.
+pub(crate) async fn replace(
+    tx: &Tx,
+    (realm, user): (&RealmId, &UserId),
+    password: &Credential,
+    policy: &PasswordPolicy,
+    now: UnixMs,
+) -> Result<(), keyraft_store::Error> {
+    let rows = credentials::list(tx, realm, user).await?;
+    let stored: Vec<_> = rows.iter().map(|row| row.value.clone()).collect();
+    let kept: Vec<_> = history_to_check(policy, &stored, now).map(|kept| &kept.id).collect();
+    let previous = rows.into_iter().find(|row| row.value.kind == PASSWORD);
+    for held in stored.iter().filter(|held| previous.as_ref().is_none_or(|row| row.value.id != held.id)) {
+        if held.kind == PASSWORD || (held.kind == PASSWORD_HISTORY && !kept.contains(&&held.id)) {
+            credentials::delete(tx, realm, user, &held.id).await?;
+        }
+    }
+    let Some(previous) = previous else {
+        return credentials::insert(tx, realm, user, password).await.map(drop);
+    };
+    credentials::update(tx, realm, user, &successor(&previous.value, password), previous.ver).await?;
+    if kept.contains(&&previous.value.id) {
+        let (id, kind) = (random::uuid().into(), PASSWORD_HISTORY.into());
+        credentials::insert(tx, realm, user, &Credential { id, kind, ..previous.value }).await?;
+    }
+    Ok(())
+}
+
+/// Returns a new password credential that takes the id and position of the previous one.
+fn successor(previous: &Credential, password: &Credential) -> Credential {
+    // Reset links and logins in progress detect a password change by id and date, so the date must differ.
+    let is_same_date = password.created_date == previous.created_date;
+    Credential {
+        id: previous.id.clone(),
+        priority: previous.priority,
+        created_date: password.created_date.wrapping_add(i64::from(is_same_date)),
+        ..password.clone()
+    }
+}
+
+/// Checks a new password, except against the history.
+///
+/// # Errors
+/// The first violated policy.
+pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), Violation> {
+    if password.expose().len() > MAX_PASSWORD {
+        return Err(Violation::generic());
+    }
+    policy.check(password.expose(), Subject { username: &user.username, email: user.email.as_deref() }).await
+}
+
+/// The stored passwords that a new one must differ from: the last few (`passwordHistory` counts the present
+/// one), or those younger than `passwordAge`.
+fn history_to_check<'a>(
+    policy: &PasswordPolicy,
+    stored: &'a [Credential],
+    now: UnixMs,
+) -> impl Iterator<Item = &'a Credential> {
+    let mut all: Vec<_> = stored
+        .iter()
+        .filter(|credential| credential.kind == PASSWORD || credential.kind == PASSWORD_HISTORY)
+        .collect();
+    all.sort_by_key(|credential| (credential.kind != PASSWORD, std::cmp::Reverse(credential.created_date)));
+    let count = policy.history().unwrap_or(0);
+    let oldest = policy.age_days().map(|days| now.0.saturating_sub(days.saturating_mul(DAY_MS)));
+    all.into_iter()
+        .enumerate()
+        .filter(move |(index, credential)| {
+            *index < count || oldest.is_some_and(|oldest| credential.created_date >= oldest)
+        })
+        .map(|(_, credential)| credential)
+}
+
+fn hashing(error: keyraft_crypto::Error) -> Error {
+    match error {
+        keyraft_crypto::Error::Busy => Error::Busy,
+        other => Error::Internal(other.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(id: &str, kind: &str, created: i64) -> Credential {
+        Credential { id: id.into(), kind: kind.into(), created_date: created, ..Credential::default() }
+    }
+
+    fn ids(policy: &str, stored: &[Credential], now: i64) -> Vec<String> {
+        let policy = PasswordPolicy::of(Some(policy));
+        history_to_check(&policy, stored, UnixMs(now)).map(|credential| credential.id.to_string()).collect()
+    }
+
+    #[test]
+    fn password_history_of_two_is_the_current_and_the_previous_password() {
+        let stored =
+            [stored("a", PASSWORD_HISTORY, 1), stored("b", PASSWORD_HISTORY, 2), stored("c", PASSWORD, 3)];
+
+        assert_eq!(ids("passwordHistory(2)", &stored, 4), ["c", "b"]);
+        assert!(ids("", &stored, 4).is_empty());
+    }
+
+    #[test]
+    fn new_password_keeps_the_id_and_never_the_date() {
+        let previous = stored("a", PASSWORD, 5);
+
+        for (date, expected) in [(5, 6), (9, 9)] {
+            let next = successor(&previous, &stored("b", PASSWORD, date));
+            assert_eq!((next.id.as_str(), next.created_date), ("a", expected));
+        }
+    }
+
+    #[test]
+    fn password_age_policy_counts_days() {
+        let stored = [stored("a", PASSWORD_HISTORY, 0), stored("c", PASSWORD, DAY_MS)];
+
+        assert_eq!(ids("passwordAge(1)", &stored, DAY_MS + 1), ["c"]);
+    }
+}

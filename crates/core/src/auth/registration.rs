@@ -1,0 +1,160 @@
+//! Validates and creates self-registered accounts.
+
+use keyraft_crypto::Secret;
+use keyraft_model::{Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute};
+
+use crate::{
+    Core, Error, RealmView,
+    auth::passwords::check_new,
+    realm::{
+        policies::password::{PasswordPolicy, Violation},
+        required_actions::Action,
+        user_profile::{self, Change, Editor, Fault},
+    },
+};
+
+/// A placeholder for a missing username, so that the other errors are reported at the same time.
+const PLACEHOLDER_USERNAME: &str = "missing";
+
+/// The password of a new account.
+#[derive(Debug)]
+pub enum FirstPassword {
+    /// The one from the registration form.
+    Given(Secret),
+    /// The user chooses it in the required action `UPDATE_PASSWORD`.
+    Later,
+    /// The account has none.
+    None,
+}
+
+impl Core {
+    /// Validates a registration form and returns the new account's attributes.
+    ///
+    /// # Errors
+    /// The inner error lists every violation, including a taken username or email address.
+    pub async fn check_registration(
+        &self,
+        realm: &RealmView,
+        submitted: &MultiAttributes,
+        scopes: &[String],
+    ) -> Result<Result<MultiAttributes, Vec<Fault>>, Error> {
+        let by_email = realm.registration_email_as_username;
+        let is_filled =
+            |name: &str| submitted.get(name).is_some_and(|values| values.iter().any(|v| !v.is_empty()));
+        let is_nameless = !by_email && !is_filled(user_attribute::USERNAME);
+        let mut typed = submitted.clone();
+        if is_nameless {
+            typed.insert(user_attribute::USERNAME.to_owned(), vec![PLACEHOLDER_USERNAME.to_owned()]);
+        }
+        let change = Change {
+            editor: Editor::User,
+            stored: None,
+            submitted: &typed,
+            username_editable: true,
+            email_as_username: by_email,
+            scopes,
+        };
+        let checked = realm.profile().check(&change);
+        let mut faults = checked.as_ref().err().cloned().unwrap_or_default();
+        for fault in &mut faults {
+            if fault.field == user_attribute::EMAIL && fault.message == "error-user-attribute-required" {
+                fault.message = "missingEmailMessage".into();
+            }
+        }
+        if is_nameless {
+            faults.retain(|fault| fault.field != user_attribute::USERNAME);
+            faults.insert(0, fault(user_attribute::USERNAME, "missingUsernameMessage"));
+        }
+        if let Ok(values) = &checked
+            && !is_nameless
+        {
+            match self.is_free(realm, values, None).await {
+                Ok(()) => {}
+                Err(Error::Conflict { what: "email", .. }) => {
+                    faults.push(fault(user_attribute::EMAIL, "emailExistsMessage"));
+                }
+                Err(Error::Conflict { .. }) => {
+                    faults.push(fault(user_attribute::USERNAME, "usernameExistsMessage"));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        match checked {
+            Ok(values) if faults.is_empty() => Ok(Ok(values)),
+            _ => Ok(Err(faults)),
+        }
+    }
+
+    /// Checks the password of a new account against the realm's policy.
+    ///
+    /// # Errors
+    /// The first violated policy.
+    pub async fn check_registration_password(
+        &self,
+        realm: &RealmView,
+        values: &MultiAttributes,
+        password: &Secret,
+    ) -> Result<(), Violation> {
+        let mut user = User::default();
+        user_profile::set_values(&mut user, values.clone());
+        check_new(&PasswordPolicy::of(realm.password_policy.as_deref()), &user, password).await
+    }
+
+    /// Creates an enabled account from validated attributes, with the realm's default groups and required actions. With
+    /// an invitation, the user becomes a managed member of the organization.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`email`, `username`) after a concurrent registration; [`Error::NotFound`] if the invitation
+    /// no longer exists or is for another email address; [`Error::Busy`].
+    pub async fn register(
+        &self,
+        realm: &RealmView,
+        values: MultiAttributes,
+        password: FirstPassword,
+        ip: &str,
+        invitation: Option<&Invitation>,
+    ) -> Result<User, Error> {
+        let now = self.sessions.view().await?.now();
+        let defaults = realm.required_actions.iter().filter(|action| action.enabled && action.default_action);
+        let mut user = User {
+            id: UserId::random(),
+            enabled: true,
+            created_timestamp: now.0,
+            required_actions: defaults.map(|action| action.alias.clone()).collect(),
+            organizations: invitation
+                .map(|asked| Membership { id: asked.organization.clone(), managed: true })
+                .into_iter()
+                .collect(),
+            ..User::default()
+        };
+        user_profile::set_values(&mut user, values);
+        if let Some(asked) = invitation
+            && user.email.as_deref().is_none_or(|email| text::lower(email) != asked.email)
+        {
+            return Err(Error::NotFound("invitation"));
+        }
+        let held = match password {
+            FirstPassword::Given(password) => vec![self.new_password(realm, password, now, ip).await?],
+            FirstPassword::Later => {
+                let action = Action::UpdatePassword.alias();
+                user.required_actions.retain(|due| due != action);
+                user.required_actions.push(action.to_owned());
+                Vec::new()
+            }
+            FirstPassword::None => Vec::new(),
+        };
+        self.insert_user(
+            &crate::admin::audit::Audit::default(),
+            realm,
+            &user,
+            (&realm.default_groups, &held),
+            invitation,
+        )
+        .await?;
+        Ok(user)
+    }
+}
+
+fn fault(field: &str, message: &str) -> Fault {
+    Fault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
+}

@@ -1,0 +1,20 @@
+//! A realm's loaded state and the rules that follow from its settings: indexes, keys, policies and the user profile.
+
+pub mod authz;
+pub mod client_policies;
+pub(crate) mod fallback_keys;
+pub mod federation;
+pub mod group_index;
+pub(crate) mod key_rotation;
+pub mod keys;
+pub mod limits;
+pub mod organization_index;
+pub(crate) mod pattern;
+pub mod policies;
+pub mod required_actions;
+pub mod role_index;
+pub mod settings;
+pub mod support;
+pub mod token_protection;
+pub mod user_profile;
+pub mod view;

@@ -1,0 +1,42 @@
+//! Runs a realm's client policies.
+//!
+//! On each [`Event`], the conditions of a policy vote on whether it applies. If it does, the executors of its profiles
+//! refuse the request with a [`Violation`], change a proposed client, or ask the endpoint for [`Effects`].
+//! Whatever cannot be parsed or is not built refuses the requests that it could have restricted.
+
+mod conditions;
+mod context;
+mod engine;
+mod executors;
+mod proposal;
+mod provider;
+mod save;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod updater;
+mod violation;
+
+pub use context::{Authorization, ClientChange, Context, Effects, Event, Parameters, ResponseType};
+pub use engine::ClientPolicies;
+pub(crate) use engine::unenforced;
+pub use executors::selected_flows;
+pub use save::{
+    ClientPoliciesInput, ClientPolicyInput, ClientProfileInput, ClientProfilesInput, ConditionInput,
+    ExecutorInput,
+};
+pub use updater::Updater;
+pub(crate) use updater::{Source, check_access};
+pub use violation::Violation;
+
+use crate::realm::support::Support;
+
+/// The provider ids of the conditions that are built.
+pub fn condition_ids() -> impl Iterator<Item = &'static str> {
+    conditions::REGISTRY.iter().filter(|row| row.support != Support::Refuses).map(|row| row.id)
+}
+
+/// The provider ids of the executors that are built.
+pub fn executor_ids() -> impl Iterator<Item = &'static str> {
+    executors::REGISTRY.iter().filter(|row| row.support != Support::Refuses).map(|row| row.id)
+}

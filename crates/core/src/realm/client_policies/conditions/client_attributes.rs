@@ -1,0 +1,46 @@
+//! `client-attributes`: the client has all of the given attribute values.
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::realm::{
+    client_policies::{Context, Event, provider::InvalidValue},
+    support::Support,
+};
+
+const KEY: &str = "attributes";
+
+pub(super) const PROVIDER: Row = Row {
+    id: "client-attributes",
+    support: Support::Run,
+    keys: &[NEGATIVE_LOGIC, (KEY, Support::Run)],
+    build: |config| {
+        // Keycloak stores the list as JSON text.
+        let pairs = config.value(KEY).map(|value| match value {
+            Value::String(text) => serde_json::from_str(text),
+            list => Vec::<Pair>::deserialize(list),
+        });
+        Ok(Box::new(Attributes(pairs.transpose().map_err(|_| InvalidValue(KEY))?)))
+    },
+};
+
+#[derive(Debug, Deserialize)]
+struct Pair {
+    key: String,
+    value: String,
+}
+
+/// Without a list no client matches; with an empty one, all do.
+#[derive(Debug)]
+struct Attributes(Option<Vec<Pair>>);
+
+impl Condition for Attributes {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let is_early = matches!(cx.event, Event::PreAuthorization(_));
+        let client = if is_early { cx.client } else { cx.client_for_conditions() };
+        let Some(client) = client else { return Vote::Abstain };
+        let has = |pair: &Pair| client.attributes.get(&pair.key) == Some(&pair.value);
+        Some(self.0.as_ref().is_some_and(|pairs| pairs.iter().all(has))).into()
+    }
+}

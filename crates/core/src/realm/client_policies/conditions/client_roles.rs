@@ -1,0 +1,26 @@
+//! `client-roles`: the client defines a role with one of the given names.
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::realm::{
+    client_policies::{Context, Event},
+    support::Support,
+};
+
+pub(super) const PROVIDER: Row = Row {
+    id: "client-roles",
+    support: Support::Run,
+    keys: &[NEGATIVE_LOGIC, ("roles", Support::Run)],
+    build: |config| Ok(Box::new(ClientRoles(config.list("roles")?))),
+};
+
+#[derive(Debug)]
+struct ClientRoles(Vec<String>);
+
+impl Condition for ClientRoles {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let is_early = matches!(cx.event, Event::PreAuthorization(_));
+        let client = if is_early { cx.client } else { cx.client_for_conditions() };
+        let Some(client) = client else { return Vote::Abstain };
+        Some(self.0.iter().any(|name| cx.realm.roles.find_by_name(Some(&client.id), name).is_some())).into()
+    }
+}

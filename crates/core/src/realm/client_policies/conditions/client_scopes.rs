@@ -1,0 +1,55 @@
+//! `client-scopes`: one of the given scopes is a default scope of the client, or an optional one that is requested.
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::realm::{
+    client_policies::{Context, Event, provider::InvalidValue},
+    support::Support,
+};
+
+pub(super) const PROVIDER: Row = Row {
+    id: "client-scopes",
+    support: Support::Run,
+    keys: &[NEGATIVE_LOGIC, ("scopes", Support::Run), ("type", Support::Run)],
+    build: |config| {
+        let (default, optional) = match config.text("type")?.as_deref() {
+            Some("Default") => (true, false),
+            Some("Optional") | None => (false, true),
+            Some("Any") => (true, true),
+            Some(_) => return Err(InvalidValue("type")),
+        };
+        Ok(Box::new(ClientScopes { names: config.list("scopes")?, default, optional }))
+    },
+};
+
+#[derive(Debug)]
+struct ClientScopes {
+    names: Vec<String>,
+    default: bool,
+    optional: bool,
+}
+
+impl Condition for ClientScopes {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let has_scope = matches!(
+            cx.event,
+            Event::Authorization(_)
+                | Event::PushedAuthorization(_)
+                | Event::CodeGrant
+                | Event::ClientCredentialsGrant
+                | Event::TokenResponse
+                | Event::PasswordGrant
+                | Event::Refresh
+                | Event::RefreshResponse
+                | Event::TokenExchange
+                | Event::Userinfo
+        );
+        let Some(client) = cx.client.filter(|_| has_scope) else { return Vote::Abstain };
+        let listed = |ids| cx.realm.scopes_of(ids).filter(|scope| self.names.contains(&scope.name));
+        let is_requested =
+            |name: &str| cx.scope.unwrap_or_default().split_whitespace().any(|word| word == name);
+        let by_default = self.default && listed(&client.default_client_scopes).next().is_some();
+        let by_request =
+            self.optional && listed(&client.optional_client_scopes).any(|scope| is_requested(&scope.name));
+        Some(by_default || by_request).into()
+    }
+}

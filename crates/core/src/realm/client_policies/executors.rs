@@ -1,0 +1,101 @@
+//! The registry of executors, which act on the requests that a policy applies to.
+
+mod auth_flow;
+mod client_assertion;
+mod client_authenticator;
+mod client_settings;
+mod client_uris;
+mod client_uris_pattern;
+mod confidential_client;
+mod dpop;
+mod par_content;
+mod pkce;
+mod redirect_uris;
+mod reject;
+mod request_object;
+mod response_type;
+mod secure_logout;
+mod secure_session;
+mod signature_algorithm;
+mod subject_token;
+mod token_options;
+mod unsupported;
+
+pub use self::auth_flow::selected_flows;
+use super::{Context, Effects, Event, proposal::Proposal, provider::Provider, violation::Verdict};
+use crate::realm::support::Support;
+
+/// The key that makes an executor correct a proposed client instead of refusing it.
+const AUTO_CONFIGURE: (&str, Support) = ("auto-configure", Support::Run);
+
+/// The signature algorithms that FAPI allows.
+const FAPI_ALGORITHMS: [&str; 6] = ["PS256", "PS384", "PS512", "ES256", "ES384", "ES512"];
+
+pub(super) type Row = Provider<dyn Executor>;
+
+pub(super) static REGISTRY: [Row; 35] = [
+    auth_flow::PROVIDER,
+    client_assertion::AUDIENCE,
+    client_assertion::ALGORITHM,
+    client_authenticator::PROVIDER,
+    client_settings::CONSENT_REQUIRED,
+    client_settings::FULL_SCOPE_DISABLED,
+    client_uris::PROVIDER,
+    client_uris_pattern::PROVIDER,
+    confidential_client::PROVIDER,
+    dpop::PROVIDER,
+    par_content::PROVIDER,
+    pkce::PROVIDER,
+    redirect_uris::PROVIDER,
+    reject::REQUEST,
+    reject::IMPLICIT_GRANT,
+    reject::PASSWORD_GRANT,
+    request_object::PROVIDER,
+    response_type::PROVIDER,
+    secure_logout::PROVIDER,
+    secure_session::PROVIDER,
+    signature_algorithm::TOKENS,
+    signature_algorithm::CIBA_REQUESTS,
+    subject_token::DOWNSCOPE,
+    subject_token::CLAIM,
+    token_options::LIGHTWEIGHT,
+    token_options::KEEP_REFRESH_TOKEN,
+    token_options::KEEP_REGISTRATION_TOKEN,
+    unsupported::HOLDER_OF_KEY,
+    unsupported::CA_SUBJECT_DN,
+    unsupported::INTENT,
+    unsupported::SAML_REDIRECT,
+    unsupported::SAML_URIS,
+    unsupported::SAML_SIGNATURE,
+    unsupported::CIBA_SESSION,
+    unsupported::CIBA_SIGNED_REQUEST,
+];
+
+pub(super) fn find(id: &str) -> Option<&'static Row> {
+    REGISTRY.iter().find(|provider| provider.id == id)
+}
+
+pub(super) trait Executor: std::fmt::Debug + Send + Sync {
+    /// Checks, and may change, a client that is about to be created or updated.
+    fn on_proposal(&self, _proposal: &mut Proposal<'_>) -> Verdict {
+        Ok(())
+    }
+
+    /// Runs on every event, including those that propose a client.
+    fn on_event(&self, _cx: &Context<'_>, _effects: &mut Effects) -> Verdict {
+        Ok(())
+    }
+}
+
+/// Whether Keycloak's executors check how the client authenticated on this event.
+fn checks_client_authentication(event: Event<'_>) -> bool {
+    matches!(
+        event,
+        Event::CodeGrant
+            | Event::ClientCredentialsGrant
+            | Event::Refresh
+            | Event::Revocation
+            | Event::Introspection
+            | Event::Logout
+    )
+}

@@ -1,0 +1,53 @@
+//! `auth-flow-enforcer`: selects the browser flow of an authorization request.
+
+use keyraft_model::Realm;
+
+use super::{Executor, Row};
+use crate::realm::{
+    client_policies::{Context, Effects, Event, Violation, stored, violation::Verdict},
+    support::Support,
+};
+
+pub(super) const PROVIDER: Row = Row {
+    id: "auth-flow-enforcer",
+    support: Support::Run,
+    keys: &[("auth-flow-alias", Support::Run), ("auth-flow-loa", Support::Refuses)],
+    build: |config| {
+        let has_level = config.number("auth-flow-loa")?.is_some();
+        Ok(Box::new(AuthFlow { alias: config.text("auth-flow-alias")?, has_level }))
+    },
+};
+
+/// The aliases of the flows that any profile of the realm selects.
+pub fn selected_flows(realm: &Realm) -> Vec<String> {
+    let profiles = stored::profiles(realm).unwrap_or_default();
+    let executors = profiles.into_iter().flat_map(|profile| profile.executors.unwrap_or_default());
+    let configs =
+        executors.filter(|executor| executor.id == PROVIDER.id).filter_map(|executor| executor.configuration);
+    configs.filter_map(|config| Some(config.get("auth-flow-alias")?.as_str()?.to_owned())).collect()
+}
+
+#[derive(Debug)]
+struct AuthFlow {
+    alias: Option<String>,
+    has_level: bool,
+}
+
+impl Executor for AuthFlow {
+    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+        if !matches!(cx.event, Event::Authorization(_)) {
+            return Ok(());
+        }
+        if self.has_level {
+            return Err(Violation::unsupported("auth-flow-loa of auth-flow-enforcer"));
+        }
+        let Some(alias) = &self.alias else { return Ok(()) };
+        if !cx.realm.flows.iter().any(|flow| flow.alias == *alias) {
+            return Err(Violation::request(format!(
+                "The flow '{alias}' of auth-flow-enforcer does not exist"
+            )));
+        }
+        effects.browser_flow = Some(alias.clone());
+        Ok(())
+    }
+}

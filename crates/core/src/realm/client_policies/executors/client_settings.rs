@@ -1,0 +1,54 @@
+//! `consent-required` and `full-scope-disabled`: each fixes one setting when a client is created or updated.
+
+use super::{AUTO_CONFIGURE, Executor, Row};
+use crate::realm::{
+    client_policies::{
+        proposal::Proposal,
+        violation::{Verdict, require},
+    },
+    support::Support,
+};
+
+pub(super) const CONSENT_REQUIRED: Row = Row {
+    id: "consent-required",
+    support: Support::Run,
+    keys: &[AUTO_CONFIGURE],
+    build: |config| Ok(Box::new(ConsentRequired { auto_configure: config.flag(AUTO_CONFIGURE.0)? })),
+};
+
+pub(super) const FULL_SCOPE_DISABLED: Row = Row {
+    id: "full-scope-disabled",
+    support: Support::Run,
+    keys: &[AUTO_CONFIGURE],
+    build: |config| Ok(Box::new(FullScopeDisabled { auto_configure: config.flag(AUTO_CONFIGURE.0)? })),
+};
+
+#[derive(Debug)]
+struct ConsentRequired {
+    auto_configure: bool,
+}
+
+impl Executor for ConsentRequired {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        if self.auto_configure {
+            proposal.set("consentRequired", true);
+        }
+        let value = proposal.effective_flag("consentRequired", |client| client.consent_required);
+        require(value == Some(true), "invalid_registration", "Client is required to enable consentRequired")
+    }
+}
+
+#[derive(Debug)]
+struct FullScopeDisabled {
+    auto_configure: bool,
+}
+
+impl Executor for FullScopeDisabled {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        if self.auto_configure {
+            proposal.set("fullScopeAllowed", false);
+        }
+        let value = proposal.effective_flag("fullScopeAllowed", |client| client.full_scope_allowed);
+        require(value == Some(false), "invalid_registration", "Not permitted to enable fullScopeAllowed")
+    }
+}

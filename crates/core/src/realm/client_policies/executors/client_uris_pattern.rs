@@ -1,0 +1,97 @@
+//! `secure-client-uris-pattern`: a client's URIs match one of the allowed regular expressions.
+
+use keyraft_model::client_attribute;
+
+use super::{Executor, Row};
+use crate::realm::{
+    client_policies::{Violation, proposal::Proposal, violation::Verdict},
+    pattern::Pattern,
+    support::Support,
+};
+
+pub(super) const PROVIDER: Row = Row {
+    id: "secure-client-uris-pattern",
+    support: Support::Run,
+    keys: &[("allowed-patterns", Support::Run), ("client-uri-fields", Support::Run)],
+    build: |config| {
+        Ok(Box::new(UrisPattern {
+            patterns: config.patterns("allowed-patterns")?.into_iter().flatten().collect(),
+            fields: config.list("client-uri-fields")?,
+        }))
+    },
+};
+
+/// The location of a field's URIs in a client.
+#[derive(Clone, Copy)]
+enum Location {
+    /// In the representation's field of the same name.
+    Field,
+    /// In the attribute of the same name.
+    SameAttribute,
+    Attribute(&'static str),
+    MultivaluedAttribute(&'static str),
+}
+
+const FIELDS: [(&str, Location); 23] = [
+    ("rootUrl", Location::Field),
+    ("adminUrl", Location::Field),
+    ("baseUrl", Location::Field),
+    ("redirectUris", Location::Field),
+    ("webOrigins", Location::Field),
+    ("jwksUri", Location::Attribute(client_attribute::JWKS_URL)),
+    ("requestUris", Location::MultivaluedAttribute(client_attribute::REQUEST_URIS)),
+    ("backchannelLogoutUrl", Location::Attribute(client_attribute::BACKCHANNEL_LOGOUT_URL)),
+    ("postLogoutRedirectUris", Location::MultivaluedAttribute(client_attribute::POST_LOGOUT_REDIRECT_URIS)),
+    (
+        "cibaClientNotificationEndpoint",
+        Location::Attribute(client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT),
+    ),
+    ("logoUri", Location::SameAttribute),
+    ("policyUri", Location::SameAttribute),
+    ("tosUri", Location::SameAttribute),
+    ("sectorIdentifierUri", Location::SameAttribute),
+    ("saml_assertion_consumer_url_post", Location::SameAttribute),
+    ("saml_assertion_consumer_url_redirect", Location::SameAttribute),
+    ("saml_artifact_binding_url", Location::SameAttribute),
+    ("saml_single_logout_service_url_post", Location::SameAttribute),
+    ("saml_single_logout_service_url_artifact", Location::SameAttribute),
+    ("saml_single_logout_service_url_redirect", Location::SameAttribute),
+    ("saml_single_logout_service_url_soap", Location::SameAttribute),
+    ("saml_artifact_resolution_service_url", Location::SameAttribute),
+    ("saml.metadataDescriptorUrl", Location::SameAttribute),
+];
+
+#[derive(Debug)]
+struct UrisPattern {
+    /// The patterns that compile; the others allow nothing.
+    patterns: Vec<Pattern>,
+    /// The fields to check; all of them if empty.
+    fields: Vec<String>,
+}
+
+impl Executor for UrisPattern {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        let single =
+            |name| -> Vec<String> { proposal.attribute(name).map(str::to_owned).into_iter().collect() };
+        for (name, location) in FIELDS {
+            if !self.fields.is_empty() && !self.fields.iter().any(|field| field == name) {
+                continue;
+            }
+            let uris = match location {
+                Location::Field => proposal.values(name),
+                Location::SameAttribute => single(name),
+                Location::Attribute(attribute) => single(attribute),
+                Location::MultivaluedAttribute(attribute) => proposal.attribute_values(attribute),
+            };
+            if !uris
+                .iter()
+                .all(|uri| uri.is_empty() || self.patterns.iter().any(|pattern| pattern.matches(uri)))
+            {
+                let reason =
+                    if self.patterns.is_empty() { ": No valid allowed patterns configured" } else { "" };
+                return Err(Violation::metadata(format!("Invalid {name}{reason}")));
+            }
+        }
+        Ok(())
+    }
+}

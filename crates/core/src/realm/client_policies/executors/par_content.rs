@@ -1,0 +1,35 @@
+//! `secure-par-content`: authorization requests are pushed (RFC 9126), and the browser adds no parameter to them.
+
+use super::{Executor, Row};
+use crate::realm::{
+    client_policies::{
+        Context, Effects, Event, Violation,
+        violation::{Verdict, require},
+    },
+    support::Support,
+};
+
+pub(super) const PROVIDER: Row =
+    Row { id: "secure-par-content", support: Support::Run, keys: &[], build: |_| Ok(Box::new(ParContent)) };
+
+#[derive(Debug)]
+struct ParContent;
+
+impl Executor for ParContent {
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        match cx.event {
+            Event::PushedAuthorization(request) => require(
+                request.get("redirect_uri").is_some(),
+                "invalid_request",
+                "PAR is required to have a 'redirect_uri' parameter",
+            ),
+            Event::PreAuthorization(None) => Err(Violation::request("PAR request_uri not included.")),
+            Event::PreAuthorization(Some(pushed)) => require(
+                cx.parameters.names().all(|name| name == "request_uri" || pushed.get(name).is_some()),
+                "invalid_request_object",
+                "PAR request did not include query parameter",
+            ),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! `pkce-enforcer`: authorization codes are protected by PKCE with S256 (RFC 7636).
+
+use keyraft_model::client_attribute;
+
+use super::{AUTO_CONFIGURE, Executor, Row};
+use crate::realm::{
+    client_policies::{
+        Context, Effects, Event,
+        proposal::Proposal,
+        violation::{Verdict, require},
+    },
+    support::Support,
+};
+
+/// RFC 7636 section 4.1.
+const MAX_VERIFIER: usize = 128;
+
+pub(super) const PROVIDER: Row = Row {
+    id: "pkce-enforcer",
+    support: Support::Run,
+    keys: &[AUTO_CONFIGURE],
+    build: |config| Ok(Box::new(Pkce { auto_configure: config.flag(AUTO_CONFIGURE.0)? })),
+};
+
+#[derive(Debug)]
+struct Pkce {
+    auto_configure: bool,
+}
+
+impl Executor for Pkce {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        let is_on = proposal.ensure_attribute(
+            client_attribute::PKCE_CODE_CHALLENGE_METHOD,
+            "S256",
+            self.auto_configure,
+        );
+        require(is_on, "invalid_client_metadata", "Invalid client metadata: code_challenge_method")
+    }
+
+    // The endpoints check the form of the challenge and compare the verifier with it.
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        match cx.event {
+            Event::Authorization(request) => {
+                let method = request.effective.get("code_challenge_method");
+                require(method.is_some(), "invalid_request", "Missing parameter: code_challenge_method")?;
+                require(
+                    method == Some("S256"),
+                    "invalid_request",
+                    "Invalid parameter: invalid code_challenge_method",
+                )?;
+                let has_challenge = request.effective.get("code_challenge").is_some();
+                require(has_challenge, "invalid_request", "Missing parameter: code_challenge")
+            }
+            Event::CodeGrant => require(
+                // The endpoint drops an over-long verifier, which must not count as one.
+                cx.parameters.get("code_verifier").is_some_and(|verifier| verifier.len() <= MAX_VERIFIER),
+                "code_verifier_missing",
+                "PKCE code verifier not specified",
+            ),
+            _ => Ok(()),
+        }
+    }
+}

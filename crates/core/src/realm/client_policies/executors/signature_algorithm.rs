@@ -1,0 +1,74 @@
+//! Executors that restrict a client's signature algorithms to those that FAPI allows, and fill in a default.
+
+use keyraft_model::client_attribute;
+
+use super::{Executor, FAPI_ALGORITHMS, Row};
+use crate::realm::{
+    client_policies::{
+        proposal::Proposal,
+        provider::{Config, Parsed},
+        violation::{Verdict, require},
+    },
+    support::Support,
+};
+
+const KEY: &str = "default-algorithm";
+
+pub(super) const TOKENS: Row = Row {
+    id: "secure-signature-algorithm",
+    support: Support::Run,
+    keys: &[(KEY, Support::Run)],
+    build: |config| {
+        Ok(Box::new(SignatureAlgorithm {
+            default: default_algorithm(config)?,
+            attributes: &[
+                client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG,
+                client_attribute::REQUEST_OBJECT_SIGNATURE_ALG,
+                client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG,
+                client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG,
+            ],
+            admin_attribute: Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG),
+        }))
+    },
+};
+
+pub(super) const CIBA_REQUESTS: Row = Row {
+    id: "secure-ciba-req-sig-algorithm",
+    support: Support::Run,
+    keys: &[(KEY, Support::Run)],
+    build: |config| {
+        Ok(Box::new(SignatureAlgorithm {
+            default: default_algorithm(config)?,
+            attributes: &[client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG],
+            admin_attribute: None,
+        }))
+    },
+};
+
+fn default_algorithm(config: Config<'_>) -> Parsed<&'static str> {
+    let configured = config.text(KEY)?;
+    Ok(FAPI_ALGORITHMS.into_iter().find(|allowed| configured.as_deref() == Some(allowed)).unwrap_or("PS256"))
+}
+
+#[derive(Debug)]
+struct SignatureAlgorithm {
+    default: &'static str,
+    attributes: &'static [&'static str],
+    /// An attribute that is checked only at the admin API.
+    admin_attribute: Option<&'static str>,
+}
+
+impl Executor for SignatureAlgorithm {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        let admin_attribute = self.admin_attribute.filter(|_| proposal.updater.is_admin_api);
+        for name in self.attributes.iter().copied().chain(admin_attribute) {
+            match proposal.attribute(name).map(|algorithm| FAPI_ALGORITHMS.contains(&algorithm)) {
+                Some(is_allowed) => {
+                    require(is_allowed, "invalid_request", "not allowed signature algorithm.")?;
+                }
+                None => proposal.set_attribute(name, self.default),
+            }
+        }
+        Ok(())
+    }
+}

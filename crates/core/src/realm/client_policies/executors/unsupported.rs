@@ -1,0 +1,134 @@
+//! Executors that need mutual TLS, SAML, CIBA or an Open Banking intent service. Each refuses by name where it would
+//! have acted.
+
+use keyraft_model::client_attribute;
+
+use super::{AUTO_CONFIGURE, Executor, Row};
+use crate::realm::{
+    client_policies::{
+        Context, Effects, Event, Violation,
+        proposal::Proposal,
+        violation::{Verdict, require},
+    },
+    support::Support,
+};
+
+const CIBA_ONLY: Support = Support::Harmless("it acts only on CIBA requests, which are not served");
+
+pub(super) const HOLDER_OF_KEY: Row = Row {
+    id: "holder-of-key-enforcer",
+    support: Support::Refuses,
+    keys: &[AUTO_CONFIGURE],
+    build: |config| Ok(Box::new(HolderOfKey { auto_configure: config.flag(AUTO_CONFIGURE.0)? })),
+};
+
+pub(super) const CA_SUBJECT_DN: Row = Row {
+    id: "tls-client-auth-ca-subject-dn",
+    support: Support::Refuses,
+    keys: &[("ca-subject-dn", Support::Refuses), ("enforced", Support::Refuses)],
+    build: |_| Ok(Box::new(Unsupported { id: "tls-client-auth-ca-subject-dn", applies: stores_x509_client })),
+};
+
+pub(super) const INTENT: Row = Row {
+    id: "intent-client-bind-checker",
+    support: Support::Refuses,
+    keys: &[("intent-client-bind-check-endpoint", Support::Refuses)],
+    build: |_| {
+        let applies = |cx: &Context<'_>| matches!(cx.event, Event::Authorization(_) | Event::CodeGrant);
+        Ok(Box::new(Unsupported { id: "intent-client-bind-checker", applies }))
+    },
+};
+
+pub(super) const SAML_REDIRECT: Row = Row {
+    id: "saml-avoid-redirect",
+    support: Support::Refuses,
+    keys: &[],
+    build: |_| Ok(Box::new(Unsupported { id: "saml-avoid-redirect", applies: stores_saml_client })),
+};
+
+pub(super) const SAML_URIS: Row = Row {
+    id: "saml-secure-client-uris",
+    support: Support::Refuses,
+    keys: &[("allow-wildcard-redirects", Support::Refuses)],
+    build: |_| Ok(Box::new(Unsupported { id: "saml-secure-client-uris", applies: stores_saml_client })),
+};
+
+pub(super) const SAML_SIGNATURE: Row = Row {
+    id: "saml-signature-enforcer",
+    support: Support::Refuses,
+    keys: &[],
+    build: |_| Ok(Box::new(Unsupported { id: "saml-signature-enforcer", applies: stores_saml_client })),
+};
+
+pub(super) const CIBA_SESSION: Row =
+    Row { id: "secure-ciba-session", support: CIBA_ONLY, keys: &[], build: |_| Ok(Box::new(CibaOnly)) };
+
+pub(super) const CIBA_SIGNED_REQUEST: Row = Row {
+    id: "secure-ciba-signed-authn-req",
+    support: CIBA_ONLY,
+    keys: &[("available-period", CIBA_ONLY)],
+    build: |_| Ok(Box::new(CibaOnly)),
+};
+
+#[derive(Debug)]
+struct CibaOnly;
+
+impl Executor for CibaOnly {}
+
+#[derive(Debug)]
+struct Unsupported {
+    id: &'static str,
+    applies: fn(&Context<'_>) -> bool,
+}
+
+impl Executor for Unsupported {
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        if (self.applies)(cx) { Err(Violation::unsupported(self.id)) } else { Ok(()) }
+    }
+}
+
+fn stores_saml_client(cx: &Context<'_>) -> bool {
+    matches!(cx.event, Event::Registered(_) | Event::Updated(_))
+        && cx.client.is_some_and(|client| client.protocol.as_deref() == Some("saml"))
+}
+
+fn stores_x509_client(cx: &Context<'_>) -> bool {
+    matches!(cx.event, Event::Registered(_) | Event::Updated(_))
+        && cx.client.is_some_and(|client| client.client_authenticator_type == "client-x509")
+}
+
+/// Configures clients as Keycloak does, and refuses to issue or accept tokens that would need a certificate.
+#[derive(Debug)]
+struct HolderOfKey {
+    auto_configure: bool,
+}
+
+impl Executor for HolderOfKey {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        require(
+            proposal.ensure_attribute(
+                client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
+                "true",
+                self.auto_configure,
+            ),
+            "invalid_client_metadata",
+            "Invalid client metadata: MTLS token in disabled",
+        )
+    }
+
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        match cx.event {
+            Event::Authorization(_)
+            | Event::CodeGrant
+            | Event::ClientCredentialsGrant
+            | Event::PasswordGrant
+            | Event::DeviceGrant
+            | Event::Refresh
+            | Event::TokenExchange
+            | Event::Revocation
+            | Event::Userinfo
+            | Event::Logout => Err(Violation::unsupported(HOLDER_OF_KEY.id)),
+            _ => Ok(()),
+        }
+    }
+}

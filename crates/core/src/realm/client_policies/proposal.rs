@@ -1,0 +1,87 @@
+//! The `ClientRepresentation` of a create or update request, as executors read and change it.
+
+use keyraft_model::{Client, JsonObject};
+use serde_json::{Value, json};
+
+use super::{Updater, conditions::access_type};
+use crate::admin::merge;
+
+/// A proposed client. An absent field keeps its stored value in an update.
+#[derive(Debug)]
+pub(super) struct Proposal<'a> {
+    pub(super) fields: &'a mut JsonObject,
+    /// The client that is updated; `None` for a new one.
+    pub(super) stored: Option<&'a Client>,
+    pub(super) updater: &'a Updater,
+}
+
+impl Proposal<'_> {
+    pub(super) fn flag(&self, name: &str) -> Option<bool> {
+        merge::flag(self.fields, name)
+    }
+
+    /// The proposed value of a flag, or else the stored one.
+    pub(super) fn effective_flag(&self, name: &str, stored: fn(&Client) -> bool) -> Option<bool> {
+        self.flag(name).or_else(|| self.stored.map(stored))
+    }
+
+    pub(super) fn text(&self, name: &str) -> Option<&str> {
+        merge::text(self.fields, name)
+    }
+
+    /// The values of a string field or a list field.
+    pub(super) fn values(&self, name: &str) -> Vec<String> {
+        merge::texts(self.fields, name)
+            .unwrap_or_else(|| self.text(name).map(str::to_owned).into_iter().collect())
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: impl Into<Value>) {
+        self.fields.insert(name.to_owned(), value.into());
+    }
+
+    pub(super) fn attribute(&self, name: &str) -> Option<&str> {
+        self.fields.get("attributes")?.get(name)?.as_str()
+    }
+
+    /// The values of a multivalued attribute.
+    pub(super) fn attribute_values(&self, name: &str) -> Vec<String> {
+        let values = self.attribute(name).unwrap_or_default().split("##");
+        values.filter(|value| !value.is_empty()).map(str::to_owned).collect()
+    }
+
+    pub(super) fn set_attribute(&mut self, name: &str, value: &str) {
+        match self.fields.get_mut("attributes") {
+            Some(Value::Object(attributes)) => drop(attributes.insert(name.to_owned(), value.into())),
+            _ => self.set("attributes", json!({ name: value })),
+        }
+    }
+
+    /// Sets an attribute if `auto_configure` is on, and returns whether it has that value.
+    pub(super) fn ensure_attribute(&mut self, name: &str, value: &str, auto_configure: bool) -> bool {
+        if auto_configure {
+            self.set_attribute(name, value);
+        }
+        self.attribute(name) == Some(value)
+    }
+
+    pub(super) fn access_type(&self) -> &'static str {
+        access_type(self.flag("publicClient") == Some(true), self.flag("bearerOnly") == Some(true))
+    }
+
+    /// Resolves a relative URI against the client's root URL, or the server's if the client has none.
+    pub(super) fn absolute(&self, uri: &str) -> String {
+        if !uri.starts_with('/') {
+            return uri.to_owned();
+        }
+        let server = self.updater.server_url.as_str();
+        let root = self.text("rootUrl").or_else(|| self.stored?.root_url.as_deref());
+        let root = root.filter(|root| !root.is_empty()).unwrap_or(server);
+        let root = root.replace("${authBaseUrl}", server).replace("${authAdminUrl}", server);
+        format!("{}{uri}", root.trim_end_matches('/'))
+    }
+
+    /// The redirect URIs, made absolute.
+    pub(super) fn redirect_uris(&self) -> Vec<String> {
+        self.values("redirectUris").iter().map(|uri| self.absolute(uri)).collect()
+    }
+}

@@ -1,0 +1,161 @@
+//! Generates a signing key on first use if a client needs an algorithm for which the realm has none.
+//!
+//! As in Keycloak, fallback keys are components named `fallback-{algorithm}` with the lowest priority, so that any key
+//! that an administrator adds later signs instead. Two nodes may each generate one at the same time; both keys verify,
+//! and one signs.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use keyraft_crypto::{
+    jose::{self, HeaderFields},
+    keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
+};
+use keyraft_model::{Component, component::KEY_PROVIDER};
+use keyraft_store::components;
+use serde::Serialize;
+use tokio::{sync::Mutex, task::spawn_blocking};
+
+use crate::{Core, Error, RealmView};
+
+/// Lower than the priority of any configured key.
+const PRIORITY: &str = "-100";
+
+/// The size of an HMAC secret in bytes.
+const HMAC_BYTES: usize = 64;
+
+/// Held during key generation. Otherwise a burst of first requests would each generate a key, and the store would
+/// reject most of them.
+static GENERATING: Mutex<()> = Mutex::const_new(());
+
+impl Core {
+    /// Returns the realm with an active key for `algorithm`, after generating a fallback key if necessary.
+    ///
+    /// Disabled and passive keys do not count: they sign nothing, and disabling a realm's last key is not meant to stop
+    /// token issuance.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]; [`Error::Internal`] if key generation fails.
+    pub async fn with_signing_key(
+        &self,
+        realm: &Arc<RealmView>,
+        algorithm: Algorithm,
+    ) -> Result<Arc<RealmView>, Error> {
+        if realm.keys.active(algorithm).is_some() {
+            return Ok(Arc::clone(realm));
+        }
+        // Boxed, because every token passes through here and almost none needs a new key.
+        self.add_fallback_key(realm, algorithm).await
+    }
+
+    fn add_fallback_key<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        algorithm: Algorithm,
+    ) -> BoxFuture<'a, Result<Arc<RealmView>, Error>> {
+        Box::pin(async move {
+            let _making = GENERATING.lock().await;
+            let realm = self.realm(&realm.name).await?.ok_or(Error::NotFound("realm"))?;
+            if realm.keys.active(algorithm).is_some() {
+                return Ok(realm);
+            }
+            let name = realm.name.clone();
+            let now_secs = self.sessions.view().await?.now().secs().unsigned_abs();
+            let made = spawn_blocking(move || generate(algorithm, &name, now_secs)).await;
+            let made = made.map_err(|error| Error::Internal(format!("failed to generate a key: {error}")))?;
+            let component = component(&realm.id, algorithm, &made.map_err(failed)?)?;
+            let id = &realm.id;
+            self.store
+                .write(|tx| {
+                    let (id, component) = (id.clone(), component.clone());
+                    async move { components::insert(&tx, &id, &component).await }
+                })
+                .await
+                .map_err(|error: keyraft_store::Error| Error::from(error))?;
+            self.realm(&realm.name).await?.ok_or(Error::NotFound("realm"))
+        })
+    }
+
+    /// Signs an internal token (cookie, action token, registration token) with the realm's HMAC key.
+    ///
+    /// # Errors
+    /// As [`Core::with_signing_key`].
+    pub async fn sign_internal_token(
+        &self,
+        realm: &RealmView,
+        claims: &impl Serialize,
+    ) -> Result<String, Error> {
+        let sign = |key: &SigningKey| {
+            let signed = jose::sign(key, HeaderFields::typ("JWT"), claims);
+            signed.map_err(|error| Error::Internal(error.to_string()))
+        };
+        if let Some(key) = realm.keys.active(Algorithm::HS512) {
+            return sign(key);
+        }
+        let realm = self.realm(&realm.name).await?.ok_or(Error::NotFound("realm"))?;
+        let realm = self.with_signing_key(&realm, Algorithm::HS512).await?;
+        let key = realm.keys.active(Algorithm::HS512);
+        sign(key.ok_or_else(|| Error::Internal("the realm's new HS512 key does not sign".into()))?)
+    }
+}
+
+fn generate(algorithm: Algorithm, realm: &str, now_secs: u64) -> Result<KeyMaterial, keyraft_crypto::Error> {
+    match algorithm.curve() {
+        Some(curve) => KeyMaterial::generate_ec(curve),
+        None if algorithm == Algorithm::EdDSA => KeyMaterial::generate_ed25519(),
+        None if algorithm.is_symmetric() => Ok(KeyMaterial::generate_secret(HMAC_BYTES)),
+        None => KeyMaterial::generate_rsa(RsaBits::B2048, realm, now_secs),
+    }
+}
+
+fn component(
+    realm: &keyraft_model::RealmId,
+    algorithm: Algorithm,
+    material: &KeyMaterial,
+) -> Result<Component, Error> {
+    let (provider, member, value) = match algorithm.curve() {
+        Some(Curve::P256) => ("ecdsa-generated", "ecdsaEllipticCurveKey", "P-256"),
+        Some(Curve::P384) => ("ecdsa-generated", "ecdsaEllipticCurveKey", "P-384"),
+        Some(Curve::P521) => ("ecdsa-generated", "ecdsaEllipticCurveKey", "P-521"),
+        None if algorithm == Algorithm::EdDSA => ("eddsa-generated", "eddsaEllipticCurveKey", "Ed25519"),
+        None if algorithm.is_symmetric() => ("hmac-generated", "algorithm", algorithm.as_str()),
+        None => ("rsa-generated", "algorithm", algorithm.as_str()),
+    };
+    let mut component = Component {
+        id: keyraft_crypto::random::uuid().into(),
+        name: Some(format!("fallback-{algorithm}")),
+        provider_id: provider.into(),
+        provider_type: KEY_PROVIDER.into(),
+        parent_id: realm.to_string(),
+        ..Component::default()
+    };
+    for (name, value) in material.to_component().map_err(failed)? {
+        component.config.insert(name.into(), vec![value.to_string()]);
+    }
+    component.config.insert(member.into(), vec![value.into()]);
+    component.config.insert("priority".into(), vec![PRIORITY.into()]);
+    Ok(component)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the shape that `map_err` takes")]
+fn failed(error: keyraft_crypto::Error) -> Error {
+    Error::Internal(format!("failed to generate a key: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::realm::keys::KeyRing;
+
+    #[test]
+    fn a_fallback_key_signs_with_its_algorithm() {
+        for algorithm in Algorithm::ALL {
+            let material = generate(algorithm, "lab", 0).expect("keys generate");
+            let component = component(&"r".into(), algorithm, &material).expect("keys are readable");
+
+            let ring = KeyRing::new(&[component]);
+
+            assert!(ring.active(algorithm).is_some(), "{algorithm}");
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Computes the lifespans of sessions and tokens from the realm's and the client's settings, whichever are shorter.
+//!
+//! These are pure functions: none reads a clock or a session map.
+
+use keyraft_cluster::session::{ClientSession, Kind, Limits, UserSession};
+use keyraft_model::{Client, DurationMs, Realm, UnixMs, client_attribute};
+
+/// Returns the limits of a user session under the realm's current settings.
+pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
+    match kind {
+        Kind::Online => {
+            Limits { max: Some(realm.session_max(remembered)), idle: Some(realm.session_idle(remembered)) }
+        }
+        Kind::Offline => Limits {
+            max: realm
+                .offline_session_max_lifespan_enabled
+                .then(|| DurationMs::from_secs(realm.offline_session_max_lifespan)),
+            idle: Some(realm.offline_session_idle()),
+        },
+    }
+}
+
+/// Returns the limits of a client session, which apply in addition to its user session's: the client's attribute, or
+/// else the realm's setting. 0 means unset.
+pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
+    let pick = |attribute: &str, realm_secs: i64| {
+        let secs = client.attribute_number(attribute).filter(|secs| *secs > 0).unwrap_or(realm_secs);
+        (secs > 0).then(|| DurationMs::from_secs(secs))
+    };
+    match kind {
+        Kind::Online => Limits {
+            max: pick(client_attribute::SESSION_MAX_LIFESPAN, realm.client_session_max_lifespan),
+            idle: pick(client_attribute::SESSION_IDLE_TIMEOUT, realm.client_session_idle_timeout),
+        },
+        Kind::Offline => Limits {
+            // The realm's boolean applies only to the realm's setting. A client's own maximum applies without it.
+            max: pick(
+                client_attribute::OFFLINE_SESSION_MAX_LIFESPAN,
+                if realm.offline_session_max_lifespan_enabled {
+                    realm.client_offline_session_max_lifespan
+                } else {
+                    0
+                },
+            ),
+            idle: pick(
+                client_attribute::OFFLINE_SESSION_IDLE_TIMEOUT,
+                realm.client_offline_session_idle_timeout,
+            ),
+        },
+    }
+}
+
+/// Whether a session's stored limits equal the current ones of its realm and client. Longer limits apply only once they
+/// are stored.
+pub fn are_current(realm: &Realm, client: Option<&Client>, session: &UserSession) -> bool {
+    let held = client.and_then(|client| Some((client, session.clients.get(&client.id)?)));
+    session.limits == of_session(realm, session.kind, session.remember_me)
+        && held.is_none_or(|(client, held)| held.limits == of_client_session(realm, client, session.kind))
+}
+
+/// Returns the end of a user session: the earlier of its stored expiry and the one under the realm's *current* limits.
+pub fn session_end(realm: &Realm, session: &UserSession) -> UnixMs {
+    let present = of_session(realm, session.kind, session.remember_me);
+    session.expires.min(present.end(session.started, session.last_use))
+}
+
+/// Returns the end of a client session under the current limits of realm and client.
+pub fn client_session_end(
+    realm: &Realm,
+    client: &Client,
+    session: &UserSession,
+    held: &ClientSession,
+) -> UnixMs {
+    let present = of_client_session(realm, client, session.kind);
+    session_end(realm, session).min(present.end(held.started, held.last_use))
+}
+
+/// Returns the absolute end of a session, which no use extends, or `None` if there is no maximum.
+fn hard_end(realm: &Realm, client: &Client, session: &UserSession, held: &ClientSession) -> Option<UnixMs> {
+    let of_user =
+        of_session(realm, session.kind, session.remember_me).max.map(|max| session.started.plus(max));
+    let of_client = of_client_session(realm, client, session.kind).max.map(|max| held.started.plus(max));
+    [of_user, of_client].into_iter().flatten().min()
+}
+
+/// Returns the expiry of an access token issued `now`: its lifespan, capped by the session's remaining time.
+pub fn access_token_end(
+    realm: &Realm,
+    client: &Client,
+    session: Option<(&UserSession, &ClientSession)>,
+    now: UnixMs,
+) -> UnixMs {
+    let lifespan = client
+        .attribute_number(client_attribute::ACCESS_TOKEN_LIFESPAN)
+        .unwrap_or(realm.access_token_lifespan);
+    capped(lifespan, realm, client, session, now)
+}
+
+/// Returns the expiry of a token issued `now` by the implicit flow. Clients cannot override this lifespan.
+pub fn implicit_token_end(
+    realm: &Realm,
+    client: &Client,
+    session: Option<(&UserSession, &ClientSession)>,
+    now: UnixMs,
+) -> UnixMs {
+    capped(realm.access_token_lifespan_for_implicit_flow, realm, client, session, now)
+}
+
+/// Returns the time `lifespan` seconds after `now`, or the end of the session if that comes first.
+fn capped(
+    lifespan: i64,
+    realm: &Realm,
+    client: &Client,
+    session: Option<(&UserSession, &ClientSession)>,
+    now: UnixMs,
+) -> UnixMs {
+    let left = if let Some((session, held)) = session {
+        hard_end(realm, client, session, held)
+    } else {
+        // A token without a session lasts no longer than a session that started with it would.
+        let maxima = [of_session(realm, Kind::Online, false), of_client_session(realm, client, Kind::Online)];
+        maxima.into_iter().filter_map(|limits| limits.max).min().map(|max| now.plus(max))
+    };
+    // As in Keycloak, -1 means the maximum lifespan of an SSO session.
+    let longest = realm.session_max(session.is_some_and(|(session, _)| session.remember_me));
+    let end = now.plus(if lifespan < 0 { longest } else { DurationMs::from_secs(lifespan) });
+    left.map_or(end, |left| end.min(left))
+}
+
+/// Returns the expiry of a refresh token issued `now`, or `None` for an offline token without a maximum.
+pub fn refresh_token_end(
+    realm: &Realm,
+    client: &Client,
+    session: &UserSession,
+    held: &ClientSession,
+    now: UnixMs,
+) -> Option<UnixMs> {
+    let hard = hard_end(realm, client, session, held);
+    if session.kind == Kind::Offline && !realm.offline_session_max_lifespan_enabled {
+        return None;
+    }
+    let of_user = of_session(realm, session.kind, session.remember_me).idle;
+    let of_client = of_client_session(realm, client, session.kind).idle;
+    let idle = [of_user, of_client].into_iter().flatten().min().map(|idle| now.plus(idle));
+    [hard, idle].into_iter().flatten().min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOON: UnixMs = UnixMs(43_200_000);
+
+    fn realm() -> Realm {
+        Realm {
+            access_token_lifespan: 300,
+            sso_session_idle_timeout: 1800,
+            sso_session_max_lifespan: 36000,
+            offline_session_idle_timeout: 2_592_000,
+            offline_session_max_lifespan: 5_184_000,
+            ..Realm::default()
+        }
+    }
+
+    fn session(kind: Kind) -> (UserSession, ClientSession) {
+        let held = ClientSession { started: NOON, last_use: NOON, ..ClientSession::default() };
+        let session = UserSession {
+            sid: "s".into(),
+            kind,
+            realm: "r".into(),
+            user: "u".into(),
+            started: NOON,
+            last_use: NOON,
+            expires: UnixMs(i64::MAX),
+            limits: Limits::default(),
+            remember_me: false,
+            ip_address: String::new(),
+            notes: keyraft_cluster::SmallMap::default(),
+            clients: keyraft_cluster::SmallMap::default(),
+        };
+        (session, held)
+    }
+
+    #[test]
+    fn an_access_token_never_outlives_its_session() {
+        let (session, held) = session(Kind::Online);
+        let late = NOON.plus(DurationMs::from_secs(35_900));
+
+        let end = access_token_end(&realm(), &Client::default(), Some((&session, &held)), late);
+
+        assert_eq!(end.since(late).secs(), 100);
+    }
+
+    #[test]
+    fn access_token_lifespan_of_minus_one_is_the_session_maximum() {
+        let (session, held) = session(Kind::Online);
+        let mut client = Client::default();
+        client.attributes.insert("access.token.lifespan".into(), "-1".into());
+
+        let end = access_token_end(&realm(), &client, Some((&session, &held)), NOON);
+
+        assert_eq!(end.since(NOON).secs(), 36_000);
+    }
+
+    #[test]
+    fn refresh_token_expires_at_the_shortest_limit() {
+        let (session, held) = session(Kind::Online);
+        let mut client = Client::default();
+        assert_eq!(
+            refresh_token_end(&realm(), &client, &session, &held, NOON).map(|end| end.since(NOON).secs()),
+            Some(1800)
+        );
+
+        client.attributes.insert("client.session.idle.timeout".into(), "60".into());
+
+        assert_eq!(
+            refresh_token_end(&realm(), &client, &session, &held, NOON).map(|end| end.since(NOON).secs()),
+            Some(60)
+        );
+    }
+
+    #[test]
+    fn an_offline_token_has_no_end_unless_the_realm_sets_one() {
+        let (session, held) = session(Kind::Offline);
+        let mut realm = realm();
+        assert_eq!(refresh_token_end(&realm, &Client::default(), &session, &held, NOON), None);
+
+        realm.offline_session_max_lifespan_enabled = true;
+
+        let end = refresh_token_end(&realm, &Client::default(), &session, &held, NOON);
+        assert_eq!(end.map(|end| end.since(NOON).secs()), Some(2_592_000));
+    }
+}

@@ -1,0 +1,80 @@
+//! The supported required actions, which a user must complete before a login finishes.
+
+use keyraft_model::{DurationMs, RequiredAction, action_id};
+
+use crate::realm::settings::{Provider, required_actions::ACTIONS};
+
+/// Keycloak's default of `emailResendCooldownSeconds`.
+const RESEND_COOLDOWN_SECS: u32 = 30;
+
+/// The provider ids of the enabled actions that Keycloak does not ship.
+///
+/// Such an action refuses the users who have it. It is never triggered for others, as in a Keycloak without its provider.
+pub fn unknown_providers(actions: &[RequiredAction]) -> impl Iterator<Item = &str> {
+    let enabled = actions.iter().filter(|action| action.enabled);
+    let ids =
+        enabled.map(|action| if action.provider_id.is_empty() { &action.alias } else { &action.provider_id });
+    ids.map(String::as_str).filter(|id| Provider::find(ACTIONS, id).is_none())
+}
+
+/// The time that must pass before the verification email is sent again.
+pub fn resend_cooldown(actions: &[RequiredAction]) -> DurationMs {
+    let action = actions.iter().find(|action| action.alias == Action::VerifyEmail.alias());
+    let configured = action.and_then(|action| action.config.get("emailResendCooldownSeconds")?.parse().ok());
+    DurationMs::from_secs(configured.unwrap_or(RESEND_COOLDOWN_SECS).into())
+}
+
+/// An action that is built.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Action {
+    /// `UPDATE_PASSWORD`.
+    UpdatePassword,
+    /// `UPDATE_PROFILE`.
+    UpdateProfile,
+    /// `VERIFY_PROFILE`: the same page, when something required is missing.
+    VerifyProfile,
+    /// `VERIFY_EMAIL`.
+    VerifyEmail,
+    /// `CONFIGURE_TOTP`: sets up an authenticator app.
+    ConfigureTotp,
+    /// `TERMS_AND_CONDITIONS`.
+    Terms,
+}
+
+impl Action {
+    /// All supported actions.
+    pub const ALL: [Self; 6] = [
+        Self::UpdatePassword,
+        Self::UpdateProfile,
+        Self::VerifyProfile,
+        Self::VerifyEmail,
+        Self::ConfigureTotp,
+        Self::Terms,
+    ];
+
+    /// Returns the action with that alias, if it is supported.
+    pub fn parse(alias: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|action| action.alias() == alias)
+    }
+
+    /// Keycloak's name.
+    pub fn alias(self) -> &'static str {
+        match self {
+            Self::UpdatePassword => action_id::UPDATE_PASSWORD,
+            Self::UpdateProfile => action_id::UPDATE_PROFILE,
+            Self::VerifyProfile => action_id::VERIFY_PROFILE,
+            Self::VerifyEmail => action_id::VERIFY_EMAIL,
+            Self::ConfigureTotp => action_id::CONFIGURE_TOTP,
+            Self::Terms => action_id::TERMS_AND_CONDITIONS,
+        }
+    }
+
+    /// Whether a client may request it with `kc_action`. The others are triggered only by the user's or the realm's
+    /// settings.
+    pub fn is_application_initiated(self) -> bool {
+        match self {
+            Self::UpdatePassword | Self::UpdateProfile | Self::VerifyEmail | Self::ConfigureTotp => true,
+            Self::VerifyProfile | Self::Terms => false,
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Keycloak's protocol mappers.
+//!
+//! Those of SAML and Docker refuse because their protocols do. An OpenID Connect mapper that is not listed refuses the
+//! tokens that it would apply to: it could remove roles or hide a user's identity.
+
+use super::Provider;
+use crate::realm::support::{Keys, Support::Run};
+
+const ALL_TOKENS: Keys = &[
+    ("access.token.claim", Run),
+    ("lightweight.claim", Run),
+    ("introspection.token.claim", Run),
+    ("id.token.claim", Run),
+    ("userinfo.token.claim", Run),
+];
+const ACCESS_TOKENS: Keys =
+    &[("access.token.claim", Run), ("lightweight.claim", Run), ("introspection.token.claim", Run)];
+const TYPED_CLAIM: Keys = &[("claim.name", Run), ("jsonType.label", Run)];
+
+const CLAIMS_PARAMETER: &str = "tokens lack the claims that a client requests in the claims parameter";
+
+/// The mappers, sorted by id.
+pub const MAPPERS: &[Provider] = &[
+    Provider::refuses("docker-v2-allow-all-mapper"),
+    Provider::run("oidc-acr-mapper", &[ACCESS_TOKENS, &[("id.token.claim", Run)]]),
+    Provider::run(
+        "oidc-address-mapper",
+        &[
+            ALL_TOKENS,
+            &[
+                ("user.attribute.street", Run),
+                ("user.attribute.locality", Run),
+                ("user.attribute.region", Run),
+                ("user.attribute.postal_code", Run),
+                ("user.attribute.country", Run),
+                ("user.attribute.formatted", Run),
+            ],
+        ],
+    ),
+    Provider::run("oidc-allowed-origins-mapper", &[ACCESS_TOKENS]),
+    Provider::harmless(
+        "oidc-amr-mapper",
+        "the amr claim is always an empty list, so it asserts no authentication method",
+    ),
+    Provider::run(
+        "oidc-audience-mapper",
+        &[
+            ACCESS_TOKENS,
+            &[("included.client.audience", Run), ("included.custom.audience", Run), ("id.token.claim", Run)],
+        ],
+    ),
+    Provider::run("oidc-audience-resolve-mapper", &[ACCESS_TOKENS]),
+    Provider::harmless("oidc-claims-param-token-mapper", CLAIMS_PARAMETER),
+    Provider::harmless("oidc-claims-param-value-idtoken-mapper", CLAIMS_PARAMETER),
+    Provider::run("oidc-full-name-mapper", &[ALL_TOKENS]),
+    Provider::run("oidc-group-membership-mapper", &[ALL_TOKENS, &[("claim.name", Run), ("full.path", Run)]]),
+    Provider::run(
+        "oidc-hardcoded-claim-mapper",
+        &[ALL_TOKENS, TYPED_CLAIM, &[("claim.value", Run), ("access.tokenResponse.claim", Run)]],
+    ),
+    Provider::run("oidc-hardcoded-role-mapper", &[&[("role", Run)]]),
+    Provider::run("oidc-nonce-backwards-compatible-mapper", &[]),
+    Provider::run(
+        "oidc-organization-group-membership-mapper",
+        &[ALL_TOKENS, &[("addGroupRoleMappings", Run)]],
+    ),
+    Provider::run(
+        "oidc-organization-membership-mapper",
+        &[
+            ALL_TOKENS,
+            TYPED_CLAIM,
+            &[
+                ("multivalued", Run),
+                ("addOrganizationAttributes", Run),
+                ("addOrganizationId", Run),
+                ("addOrganizationDomain", Run),
+            ],
+        ],
+    ),
+    Provider::run("oidc-role-name-mapper", &[&[("role", Run), ("new.role.name", Run)]]),
+    Provider::run("oidc-session-state-mapper", &[ALL_TOKENS]),
+    Provider::run(
+        "oidc-sha256-pairwise-sub-mapper",
+        &[&[("sectorIdentifierUri", Run), ("pairwiseSubAlgorithmSalt", Run)]],
+    ),
+    Provider::run("oidc-sub-mapper", &[ACCESS_TOKENS]),
+    Provider::run(
+        "oidc-usermodel-attribute-mapper",
+        &[
+            ALL_TOKENS,
+            TYPED_CLAIM,
+            &[("user.attribute", Run), ("multivalued", Run), ("aggregate.attrs", Run)],
+        ],
+    ),
+    Provider::run(
+        "oidc-usermodel-client-role-mapper",
+        &[
+            ALL_TOKENS,
+            TYPED_CLAIM,
+            &[
+                ("usermodel.clientRoleMapping.clientId", Run),
+                ("usermodel.clientRoleMapping.rolePrefix", Run),
+                ("multivalued", Run),
+            ],
+        ],
+    ),
+    Provider::run("oidc-usermodel-property-mapper", &[ALL_TOKENS, TYPED_CLAIM, &[("user.attribute", Run)]]),
+    Provider::run(
+        "oidc-usermodel-realm-role-mapper",
+        &[ALL_TOKENS, TYPED_CLAIM, &[("usermodel.realmRoleMapping.rolePrefix", Run), ("multivalued", Run)]],
+    ),
+    Provider::run(
+        "oidc-usersessionmodel-note-mapper",
+        &[ALL_TOKENS, TYPED_CLAIM, &[("user.session.note", Run), ("access.tokenResponse.claim", Run)]],
+    ),
+    Provider::refuses("saml-audience-mapper"),
+    Provider::refuses("saml-audience-resolve-mapper"),
+    Provider::refuses("saml-authn-context-class-ref-mapper"),
+    Provider::refuses("saml-group-membership-mapper"),
+    Provider::refuses("saml-hardcode-attribute-mapper"),
+    Provider::refuses("saml-hardcode-role-mapper"),
+    Provider::refuses("saml-organization-group-membership-mapper"),
+    Provider::refuses("saml-organization-membership-mapper"),
+    Provider::refuses("saml-role-list-mapper"),
+    Provider::refuses("saml-role-name-mapper"),
+    Provider::refuses("saml-user-attribute-mapper"),
+    Provider::refuses("saml-user-attribute-nameid-mapper"),
+    Provider::refuses("saml-user-property-mapper"),
+    Provider::refuses("saml-user-session-note-mapper"),
+];

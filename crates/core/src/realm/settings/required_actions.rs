@@ -1,0 +1,38 @@
+//! Keycloak's required actions.
+//!
+//! One that refuses does so when a login is due to run it. One that is not listed refuses every login while it is
+//! enabled, because its provider could make itself due for any user.
+
+use keyraft_model::action_id;
+
+use super::Provider;
+use crate::realm::support::{
+    Keys,
+    Support::{Harmless, Run},
+};
+
+const MAX_AGE: Keys = &[("max_auth_age", Run)];
+
+/// The required actions.
+pub const ACTIONS: &[Provider] = &[
+    Provider::run(
+        action_id::CONFIGURE_TOTP,
+        &[
+            MAX_AGE,
+            &[("add-recovery-codes", Harmless("users get no recovery codes, so only their OTP works"))],
+        ],
+    ),
+    Provider::run(action_id::TERMS_AND_CONDITIONS, &[MAX_AGE]),
+    Provider::run(action_id::UPDATE_PASSWORD, &[MAX_AGE]),
+    Provider::run(action_id::UPDATE_PROFILE, &[MAX_AGE]),
+    Provider::run(action_id::VERIFY_EMAIL, &[MAX_AGE, &[("emailResendCooldownSeconds", Run)]]),
+    Provider::run(action_id::VERIFY_PROFILE, &[MAX_AGE]),
+    Provider::refuses(action_id::CONFIGURE_RECOVERY_CODES),
+    Provider::refuses(action_id::UPDATE_EMAIL),
+    Provider::refuses(action_id::DELETE_ACCOUNT),
+    Provider::refuses(action_id::DELETE_CREDENTIAL),
+    Provider::refuses(action_id::IDP_LINK),
+    Provider::refuses(action_id::UPDATE_USER_LOCALE),
+    Provider::refuses(action_id::WEBAUTHN_REGISTER),
+    Provider::refuses(action_id::WEBAUTHN_REGISTER_PASSWORDLESS),
+];

@@ -1,0 +1,115 @@
+//! Reads a `UPConfig` as leniently as Keycloak does, and fails closed on a stored one that cannot be read.
+
+use keyraft_model::{Component, JsonObject, component::USER_PROFILE_PROVIDER, user_attribute};
+use serde_json::{Value, json};
+
+use super::{Permissions, UserProfile, config, store::CONFIG};
+
+impl UserProfile {
+    /// The profile of a realm with these components: the stored one, or Keycloak's default if none is stored.
+    ///
+    /// If the stored one cannot be read, the result has a [`defect`](Self::defect) and refuses every change.
+    pub fn of(components: &[Component]) -> Self {
+        let stored = components.iter().find(|component| component.provider_type == USER_PROFILE_PROVIDER);
+        let text = stored.and_then(|component| component.config(CONFIG));
+        let Some(text) = text.filter(|text| !text.trim().is_empty()) else { return Self::standard() };
+        serde_json::from_str(text)
+            .map_err(|error| error.to_string())
+            .and_then(read)
+            .unwrap_or_else(Self::locked)
+    }
+
+    /// Keycloak's default profile.
+    ///
+    /// # Panics
+    /// Never: the profile is part of the program.
+    pub fn standard() -> Self {
+        serde_json::from_str(include_str!("standard.json"))
+            .expect("the default profile is part of the program and tested")
+    }
+
+    /// Reads and validates a `UPConfig` that is to be stored.
+    ///
+    /// # Errors
+    /// Keycloak's message, in brackets.
+    pub fn parse(document: &JsonObject, scopes: &[&str]) -> Result<Self, String> {
+        let profile =
+            read(document.clone()).map_err(|_| "[UserProfile configuration is invalid]".to_owned())?;
+        let faults = config::faults(&profile, scopes);
+        if faults.is_empty() { Ok(profile) } else { Err(format!("[{}]", faults.join(", "))) }
+    }
+
+    /// Replaces an unreadable profile. That one may have hidden attributes, so users see only their username.
+    fn locked(defect: String) -> Self {
+        let mut profile = Self { defect: Some(defect), ..Self::standard() };
+        for attribute in profile
+            .attributes
+            .iter_mut()
+            .flatten()
+            .filter(|attribute| attribute.name != user_attribute::USERNAME)
+        {
+            attribute.permissions = Some(Permissions { view: vec!["admin".to_owned()], edit: Vec::new() });
+        }
+        profile
+    }
+}
+
+fn read(mut document: JsonObject) -> Result<UserProfile, String> {
+    for attribute in objects(&mut document, "attributes") {
+        // A validator without a configuration still runs.
+        let validators =
+            attribute.get_mut("validations").and_then(Value::as_object_mut).into_iter().flatten();
+        for (_, rules) in validators.filter(|(_, rules)| rules.is_null()) {
+            *rules = json!({});
+        }
+        coerce_to_strings(attribute, &["name", "displayName", "group", "defaultValue"]);
+        if let Some(flag) = attribute.get_mut("multivalued") {
+            coerce_to_boolean(flag);
+        }
+    }
+    for group in objects(&mut document, "groups") {
+        coerce_to_strings(group, &["name", "displayHeader", "displayDescription"]);
+    }
+    serde_path_to_error::deserialize(without_nulls(document.into())).map_err(|error| error.to_string())
+}
+
+fn objects<'a>(
+    document: &'a mut JsonObject,
+    list: &str,
+) -> impl Iterator<Item = &'a mut JsonObject> + use<'a> {
+    document
+        .get_mut(list)
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_object_mut)
+}
+
+fn coerce_to_strings(object: &mut JsonObject, fields: &[&str]) {
+    for (name, value) in object {
+        if fields.contains(&name.as_str()) && (value.is_number() || value.is_boolean()) {
+            *value = value.to_string().into();
+        }
+    }
+}
+
+fn coerce_to_boolean(value: &mut Value) {
+    match (value.as_str(), value.as_i64()) {
+        (Some("true" | "True" | "TRUE"), _) => *value = true.into(),
+        (Some("false" | "False" | "FALSE" | ""), _) => *value = false.into(),
+        (_, Some(number)) => *value = (number != 0).into(),
+        _ => {}
+    }
+}
+
+/// Jackson treats a `null` field as absent.
+fn without_nulls(value: Value) -> Value {
+    match value {
+        Value::Object(fields) => {
+            let fields = fields.into_iter().filter(|(_, value)| !value.is_null());
+            Value::Object(fields.map(|(name, value)| (name, without_nulls(value))).collect())
+        }
+        Value::Array(elements) => Value::Array(elements.into_iter().map(without_nulls).collect()),
+        other => other,
+    }
+}

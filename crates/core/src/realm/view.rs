@@ -1,0 +1,147 @@
+//! The shared, immutable views of a realm, a client and a user that the caches hold.
+
+use std::sync::{Arc, OnceLock};
+
+use indexmap::IndexMap;
+use keyraft_model::{
+    AuthenticatorConfig, Client, ClientScope, Component, Flow, GroupId, Hashing, Realm, RequiredAction,
+    RoleId, ScopeId, action_id,
+};
+use keyraft_store::RealmParts;
+pub use keyraft_store::UserRecord;
+use tokio::sync::OnceCell;
+
+use crate::{
+    admin::{actor::Management, organizations::is_organization_scope},
+    realm::{
+        client_policies::ClientPolicies, group_index::Groups, keys::KeyRing,
+        organization_index::Organizations, role_index::Roles, user_profile::UserProfile,
+    },
+};
+
+/// A realm with all its contents except clients and users.
+#[derive(Debug)]
+pub struct RealmView {
+    /// Its settings.
+    pub settings: Arc<Realm>,
+    /// The version of its row, for updates.
+    pub ver: i64,
+    /// Its flows and sub-flows.
+    pub flows: Vec<Flow>,
+    /// Configurations of its executions.
+    pub configs: Vec<AuthenticatorConfig>,
+    /// Its required actions, by rising priority.
+    pub required_actions: Vec<RequiredAction>,
+    /// Its components, keys included.
+    pub components: Vec<Component>,
+    /// Its client scopes.
+    pub scopes: IndexMap<ScopeId, ClientScope, Hashing>,
+    /// The default client scopes for new clients, in order.
+    pub default_scopes: Vec<ScopeId>,
+    /// The optional client scopes for new clients, in order.
+    pub optional_scopes: Vec<ScopeId>,
+    /// Its roles and its clients' roles.
+    pub roles: Roles,
+    /// Its groups.
+    pub groups: Groups,
+    /// The groups of its organizations. They grant their members nothing outside the organization.
+    pub organization_groups: Groups,
+    /// Its organizations.
+    pub organizations: Organizations,
+    /// The client scopes that request organizations, precomputed because every request checks for them.
+    pub organization_scopes: Vec<ScopeId>,
+    /// Its keys, parsed.
+    pub keys: KeyRing,
+    /// Its user profile, parsed on first use; see [`RealmView::profile`].
+    pub profile: OnceLock<UserProfile>,
+    /// Its client policies, compiled on first use; see [`RealmView::client_policies`].
+    pub client_policies: OnceLock<ClientPolicies>,
+    /// Its management clients and admin roles, resolved on the first admin request.
+    pub management: OnceCell<Management>,
+}
+
+/// A view reads like its realm: `realm.id`, `realm.name`.
+impl std::ops::Deref for RealmView {
+    type Target = Realm;
+
+    fn deref(&self) -> &Realm {
+        &self.settings
+    }
+}
+
+impl RealmView {
+    /// Builds a view from the stored parts: parses the keys and builds the indexes.
+    pub fn of(parts: RealmParts) -> Self {
+        let (groups, organization_groups) = Groups::partition(parts.groups);
+        let of_organizations = parts.client_scopes.iter().filter(|scope| is_organization_scope(scope));
+        let organization_scopes = of_organizations.map(|scope| scope.id.clone()).collect();
+        Self {
+            keys: KeyRing::new(parts.components.iter().filter(|of| of.parent_id == parts.realm.id.as_str())),
+            settings: Arc::new(parts.realm),
+            ver: parts.ver,
+            flows: parts.flows,
+            configs: parts.configs,
+            required_actions: parts.required_actions,
+            components: parts.components,
+            scopes: parts.client_scopes.into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
+            default_scopes: parts.default_scopes,
+            optional_scopes: parts.optional_scopes,
+            roles: Roles::new(parts.roles),
+            groups,
+            organization_groups,
+            organizations: Organizations::new(parts.organizations),
+            organization_scopes,
+            profile: OnceLock::new(),
+            client_policies: OnceLock::new(),
+            management: OnceCell::new(),
+        }
+    }
+
+    /// Returns its user profile. It is parsed only once, because every login checks whether the user's is complete.
+    pub fn profile(&self) -> &UserProfile {
+        self.profile.get_or_init(|| {
+            let mut profile = UserProfile::of(&self.components);
+            profile.internationalized = self.settings.internationalization_enabled;
+            let is_fixed_name =
+                self.settings.registration_email_as_username && !self.settings.edit_username_allowed;
+            profile.guards_email = is_fixed_name
+                || self
+                    .required_actions
+                    .iter()
+                    .any(|action| action.enabled && action.alias == action_id::UPDATE_EMAIL);
+            profile
+        })
+    }
+
+    /// Its enabled client policies.
+    pub fn client_policies(&self) -> &ClientPolicies {
+        self.client_policies.get_or_init(|| ClientPolicies::of(&self.settings))
+    }
+
+    /// Returns the tree that contains a group: the realm's or the organizations'.
+    pub fn tree_of(&self, group: &GroupId) -> &Groups {
+        let is_of_organization = self.organization_groups.find(group).is_some();
+        if is_of_organization { &self.organization_groups } else { &self.groups }
+    }
+
+    /// Returns the client scope with that name.
+    pub fn scope_by_name(&self, name: &str) -> Option<&ClientScope> {
+        self.scopes.values().find(|scope| scope.name == name)
+    }
+
+    /// Returns the client scopes with those ids, skipping deleted ones.
+    pub fn scopes_of<'a>(&'a self, ids: &'a [ScopeId]) -> impl Iterator<Item = &'a ClientScope> {
+        ids.iter().filter_map(|id| self.scopes.get(id))
+    }
+}
+
+/// A client with its version and scope mappings.
+#[derive(Debug)]
+pub struct ClientView {
+    /// Its settings.
+    pub client: Client,
+    /// The version of its row, for updates.
+    pub ver: i64,
+    /// The roles that its tokens may carry if full scope is not allowed.
+    pub scope_mappings: Vec<RoleId>,
+}

@@ -1,0 +1,8 @@
+//! Services that operations use: events, background jobs, email and outbound HTTP.
+
+pub mod events;
+pub mod jobs;
+pub mod mail;
+pub mod outbound;
+pub mod spans;
+pub mod supervised_tasks;

@@ -1,0 +1,85 @@
+//! Logs and counts user events, and stores those that their realm has enabled.
+//!
+//! Untrusted text (usernames, client ids) reaches the log only as a field, never as a message, and never as a metric
+//! label, where each value would be a series that stays in memory. Requests never wait for the database: events are
+//! queued and written in the background.
+
+mod queue;
+mod settings;
+mod storage;
+
+pub use settings::{EventSettingsInput, LISTENERS};
+use std::{cell::RefCell, collections::BTreeMap};
+pub(crate) use storage::prune;
+pub use storage::{AdminFilter, LONGEST_PAGE, write_behind};
+
+use keyraft_model::{Event, EventType, Realm};
+pub use keyraft_store::events::{Filter, Stored};
+
+use crate::storage::cache::Caches;
+
+/// The event sink.
+#[derive(Clone, Debug, Default)]
+pub struct Events {
+    queue: std::sync::Arc<queue::Queue>,
+    caches: std::sync::Arc<std::sync::OnceLock<std::sync::Arc<Caches>>>,
+}
+
+impl Events {
+    /// Attaches the caches, from which the sink reads which realms store events.
+    pub(crate) fn attach(&self, caches: std::sync::Arc<Caches>) {
+        let _ = self.caches.set(caches);
+    }
+
+    /// Records an event: `warn` for a failure, `debug` otherwise, like Keycloak's `jboss-logging` listener. The counter
+    /// has only the event type as a label; types of failures end in `_ERROR`.
+    pub fn emit(&self, event: &Event) {
+        let Event { kind, realm_id, client_id, user_id, session_id, ip_address, error, details, .. } = event;
+        let text = |text: &Option<String>| text.clone().unwrap_or_default();
+        let details_json = || serde_json::to_string(details).unwrap_or_default();
+        if let Some(error) = error {
+            tracing::warn!(
+                target: "keyraft::events", kind, realm = %realm_id, client = text(client_id), user = text(user_id),
+                session = text(session_id), ip = text(ip_address), error, details = details_json(), "event"
+            );
+        } else {
+            tracing::debug!(
+                target: "keyraft::events", kind, realm = %realm_id, client = text(client_id), user = text(user_id),
+                session = text(session_id), ip = text(ip_address), details = details_json(), "event"
+            );
+        }
+        counter(kind.clone()).increment(1);
+        self.enqueue(event);
+    }
+
+    /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged or
+    /// stored.
+    pub fn passed(&self, realm: &Realm, kind: EventType, event: impl FnOnce() -> Event) {
+        let kind = kind.as_str();
+        let is_read = tracing::enabled!(target: "keyraft::events", tracing::Level::DEBUG);
+        if is_read || storage::is_stored(realm, kind) {
+            self.emit(&Event { kind: kind.to_owned(), ..event() });
+        } else {
+            SUCCESS_COUNTERS
+                .with_borrow_mut(|known| known.entry(kind).or_insert_with(|| counter(kind)).increment(1));
+        }
+    }
+
+    /// Queues an event for storage, unless its realm is known not to store that type.
+    fn enqueue(&self, event: &Event) {
+        let Some(caches) = self.caches.get() else { return };
+        let known = caches.realm_by_id(&event.realm_id);
+        if known.is_none_or(|view| storage::is_stored(&view.settings, &event.kind)) {
+            self.queue.push(event.clone());
+        }
+    }
+}
+
+thread_local! {
+    /// The success counters that this thread has looked up. The metrics recorder is installed before the first lookup.
+    static SUCCESS_COUNTERS: RefCell<BTreeMap<&'static str, metrics::Counter>> = RefCell::default();
+}
+
+fn counter(kind: impl Into<metrics::SharedString>) -> metrics::Counter {
+    metrics::counter!("keyraft_user_events_total", "event" => kind.into())
+}

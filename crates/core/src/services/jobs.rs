@@ -1,0 +1,277 @@
+//! Runs background jobs on one node of the cluster, under a lease in the Raft log.
+//!
+//! A standalone node simply runs them. In a cluster, one lease covers all jobs. Its holder renews it; if the holder
+//! dies, another node acquires it a few seconds later and continues. No job runs in between, and a slow holder may
+//! overlap with the next one, so every job must be safe to run twice.
+
+use std::{
+    fmt,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+use futures::{FutureExt as _, future::BoxFuture};
+use keyraft_cluster::{
+    Cluster,
+    command::{Command, Outcome},
+};
+use keyraft_model::DurationMs;
+use tokio::{sync::Notify, task::JoinSet};
+
+use crate::{Core, Error, services::supervised_tasks::TaskHeartbeat};
+
+/// The lease's name.
+const LEASE: &str = "jobs";
+/// The lease's duration, which is also the pause in jobs after its holder dies.
+const LEASE_DURATION: Duration = Duration::from_secs(6);
+/// The interval at which the holder renews the lease and other nodes try to acquire it.
+const LEASE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// This node's state of the job lease.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct JobLease {
+    until: Arc<Mutex<Option<Instant>>>,
+    hurry: Arc<Notify>,
+    /// Whether this node has released the lease for good. Locked while the lease is requested, so that it is not
+    /// reacquired during its release.
+    is_released: Arc<tokio::sync::Mutex<bool>>,
+}
+
+impl JobLease {
+    /// Whether this node holds the lease, measured on its own clock from the time of the request.
+    pub(crate) fn is_held(&self) -> bool {
+        self.until().is_some_and(|until| Instant::now() < until)
+    }
+
+    fn until(&self) -> Option<Instant> {
+        *self.until.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn set(&self, until: Option<Instant>) {
+        *self.until.lock().unwrap_or_else(PoisonError::into_inner) = until;
+    }
+}
+
+impl Core {
+    /// Starts the next round of jobs with [`Job::hurries`] immediately, if this node holds the lease.
+    pub fn hurry(&self) {
+        self.job_lease.hurry.notify_one();
+    }
+}
+
+/// A background job that one node runs for the cluster.
+#[derive(Clone)]
+pub struct Job {
+    /// Its name, in logs and metrics.
+    pub name: &'static str,
+    /// The pause between two rounds.
+    pub every: Duration,
+    /// Whether [`Core::hurry`] starts the next round immediately.
+    pub hurries: bool,
+    /// Runs one round. The next round picks up unfinished work.
+    pub round: Arc<dyn Fn(Core) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>,
+}
+
+impl fmt::Debug for Job {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Job").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// Returns the jobs of this crate.
+pub fn own() -> Vec<Job> {
+    vec![
+        Job {
+            name: "rows of sessions",
+            every: Duration::from_secs(30),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(reap(core))),
+        },
+        Job {
+            name: "deleted realms",
+            every: Duration::from_secs(10),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(sweep(core))),
+        },
+        Job {
+            name: "deleted organizations",
+            every: Duration::from_secs(30),
+            hurries: false,
+            round: Arc::new(|core| {
+                Box::pin(async move { Ok(keyraft_store::organizations::sweep(&core.store).await?) })
+            }),
+        },
+        Job {
+            name: "shortlists",
+            every: Duration::from_secs(5),
+            hurries: false,
+            round: Arc::new(|core| {
+                Box::pin(async move { Ok(keyraft_store::users::prefix_cache::refresh(&core.store).await?) })
+            }),
+        },
+        Job {
+            name: "old events",
+            every: Duration::from_mins(1),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(crate::services::events::prune(core))),
+        },
+        Job {
+            name: "signing keys",
+            every: Duration::from_secs(30),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(crate::realm::key_rotation::round(core))),
+        },
+    ]
+}
+
+/// Runs the jobs while this node holds the lease, until the store is closed or the lease is released.
+pub async fn run(core: Core, jobs: Vec<Job>, heartbeat: TaskHeartbeat) {
+    let holder = keyraft_crypto::random::uuid();
+    // Dropping this value aborts the jobs, also if this loop panics.
+    let _work: JoinSet<()> = jobs.into_iter().map(|job| repeat(core.clone(), job)).collect();
+    while !core.store.is_closed() && request_lease(&core, &holder).await {
+        heartbeat.tick();
+        tokio::time::sleep(LEASE_INTERVAL).await;
+    }
+    core.job_lease.set(None);
+}
+
+/// Tries to acquire or renew the lease. Returns `false` if this node has released it for good.
+async fn request_lease(core: &Core, holder: &str) -> bool {
+    let is_released = core.job_lease.is_released.lock().await;
+    if *is_released {
+        return false;
+    }
+    let requested_at = Instant::now();
+    // A response that arrives after the lease's duration is meaningless.
+    match tokio::time::timeout(LEASE_DURATION, acquire_lease(&core.cluster, holder)).await {
+        Ok(Ok(true)) => core.job_lease.set(Some(requested_at + LEASE_DURATION)),
+        Ok(Ok(false)) => core.job_lease.set(None),
+        // A node that cannot reach the Raft log keeps its lease until it expires.
+        Ok(Err(error)) => tracing::debug!(%error, "failed to renew the job lease"),
+        Err(_) => tracing::debug!("timed out renewing the job lease"),
+    }
+    true
+}
+
+/// Runs the jobs of a standalone node until the store is closed. No other node could run them, so no lease is written.
+pub async fn run_alone(core: Core, jobs: Vec<Job>, heartbeat: TaskHeartbeat) {
+    let _work: JoinSet<()> = jobs.into_iter().map(|job| repeat(core.clone(), job)).collect();
+    while !core.store.is_closed() {
+        core.job_lease.set(Some(Instant::now() + LEASE_DURATION));
+        heartbeat.tick();
+        tokio::time::sleep(LEASE_INTERVAL).await;
+    }
+    core.job_lease.set(None);
+}
+
+/// Acquires a free lease or renews this node's own, and returns whether it is held. If another node holds it, nothing
+/// is written.
+async fn acquire_lease(cluster: &Cluster, holder: &str) -> Result<bool, keyraft_cluster::Error> {
+    let view = cluster.view().await?;
+    if view.lease(LEASE).is_some_and(|lease| lease.holder != holder && view.now() < lease.expires) {
+        return Ok(false);
+    }
+    let lifespan = DurationMs(i64::try_from(LEASE_DURATION.as_millis()).unwrap_or(i64::MAX));
+    let take = Command::TakeLease { job: LEASE.to_owned(), holder: holder.to_owned(), lifespan };
+    match cluster.write(take).await? {
+        Outcome::Lease(lease) => Ok(lease.holder == holder),
+        _ => Ok(false),
+    }
+}
+
+/// Releases the lease early, so that another node can continue immediately. This node never acquires it again.
+pub async fn release_lease(core: &Core) {
+    // If a request to the Raft log is stuck, the lease is kept until it expires.
+    let Ok(mut is_released) = tokio::time::timeout(LEASE_INTERVAL, core.job_lease.is_released.lock()).await
+    else {
+        return;
+    };
+    *is_released = true;
+    drop(is_released);
+    let Ok(view) = core.cluster.view().await else { return };
+    let Some(lease) = view.lease(LEASE).filter(|_| core.job_lease.is_held()) else { return };
+    core.job_lease.set(None);
+    let release = Command::ReleaseLease { job: LEASE.to_owned(), holder: lease.holder };
+    if let Err(error) = core.cluster.write(release).await {
+        tracing::debug!(%error, "failed to release the job lease");
+    }
+}
+
+/// Whether a job that has failed this many rounds in a row is logged as a warning: the third, then every thirtieth.
+fn is_warned_of(failures: u64) -> bool {
+    failures % 30 == 3
+}
+
+async fn repeat(core: Core, job: Job) {
+    let mut failures = 0;
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(job.every) => {}
+            () = core.job_lease.hurry.notified(), if job.hurries => {}
+        }
+        if !core.job_lease.is_held() {
+            continue;
+        }
+        // A round that panics is retried like one that fails.
+        let round = std::panic::AssertUnwindSafe((job.round)(core.clone())).catch_unwind().await;
+        let outcome = match round {
+            Ok(Ok(())) => {
+                failures = 0;
+                "done"
+            }
+            Ok(Err(error)) => {
+                failures += 1;
+                let error = crate::error::chain(&error);
+                if is_warned_of(failures) {
+                    tracing::warn!(
+                        job = job.name,
+                        failures,
+                        error,
+                        "background job keeps failing; will retry"
+                    );
+                } else {
+                    tracing::debug!(job = job.name, failures, error, "background job failed; will retry");
+                }
+                "failed"
+            }
+            Err(_) => {
+                tracing::error!(job = job.name, "background job panicked");
+                "panicked"
+            }
+        };
+        metrics::counter!("keyraft_job_rounds_total", "job" => job.name, "outcome" => outcome).increment(1);
+    }
+}
+
+/// The most expired session rows that one round deletes from each sixteenth of the table.
+const REAP_BATCH: i64 = 500;
+
+async fn reap(core: Core) -> Result<(), Error> {
+    let now = core.cluster.view().await?.now();
+    let reaped = keyraft_store::sessions::reap(&core.store, now, REAP_BATCH).await?;
+    metrics::counter!("keyraft_rows_reaped_total").increment(reaped.sessions);
+    Ok(())
+}
+
+async fn sweep(core: Core) -> Result<(), Error> {
+    let mut outcome = Ok(());
+    for realm in keyraft_store::realms::list_pending_sweep(&core.store).await? {
+        // A realm that fails in every round must not block the realms after it.
+        if let Err(error) = keyraft_store::realms::sweep(&core.store, &realm).await {
+            tracing::debug!(%realm, %error, "failed to purge a deleted realm");
+            outcome = Err(error.into());
+        }
+    }
+    outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failing_job_is_logged_as_a_warning_but_not_in_every_round() {
+        assert_eq!((1..=70).filter(|failures| is_warned_of(*failures)).collect::<Vec<_>>(), [3, 33, 63]);
+    }
+}

@@ -1,0 +1,192 @@
+//! Sends email through a realm's SMTP server (`smtpServer`), one message per connection.
+//!
+//! Untrusted text is checked for header injection. A message takes at most [`DEADLINE`], and the number in flight is
+//! bounded. Neither the server's password nor a message's content is logged, because its links sign users in.
+
+mod connect;
+mod permits;
+mod smtp;
+
+use std::{fmt, sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use keyraft_model::{Attributes, RealmId};
+use lettre::{
+    Address,
+    address::Envelope,
+    message::{Mailbox, MultiPart},
+};
+pub use smtp::Smtp;
+use tracing::Instrument as _;
+
+use self::{connect::Connector, permits::Permits};
+use crate::{
+    Core, RealmView,
+    error::chain,
+    services::outbound::{Egress, Guard},
+};
+
+/// The timeout of the whole SMTP conversation for one message.
+pub const DEADLINE: Duration = Duration::from_secs(20);
+
+/// The settings that determine where the SMTP secrets are sent and how they are protected in transit.
+const SECRET_DESTINATION: [&str; 7] = ["host", "port", "user", "ssl", "starttls", "authType", "authTokenUrl"];
+
+/// Whether two `smtpServer` settings have the same server and user, so that the secrets of one may be used with the
+/// other.
+pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
+    let said = |of: &Attributes, name: &str| {
+        of.get(name).filter(|text| !text.is_empty() && *text != "false").cloned().unwrap_or_default()
+    };
+    SECRET_DESTINATION.iter().all(|name| said(one, name) == said(other, name))
+}
+
+/// An email with a plain text and an HTML body.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Message {
+    /// The recipient's email address.
+    pub to: String,
+    /// The subject.
+    pub subject: String,
+    /// The plain text body.
+    pub text: String,
+    /// The complete HTML body, with untrusted text escaped.
+    pub html: String,
+}
+
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Message").field("subject", &self.subject).finish_non_exhaustive()
+    }
+}
+
+/// The reason why a message was not sent. The texts are those that Keycloak shows an administrator.
+#[derive(Debug, thiserror::Error)]
+pub enum MailError {
+    /// The realm's sender address is missing or invalid.
+    #[error(
+        "Invalid sender address '{0}'. If the address contains UTF-8 characters in the local part please ensure \
+         the SMTP server supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration."
+    )]
+    Sender(String),
+    /// The recipient's address is invalid.
+    #[error(
+        "Invalid recipient address. If the address contains UTF-8 characters in the local part please ensure the \
+         SMTP server supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration."
+    )]
+    Recipient,
+    /// A header value contains control characters.
+    #[error("The {0} holds characters that a mail header may not have.")]
+    Header(&'static str),
+    /// A setting is not supported in this release.
+    #[error("{0} is not part of this release.")]
+    NotBuilt(String),
+    /// A setting is invalid.
+    #[error("The setting '{0}' of the email realm configuration is not valid.")]
+    Setting(&'static str),
+    /// Too many messages are in flight.
+    #[error("Too many messages are on their way.")]
+    Busy,
+    /// The server is unreachable, has a forbidden IP address, rejects the message or takes too long.
+    #[error(
+        "Error when attempting to send the email to the server. More information is available in the server log."
+    )]
+    Transport(#[source] Option<Cause>),
+}
+
+/// The error of the outbound guard or of the SMTP conversation.
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// Sends messages, a bounded number at a time.
+#[derive(Clone, Debug)]
+pub struct Mailer {
+    connector: Connector,
+    permits: Arc<Permits>,
+}
+
+impl Mailer {
+    /// A mailer that connects only to the addresses that `guard` allows.
+    pub fn new(guard: Guard, egress: Egress) -> Self {
+        Self { connector: Connector { guard, egress }, permits: Arc::default() }
+    }
+
+    /// Sends a realm's message through a server. `public_url` is the realm's base URL, whose host goes into `EHLO`.
+    ///
+    /// # Errors
+    /// [`MailError`]; the reason of a [`MailError::Transport`] is in the log.
+    pub fn send<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        public_url: &'a str,
+        smtp: &'a Smtp,
+        message: &'a Message,
+    ) -> BoxFuture<'a, Result<(), MailError>> {
+        Box::pin(async move {
+            let (envelope, formatted) = compose(smtp, message)?;
+            let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
+            let hello = smtp.hello_name(public_url);
+            let span = tracing::info_span!(
+                "smtp send",
+                otel.kind = "client",
+                otel.status_code = tracing::field::Empty,
+                server.address = smtp.host(),
+                server.port = i64::from(smtp.port()),
+            );
+            let delivery = smtp.deliver(&self.connector, &hello, &envelope, &formatted);
+            let sent = tokio::time::timeout(DEADLINE, delivery).instrument(span.clone()).await;
+            let error = match sent {
+                Ok(Ok(())) => return Ok(()),
+                Ok(Err(error)) => Some(error),
+                Err(_) => None,
+            };
+            span.record("otel.status_code", "error");
+            let reason = error.as_deref().map_or_else(|| "timed out".to_owned(), |error| chain(error));
+            tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "failed to send email");
+            Err(MailError::Transport(error))
+        })
+    }
+}
+
+impl Core {
+    /// Sends a message through the realm's server.
+    ///
+    /// # Errors
+    /// As [`Mailer::send`].
+    pub async fn send_mail(
+        &self,
+        realm: &RealmView,
+        public_url: &str,
+        message: &Message,
+    ) -> Result<(), MailError> {
+        let smtp = Smtp::of(&realm.smtp_server)?;
+        self.mail.send(&realm.id, public_url, &smtp, message).await
+    }
+}
+
+/// Builds the envelope and the encoded message.
+fn compose(smtp: &Smtp, message: &Message) -> Result<(Envelope, Vec<u8>), MailError> {
+    header("subject", &message.subject)?;
+    let to = smtp::address(&message.to, smtp.allows_utf8()).ok_or(MailError::Recipient)?;
+    let id = format!("<{}@{}>", keyraft_crypto::random::uuid(), smtp.from().email.domain());
+    let mut builder = lettre::Message::builder()
+        .from(smtp.from().clone())
+        .to(Mailbox::new(None, to.clone()))
+        .message_id(Some(id))
+        .subject(&message.subject);
+    if let Some(reply_to) = smtp.reply_to() {
+        builder = builder.reply_to(reply_to.clone());
+    }
+    let body = MultiPart::alternative_plain_html(message.text.clone(), message.html.clone());
+    let formatted = builder.multipart(body).map_err(|_| MailError::Recipient)?.formatted();
+    let sender: Address = smtp.envelope_from().clone();
+    let envelope = Envelope::new(Some(sender), vec![to]).map_err(|_| MailError::Recipient)?;
+    Ok((envelope, formatted))
+}
+
+/// Rejects a value that would allow header injection (CWE-93).
+fn header(name: &'static str, text: &str) -> Result<(), MailError> {
+    if text.chars().any(char::is_control) { Err(MailError::Header(name)) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests;

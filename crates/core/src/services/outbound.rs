@@ -1,0 +1,336 @@
+//! Makes outbound HTTP requests, behind the guard against server-side request forgery (SSRF).
+//!
+//! Every caller states who chose the URL ([`UrlSource`]), and the guard decides which IP addresses that source may
+//! reach. A host name is resolved once, and only the addresses that passed are connected to, which prevents DNS
+//! rebinding. A request follows no redirect and stops after 5 s or 256 KiB. Errors contain neither the URL, nor the
+//! resolved address, nor the response body. A host that has a proxy is checked too, but the proxy resolves it again.
+
+mod address;
+mod guard;
+mod proxy;
+mod source;
+pub(crate) mod tunnel;
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use reqwest::{
+    Certificate, Client, Method, RequestBuilder,
+    dns::{Addrs, Name, Resolve, Resolving},
+    redirect::Policy,
+};
+use serde::{Serialize, de::DeserializeOwned};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tracing::{Instrument as _, field::Empty};
+use url::{Host, Url};
+
+pub use self::{
+    guard::Guard,
+    proxy::{Proxies, ProxyError},
+    source::UrlSource,
+};
+use self::{guard::Reach, proxy::Proxy};
+
+/// The maximum size of a response body.
+pub const MAX_RESPONSE: usize = 256 * 1024;
+const DEADLINE: Duration = Duration::from_secs(5);
+
+/// The reason why an outbound request failed.
+#[derive(Debug, thiserror::Error)]
+pub enum OutboundError {
+    /// The URL is not an HTTP or HTTPS URL with a host.
+    #[error("not an http URL")]
+    NotHttp,
+    /// The guard allows none of the host's addresses. The log names them.
+    #[error("the host's IP address is not allowed for outbound requests")]
+    Refused,
+    /// The host name was not resolved.
+    #[error("the host name was not resolved")]
+    Unresolved(#[source] std::io::Error),
+    /// The connection failed or timed out.
+    #[error("no answer")]
+    Transport(#[source] reqwest::Error),
+    /// The response body exceeds [`MAX_RESPONSE`].
+    #[error("answer is longer than {MAX_RESPONSE} bytes")]
+    TooLong,
+    /// The response status is not 2xx.
+    #[error("status {0}")]
+    Status(u16),
+    /// The response body is not the expected JSON.
+    #[error("the answer is not the expected JSON")]
+    NotJson,
+}
+
+impl From<reqwest::Error> for OutboundError {
+    fn from(error: reqwest::Error) -> Self {
+        let mut causes = std::iter::successors(std::error::Error::source(&error), |cause| cause.source());
+        if causes.any(|cause| matches!(cause.downcast_ref::<Self>(), Some(Self::Refused))) {
+            return Self::Refused;
+        }
+        // The query may contain an API key.
+        Self::Transport(error.without_url())
+    }
+}
+
+/// Base URLs that the operator set in place of Google's. Requests to them use [`UrlSource::Operator`].
+#[derive(Clone, Debug, Default)]
+pub struct RecaptchaUrls {
+    /// Replaces the part before `/recaptcha/api/siteverify`. It has no trailing slash.
+    pub verify: Option<String>,
+    /// Replaces the part before `/v1/projects/{project}/assessments`. It has no trailing slash.
+    pub enterprise: Option<String>,
+}
+
+/// The operator's proxies and private CAs, for HTTP and for mail.
+#[derive(Clone, Debug, Default)]
+pub struct Egress {
+    /// The proxy for each host.
+    pub proxies: Proxies,
+    /// The use of those proxies for SMTP.
+    pub mail_proxy: MailProxy,
+    /// CAs that are trusted in addition to the system's.
+    pub roots: Vec<CertificateDer<'static>>,
+}
+
+/// The use of HTTP proxies for SMTP connections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MailProxy {
+    /// Through the proxy, or directly if it opens no tunnel. Keycloak always connects directly, so the proxy of a
+    /// working installation may not allow SMTP.
+    #[default]
+    Prefer,
+    /// Only through the proxy, for hosts that have one.
+    Require,
+    /// Always directly.
+    Never,
+}
+
+/// The HTTP client for all outbound requests.
+#[derive(Clone, Debug)]
+pub struct Outbound {
+    guard: Guard,
+    recaptcha: RecaptchaUrls,
+    // One connection pool per reach: a pooled connection is not checked again.
+    public: Client,
+    private: Client,
+    local: Client,
+    egress: Egress,
+    proxied: HashMap<Proxy, Client>,
+}
+
+/// Resolves host names to the addresses that the guard allows.
+#[derive(Debug)]
+struct Resolver {
+    guard: Guard,
+    reach: Reach,
+}
+
+impl Outbound {
+    /// A client without operator settings, for tests. `loopback` allows loopback addresses for every source.
+    ///
+    /// # Errors
+    /// When TLS cannot be initialised.
+    pub fn new(loopback: bool) -> Result<Self, reqwest::Error> {
+        let guard = Guard::new(move |ip| loopback && ip.is_loopback());
+        Self::with(guard, RecaptchaUrls::default(), Egress::default())
+    }
+
+    /// A client with the operator's settings.
+    ///
+    /// # Errors
+    /// When TLS cannot be initialised.
+    #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
+    pub fn with(guard: Guard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
+        let roots =
+            egress.roots.iter().map(|root| Certificate::from_der(root)).collect::<Result<Vec<_>, _>>()?;
+        let builder = || {
+            Client::builder()
+                .redirect(Policy::none())
+                .timeout(DEADLINE)
+                .no_proxy()
+                .user_agent("keyraft")
+                .tls_certs_merge(roots.clone())
+        };
+        let client =
+            |reach| builder().dns_resolver(Arc::new(Resolver { guard: guard.clone(), reach })).build();
+        let (public, private, local) =
+            (client(Reach::Public)?, client(Reach::Private)?, client(Reach::Local)?);
+        let mut proxied = HashMap::new();
+        for proxy in egress.proxies.all() {
+            if !proxied.contains_key(proxy) {
+                proxied.insert(
+                    proxy.clone(),
+                    builder().proxy(reqwest::Proxy::all(proxy.url().clone())?).build()?,
+                );
+            }
+        }
+        Ok(Self { guard, recaptcha, public, private, local, egress, proxied })
+    }
+
+    /// The proxies and CAs, for connections that are not HTTP.
+    pub fn egress(&self) -> &Egress {
+        &self.egress
+    }
+
+    /// The guard, for connections that are not HTTP.
+    pub fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    /// The operator's base URLs for reCAPTCHA.
+    pub fn recaptcha(&self) -> &RecaptchaUrls {
+        &self.recaptcha
+    }
+
+    /// Fetches a document.
+    ///
+    /// # Errors
+    /// [`OutboundError`]; any status but 2xx is one.
+    pub async fn get(&self, url: &str, source: UrlSource) -> Result<Vec<u8>, OutboundError> {
+        send(self.request(Method::GET, url, source).await?).await
+    }
+
+    /// Posts a form and discards the response body.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn post_form(
+        &self,
+        url: &str,
+        source: UrlSource,
+        form: &[(&str, &str)],
+    ) -> Result<(), OutboundError> {
+        send(self.request(Method::POST, url, source).await?.form(form)).await.map(drop)
+    }
+
+    /// Posts plain text and discards the response body.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn post_text(&self, url: &str, source: UrlSource, text: String) -> Result<(), OutboundError> {
+        let request = self.request(Method::POST, url, source).await?;
+        send(request.header("content-type", "text/plain").body(text)).await.map(drop)
+    }
+
+    /// Posts a form and parses the JSON response.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn post_form_for_json<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        source: UrlSource,
+        form: &[(&str, &str)],
+    ) -> Result<T, OutboundError> {
+        parse(&send(self.request(Method::POST, url, source).await?.form(form)).await?)
+    }
+
+    /// Posts JSON and parses the JSON response.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn post_json<T: DeserializeOwned>(
+        &self,
+        url: &str,
+        source: UrlSource,
+        body: &(impl Serialize + Sync),
+    ) -> Result<T, OutboundError> {
+        parse(&send(self.request(Method::POST, url, source).await?.json(body)).await?)
+    }
+
+    async fn request(
+        &self,
+        method: Method,
+        url: &str,
+        source: UrlSource,
+    ) -> Result<RequestBuilder, OutboundError> {
+        let reach = self.guard.reach(source);
+        let url = check_url(&self.guard, url, reach)?;
+        let host = url.host_str().unwrap_or_default();
+        let client =
+            match (self.egress.proxies.of(host).filter(|_| self.guard.allows_proxy(host, reach)), reach) {
+                (Some(proxy), _) => {
+                    self.guard.check_for_proxy(host, source).await?;
+                    &self.proxied[proxy]
+                }
+                (None, Reach::Public) => &self.public,
+                (None, Reach::Private) => &self.private,
+                (None, Reach::Local) => &self.local,
+            };
+        Ok(client.request(method, url))
+    }
+}
+
+/// Parses a URL and checks its host if that is an IP address, which bypasses the [`Resolver`].
+fn check_url(guard: &Guard, url: &str, reach: Reach) -> Result<Url, OutboundError> {
+    let url = Url::parse(url).map_err(|_| OutboundError::NotHttp)?;
+    if !matches!(url.scheme(), "http" | "https") {
+        return Err(OutboundError::NotHttp);
+    }
+    // `Url` has normalised spellings such as 2130706433 and 0x7f.1.
+    let ip = match url.host().ok_or(OutboundError::NotHttp)? {
+        Host::Ipv4(ip) => ip.into(),
+        Host::Ipv6(ip) => ip.into(),
+        Host::Domain(_) => return Ok(url),
+    };
+    guard.filter(url.host_str().unwrap_or_default(), &[std::net::SocketAddr::new(ip, 0)], reach)?;
+    Ok(url)
+}
+
+impl Resolve for Resolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        let (guard, reach) = (self.guard.clone(), self.reach);
+        Box::pin(async move {
+            let allowed = guard.resolve_within(name.as_str(), 0, reach).await?;
+            Ok(Box::new(allowed.into_iter()) as Addrs)
+        })
+    }
+}
+
+/// Sends a request in a client span. The span has no path or query, which may contain a secret.
+async fn send(request: RequestBuilder) -> Result<Vec<u8>, OutboundError> {
+    let (client, request) = request.build_split();
+    let request = request?;
+    let span = tracing::info_span!(
+        "http",
+        otel.kind = "client",
+        otel.name = request.method().as_str(),
+        otel.status_code = Empty,
+        http.request.method = request.method().as_str(),
+        http.response.status_code = Empty,
+        server.address = request.url().host_str(),
+        server.port = request.url().port_or_known_default().map(i64::from),
+    );
+    let mut request = RequestBuilder::from_parts(client, request);
+    if let Some(parent) = span.in_scope(crate::services::spans::traceparent) {
+        request = request.header("traceparent", parent);
+    }
+    let result = fetch(request, &span).instrument(span.clone()).await;
+    if result.is_err() {
+        span.record("otel.status_code", "error");
+    }
+    result
+}
+
+async fn fetch(request: RequestBuilder, span: &tracing::Span) -> Result<Vec<u8>, OutboundError> {
+    let mut response = request.send().await?;
+    span.record("http.response.status_code", i64::from(response.status().as_u16()));
+    if !response.status().is_success() {
+        return Err(OutboundError::Status(response.status().as_u16()));
+    }
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > MAX_RESPONSE {
+            return Err(OutboundError::TooLong);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(body)
+}
+
+/// The parser's error is dropped because it quotes the body.
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, OutboundError> {
+    serde_json::from_slice(body).map_err(|_| OutboundError::NotJson)
+}
+
+#[cfg(test)]
+mod tests;

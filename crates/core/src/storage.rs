@@ -1,0 +1,13 @@
+//! Connects the database, the caches and the Raft log.
+
+pub mod cache;
+pub(crate) mod change_log;
+pub mod changes;
+pub mod database_backing;
+pub mod disk_cache;
+pub(crate) mod load;
+pub mod peers;
+pub mod read;
+pub mod registry;
+pub mod seal;
+pub(crate) mod unavailable;

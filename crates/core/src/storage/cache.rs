@@ -1,0 +1,307 @@
+//! In-memory caches of database entities. Any entry can be dropped without changing behaviour.
+//!
+//! An entry is used only if the Raft log has not invalidated it (`invalidations`). This is checked on each read, so a
+//! change is visible as soon as this node has applied it. This node's own commits drop entries immediately, before they
+//! are published; an entry whose read began before such a commit is not admitted.
+
+pub(crate) mod invalidations;
+pub(crate) mod loads;
+mod user_cache;
+
+use std::{
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use keyraft_crypto::password::{Hash, HashParameters};
+use keyraft_model::{ClientUuid, Credential, RealmId, UserId, credential_type};
+use keyraft_store::{Db, changes::Kind};
+use quick_cache::sync::Cache;
+
+use self::{
+    invalidations::{Invalidations, Stamp},
+    user_cache::UserCache,
+};
+use crate::{ClientView, Error, RealmView, UserRecord};
+
+/// The capacity of each cache. A realm with all its roles is the largest kind of entry.
+const REALMS: usize = 1_000;
+const CLIENTS: usize = 10_000;
+const USERS: usize = 50_000;
+const STRIPES: u16 = 1_024;
+const HASH_KINDS_TTL: Duration = Duration::from_mins(1);
+
+/// All caches of one node.
+#[derive(Debug)]
+pub struct Caches {
+    invalidations: Arc<dyn Invalidations>,
+    /// The number of changes that this node has committed.
+    commits: AtomicU64,
+    /// The number of the last such change, by a hash of its entity. A collision costs one more read.
+    last_commits: Box<[AtomicU64]>,
+    realms: Cache<String, Cached<RealmView>>,
+    names: Cache<RealmId, String>,
+    clients: Cache<(RealmId, String), Cached<ClientView>>,
+    clients_by_id: Cache<(RealmId, ClientUuid), Cached<ClientView>>,
+    pub(crate) user_cache: UserCache,
+    hash_kinds: Cache<RealmId, (Instant, Arc<[HashParameters]>)>,
+}
+
+/// A cached value with its version stamp.
+#[derive(Debug)]
+struct Cached<T> {
+    value: Arc<T>,
+    stamp: Arc<Stamp>,
+}
+
+impl<T> Clone for Cached<T> {
+    fn clone(&self) -> Self {
+        Self { value: Arc::clone(&self.value), stamp: Arc::clone(&self.stamp) }
+    }
+}
+
+/// The positions of the Raft log and of local commits when a read began.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadStart {
+    commits: u64,
+    pub(crate) as_of: u64,
+}
+
+impl ReadStart {
+    /// Returns the start of the read that produced a disk cache entry at change number `as_of`.
+    pub(crate) fn with_as_of(self, as_of: u64) -> Self {
+        Self { as_of, ..self }
+    }
+
+    /// Whether a read that began at `self` sees every change that was known at `other`.
+    pub(crate) fn includes(self, other: Self) -> bool {
+        self.commits >= other.commits && self.as_of >= other.as_of
+    }
+}
+
+impl Caches {
+    /// Creates empty caches that `invalidations` invalidates.
+    pub(crate) fn new(invalidations: Arc<dyn Invalidations>) -> Self {
+        Self {
+            invalidations,
+            commits: AtomicU64::new(0),
+            last_commits: (0..STRIPES).map(|_| AtomicU64::new(0)).collect(),
+            realms: Cache::new(REALMS),
+            names: Cache::new(REALMS),
+            clients: Cache::new(CLIENTS),
+            clients_by_id: Cache::new(CLIENTS),
+            user_cache: UserCache::new(USERS),
+            hash_kinds: Cache::new(REALMS),
+        }
+    }
+
+    /// Marks the start of a database read. Call it before reading anything that will be cached.
+    pub fn read_start(&self) -> ReadStart {
+        ReadStart { commits: self.commits.load(Ordering::SeqCst), as_of: self.invalidations.seq() }
+    }
+
+    /// Returns the source of invalidations.
+    pub(crate) fn invalidations(&self) -> &dyn Invalidations {
+        self.invalidations.as_ref()
+    }
+
+    /// Returns a number that changes, on every node, whenever the whole realm is invalidated.
+    pub fn generation(&self, realm: &RealmId) -> u64 {
+        self.invalidations.of(Kind::Whole, realm, realm.as_str()).map_or(0, |changed| changed.seq)
+    }
+
+    fn last_commit(&self, kind: Kind, entity: &str) -> &AtomicU64 {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((kind, entity));
+        &self.last_commits[usize::try_from(hash % u64::from(STRIPES)).unwrap_or_default()]
+    }
+
+    fn note_commit(&self, kind: Kind, entity: &str) {
+        let number = self.commits.fetch_add(1, Ordering::SeqCst) + 1;
+        self.last_commit(kind, entity).fetch_max(number, Ordering::SeqCst);
+    }
+
+    /// Whether this node has committed no change of the entity since the read began. Changes of other entities do not
+    /// count: a busy node would otherwise never cache a slow read.
+    fn is_admitted(&self, reading: ReadStart, kind: Kind, realm: &RealmId, entity: &str) -> bool {
+        let is_older =
+            |kind, entity| self.last_commit(kind, entity).load(Ordering::SeqCst) <= reading.commits;
+        is_older(Kind::Whole, realm.as_str()) && is_older(kind, entity)
+    }
+
+    /// Returns a realm by name.
+    pub fn realm(&self, name: &str) -> Option<Arc<RealmView>> {
+        let cached = self.realms.get(name)?;
+        let id = &cached.value.settings.id;
+        cached.stamp.is_current(self.invalidations(), Kind::Realm, id, id.as_str()).then_some(cached.value)
+    }
+
+    /// Returns a realm by id.
+    pub fn realm_by_id(&self, id: &RealmId) -> Option<Arc<RealmView>> {
+        self.realm(&self.names.get(id)?).filter(|view| view.id == *id)
+    }
+
+    /// The name that a realm had when it was last cached.
+    pub(crate) fn last_name(&self, id: &RealmId) -> Option<String> {
+        self.names.get(id)
+    }
+
+    /// Caches a realm.
+    pub fn cache_realm(&self, reading: ReadStart, view: &Arc<RealmView>) {
+        let (name, stamp) = (&view.name, Stamp::new(view.ver, reading.as_of));
+        self.realms.insert(name.clone(), Cached { value: Arc::clone(view), stamp: Arc::new(stamp) });
+        self.names.insert(view.id.clone(), name.clone());
+        if !self.is_admitted(reading, Kind::Realm, &view.id, view.id.as_str()) {
+            self.realms.remove(name);
+        }
+    }
+
+    /// Returns a client by `client_id`.
+    pub fn client(&self, realm: &RealmId, client_id: &str) -> Option<Arc<ClientView>> {
+        self.if_current(realm, self.clients.get(&(realm.clone(), client_id.to_owned()))?)
+    }
+
+    /// Returns a client by id.
+    pub fn client_by_id(&self, realm: &RealmId, id: &ClientUuid) -> Option<Arc<ClientView>> {
+        self.if_current(realm, self.clients_by_id.get(&(realm.clone(), id.clone()))?)
+    }
+
+    fn if_current(&self, realm: &RealmId, cached: Cached<ClientView>) -> Option<Arc<ClientView>> {
+        let id = cached.value.client.id.as_str();
+        cached.stamp.is_current(self.invalidations(), Kind::Client, realm, id).then_some(cached.value)
+    }
+
+    /// Caches a client.
+    pub fn cache_client(&self, reading: ReadStart, realm: &RealmId, view: &Arc<ClientView>) {
+        let by_name = (realm.clone(), view.client.client_id.clone());
+        let by_id = (realm.clone(), view.client.id.clone());
+        let stamp = Arc::new(Stamp::new(view.ver, reading.as_of));
+        let cached = Cached { value: Arc::clone(view), stamp };
+        self.clients.insert(by_name.clone(), cached.clone());
+        self.clients_by_id.insert(by_id.clone(), cached);
+        if !self.is_admitted(reading, Kind::Client, realm, view.client.id.as_str()) {
+            self.clients.remove(&by_name);
+            self.clients_by_id.remove(&by_id);
+        }
+    }
+
+    /// Returns a user by id.
+    pub fn user(&self, realm: &RealmId, id: &UserId) -> Option<Arc<UserRecord>> {
+        self.user_cache.record(self.invalidations(), realm, id)
+    }
+
+    /// Caches a user whose row has version `ver`.
+    pub fn cache_user(&self, reading: ReadStart, realm: &RealmId, user: &Arc<UserRecord>, ver: i64) {
+        self.user_cache.cache_record(realm, user, Stamp::new(ver, reading.as_of));
+        if !self.is_admitted(reading, Kind::User, realm, user.user.id.as_str()) {
+            self.user_cache.drop(realm, &user.user.id);
+        }
+    }
+
+    /// Returns a user's cached credentials, unless the user or a credential has changed since.
+    pub(crate) fn credentials(&self, realm: &RealmId, id: &UserId) -> Option<Vec<Credential>> {
+        self.user_cache.credentials(self.invalidations(), realm, id)
+    }
+
+    /// Caches a user's credentials.
+    pub(crate) fn cache_credentials(
+        &self,
+        reading: ReadStart,
+        realm: &RealmId,
+        id: &UserId,
+        held: &[Credential],
+    ) {
+        self.user_cache.cache_credentials(realm, id, held, reading.as_of);
+        if !self.is_admitted(reading, Kind::User, realm, id.as_str()) {
+            self.user_cache.drop(realm, id);
+        }
+    }
+
+    /// Invalidates a realm after a change to it or to its roles, client scopes, groups, flows or keys.
+    pub fn drop_realm(&self, realm: &RealmId) {
+        self.note_commit(Kind::Realm, realm.as_str());
+        // By id, because the realm may have been renamed.
+        self.realms.retain(|_, cached| cached.value.settings.id != *realm);
+        self.hash_kinds.remove(realm);
+    }
+
+    /// Invalidates a client.
+    pub fn drop_client(&self, realm: &RealmId, id: &ClientUuid) {
+        self.note_commit(Kind::Client, id.as_str());
+        self.clients_by_id.remove(&(realm.clone(), id.clone()));
+        self.clients.retain(|(of, _), cached| of != realm || cached.value.client.id != *id);
+    }
+
+    /// Invalidates a user.
+    pub fn drop_user(&self, realm: &RealmId, id: &UserId) {
+        self.note_commit(Kind::User, id.as_str());
+        self.user_cache.drop(realm, id);
+    }
+
+    /// Invalidates everything in a realm, after an import or its deletion.
+    pub fn drop_all(&self, realm: &RealmId) {
+        self.note_commit(Kind::Whole, realm.as_str());
+        self.drop_realm(realm);
+        self.clients.retain(|(of, _), _| of != realm);
+        self.clients_by_id.retain(|(of, _), _| of != realm);
+        self.user_cache.drop_all(realm);
+    }
+
+    /// Returns the password hash parameters in use in a realm, sampled at most once a minute. The last sample is used
+    /// while the database is unavailable.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn hash_kinds(&self, db: &Db, realm: &RealmId) -> Result<Arc<[HashParameters]>, Error> {
+        let last = self.hash_kinds.get(realm);
+        if let Some((at, kinds)) = &last
+            && at.elapsed() < HASH_KINDS_TTL
+        {
+            return Ok(Arc::clone(kinds));
+        }
+        let sample = match (
+            keyraft_store::credentials::sample(db, realm, credential_type::PASSWORD, 64).await,
+            last,
+        ) {
+            (Ok(sample), _) => sample,
+            (Err(keyraft_store::Error::Unavailable { .. }), Some((_, kinds))) => return Ok(kinds),
+            (Err(error), _) => return Err(error.into()),
+        };
+        let kinds: Arc<[HashParameters]> = sample
+            .iter()
+            .filter_map(|stored| Hash::from_keycloak(&stored.credential_data, &stored.secret_data).ok())
+            .map(|hash| *hash.parameters())
+            .collect();
+        self.hash_kinds.insert(realm.clone(), (Instant::now(), Arc::clone(&kinds)));
+        Ok(kinds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::User;
+
+    use super::{invalidations::tests::FakeInvalidations, *};
+
+    #[test]
+    fn a_read_is_cached_unless_its_own_entity_was_committed_meanwhile() {
+        let caches = Caches::new(Arc::new(FakeInvalidations::default()));
+        let (lab, alice) = (RealmId::from("lab"), UserId::from("alice"));
+        let user = User { id: alice.clone(), ..User::default() };
+        let record = Arc::new(UserRecord { user, ..UserRecord::default() });
+        let is_cached_after = |commit: &dyn Fn()| {
+            let reading = caches.read_start();
+            commit();
+            caches.cache_user(reading, &lab, &record, 1);
+            caches.user(&lab, &alice).is_some()
+        };
+
+        assert!(is_cached_after(&|| caches.drop_user(&lab, &"bob".into())));
+        assert!(!is_cached_after(&|| caches.drop_user(&lab, &alice)));
+        assert!(is_cached_after(&|| caches.drop_all(&"other".into())));
+        assert!(!is_cached_after(&|| caches.drop_all(&lab)));
+    }
+}

@@ -1,0 +1,178 @@
+//! Decides from the changes in the Raft log whether a cache entry is still current.
+
+use std::{
+    fmt,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use keyraft_model::RealmId;
+use keyraft_store::changes::Kind;
+
+/// The newest 100,000 entity changes in the Raft log, numbered in the order in which they were applied.
+pub(crate) trait Invalidations: Send + Sync + fmt::Debug {
+    /// Returns the number of the last change.
+    fn seq(&self) -> u64;
+    /// Returns the highest change number that was evicted. An entry read before it cannot be validated.
+    fn forgotten(&self) -> u64;
+    /// Returns the last change of an entity.
+    fn of(&self, kind: Kind, realm: &RealmId, entity: &str) -> Option<Changed>;
+    /// Returns the cluster epoch. Change numbers of different epochs are not comparable.
+    fn epoch(&self) -> u64;
+}
+
+/// Returns the last change of an entity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Changed {
+    /// The lowest version that is current.
+    pub(crate) ver: i64,
+    /// The number of the change.
+    pub(crate) seq: u64,
+}
+
+/// A number that no change has.
+const NEVER: u64 = u64::MAX;
+
+/// The version of a cache entry and the time at which it was read.
+#[derive(Debug)]
+pub(crate) struct Stamp {
+    /// The version of the row.
+    pub(crate) ver: i64,
+    /// The number of the last change applied when the read began. The entry includes that change and all earlier ones,
+    /// because a change is published only after COMMIT.
+    pub(crate) as_of: u64,
+    /// The change number at which the entry was last found current.
+    checked: AtomicU64,
+}
+
+impl Stamp {
+    pub(crate) fn new(ver: i64, as_of: u64) -> Self {
+        Self { ver, as_of, checked: AtomicU64::new(as_of) }
+    }
+
+    /// Creates the stamp of an entry that may predate this node's start and has not been validated yet.
+    pub(crate) fn unchecked(ver: i64, as_of: u64) -> Self {
+        Self { ver, as_of, checked: AtomicU64::new(NEVER) }
+    }
+
+    /// Whether no change that this node has applied invalidates the entry.
+    pub(crate) fn is_current(
+        &self,
+        invalidations: &dyn Invalidations,
+        kind: Kind,
+        realm: &RealmId,
+        entity: &str,
+    ) -> bool {
+        let seq = invalidations.seq();
+        if self.checked.load(Ordering::Relaxed) == seq {
+            return true;
+        }
+        if self.as_of < invalidations.forgotten() {
+            return false;
+        }
+        let is_newer = |changed: &Changed| changed.seq <= self.as_of;
+        let whole = invalidations.of(Kind::Whole, realm, realm.as_str());
+        let own = invalidations.of(kind, realm, entity);
+        let is_right = whole.is_none_or(|changed| is_newer(&changed))
+            && own.is_none_or(|changed| is_newer(&changed) || changed.ver <= self.ver);
+        if is_right {
+            self.checked.store(seq, Ordering::Relaxed);
+        }
+        is_right
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use std::{collections::HashMap, sync::Mutex};
+
+    use super::*;
+
+    /// Invalidations that a test controls.
+    #[derive(Debug, Default)]
+    pub(crate) struct FakeInvalidations(pub(crate) Mutex<FakeState>);
+
+    #[derive(Debug, Default)]
+    pub(crate) struct FakeState {
+        pub(crate) seq: u64,
+        pub(crate) forgotten: u64,
+        of: HashMap<(Kind, String), Changed>,
+    }
+
+    impl FakeInvalidations {
+        pub(crate) fn note(&self, kind: Kind, entity: &str, ver: i64) {
+            let mut lines = self.0.lock().expect("the lock is not poisoned");
+            lines.seq += 1;
+            let seq = lines.seq;
+            lines.of.insert((kind, entity.to_owned()), Changed { ver, seq });
+        }
+    }
+
+    impl Invalidations for FakeInvalidations {
+        fn seq(&self) -> u64 {
+            self.0.lock().expect("the lock is not poisoned").seq
+        }
+
+        fn forgotten(&self) -> u64 {
+            self.0.lock().expect("the lock is not poisoned").forgotten
+        }
+
+        fn of(&self, kind: Kind, _: &RealmId, entity: &str) -> Option<Changed> {
+            self.0.lock().expect("the lock is not poisoned").of.get(&(kind, entity.to_owned())).copied()
+        }
+
+        fn epoch(&self) -> u64 {
+            1
+        }
+    }
+
+    fn is_current(stamp: &Stamp, fake: &FakeInvalidations) -> bool {
+        stamp.is_current(fake, Kind::Client, &"lab".into(), "shop")
+    }
+
+    #[test]
+    fn entry_read_before_a_change_is_stale() {
+        let fake = FakeInvalidations::default();
+        let read_before = Stamp::new(4, fake.seq());
+
+        fake.note(Kind::Client, "shop", 5);
+
+        assert!(!is_current(&read_before, &fake));
+        assert!(is_current(&Stamp::new(5, 0), &fake), "the new row, read before it was told");
+        assert!(is_current(&Stamp::new(4, fake.seq()), &fake), "a database put back to an older state");
+    }
+
+    #[test]
+    fn whole_realm_change_spares_entries_read_after_it() {
+        let fake = FakeInvalidations::default();
+        let before = Stamp::new(9, fake.seq());
+
+        fake.note(Kind::Whole, "lab", 1);
+
+        assert!(!is_current(&before, &fake));
+        assert!(is_current(&Stamp::new(1, fake.seq()), &fake));
+    }
+
+    #[test]
+    fn entry_older_than_the_evicted_changes_is_stale() {
+        let fake = FakeInvalidations::default();
+        fake.note(Kind::User, "alice", 1);
+        let (old, new) = (Stamp::new(1, 0), Stamp::new(1, fake.seq()));
+        fake.note(Kind::User, "bob", 1);
+
+        fake.0.lock().expect("the lock is not poisoned").forgotten = 1;
+
+        assert!(!is_current(&old, &fake));
+        assert!(is_current(&new, &fake));
+    }
+
+    #[test]
+    fn change_of_another_entity_invalidates_nothing() {
+        let fake = FakeInvalidations::default();
+        let stamp = Stamp::new(1, 0);
+
+        fake.note(Kind::Client, "blog", 7);
+        fake.note(Kind::User, "shop", 7);
+
+        assert!(is_current(&stamp, &fake));
+    }
+}

@@ -1,0 +1,86 @@
+//! Caches user records, credentials and username lookups.
+//!
+//! Credentials are invalidated with their user, because writing one changes the user. Usernames are looked up in the
+//! database at each sign-in, and the cached result is used only while it is unavailable. Otherwise the response time
+//! for a wrong password would allow account enumeration.
+
+use std::sync::Arc;
+
+use keyraft_model::{Credential, RealmId, UserId};
+use keyraft_store::changes::Kind;
+use quick_cache::sync::Cache;
+
+use super::invalidations::{Invalidations, Stamp};
+use crate::UserRecord;
+
+type Key = (RealmId, UserId);
+
+/// A cached value with its version stamp.
+type Cached<T> = Arc<(T, Stamp)>;
+
+/// The user caches, keyed by realm and user.
+#[derive(Debug)]
+pub(crate) struct UserCache {
+    records: Cache<Key, Cached<Arc<UserRecord>>>,
+    credentials: Cache<Key, Cached<Vec<Credential>>>,
+    names: Cache<(RealmId, String), UserId>,
+}
+
+impl UserCache {
+    pub(crate) fn new(capacity: usize) -> Self {
+        Self { records: Cache::new(capacity), credentials: Cache::new(capacity), names: Cache::new(capacity) }
+    }
+
+    pub(crate) fn record(
+        &self,
+        invalidations: &dyn Invalidations,
+        realm: &RealmId,
+        id: &UserId,
+    ) -> Option<Arc<UserRecord>> {
+        let cached = self.records.get(&(realm.clone(), id.clone()))?;
+        cached.1.is_current(invalidations, Kind::User, realm, id.as_str()).then(|| Arc::clone(&cached.0))
+    }
+
+    pub(crate) fn cache_record(&self, realm: &RealmId, user: &Arc<UserRecord>, stamp: Stamp) {
+        let key = (realm.clone(), user.user.id.clone());
+        self.records.insert(key, Arc::new((Arc::clone(user), stamp)));
+    }
+
+    /// Returns a user's cached credentials, unless they have changed since.
+    pub(crate) fn credentials(
+        &self,
+        invalidations: &dyn Invalidations,
+        realm: &RealmId,
+        id: &UserId,
+    ) -> Option<Vec<Credential>> {
+        let cached = self.credentials.get(&(realm.clone(), id.clone()))?;
+        cached.1.is_current(invalidations, Kind::User, realm, id.as_str()).then(|| cached.0.clone())
+    }
+
+    pub(crate) fn cache_credentials(&self, realm: &RealmId, id: &UserId, held: &[Credential], as_of: u64) {
+        // Credential rows have their own versions, and the user's version is not read with them, so assume the lowest.
+        let cached = Arc::new((held.to_vec(), Stamp::new(i64::MIN, as_of)));
+        self.credentials.insert((realm.clone(), id.clone()), cached);
+    }
+
+    /// The user that a lower-cased username or email address named when it was last looked up.
+    pub(crate) fn named(&self, realm: &RealmId, name: String) -> Option<UserId> {
+        self.names.get(&(realm.clone(), name))
+    }
+
+    pub(crate) fn cache_name(&self, realm: &RealmId, name: String, id: &UserId) {
+        self.names.insert((realm.clone(), name), id.clone());
+    }
+
+    pub(crate) fn drop(&self, realm: &RealmId, id: &UserId) {
+        let key = (realm.clone(), id.clone());
+        self.records.remove(&key);
+        self.credentials.remove(&key);
+    }
+
+    pub(crate) fn drop_all(&self, realm: &RealmId) {
+        self.records.retain(|(of, _), _| of != realm);
+        self.credentials.retain(|(of, _), _| of != realm);
+        self.names.retain(|(of, _), _| of != realm);
+    }
+}

@@ -1,0 +1,238 @@
+//! Publishes committed entity changes to all nodes, so that no cache serves stale data.
+//!
+//! A transaction that changes an entity also writes a change row. After COMMIT, its node publishes the change to the
+//! Raft log, deletes the row, and waits until all members have applied it. A write is therefore visible on every node
+//! when it returns.
+//!
+//! A row that remains belongs to a node that died in between, or to a CLI command that ran beside the server. Any node
+//! that finds it publishes it, unless the log has it already. Such a row is kept for another minute, because its own
+//! node may be alive and need it to resolve a COMMIT whose response was lost.
+
+use std::{
+    collections::HashMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use keyraft_store::{
+    AfterCommit, Change, Db, changes,
+    changes::{ChangeRow, Cursor, Kind},
+};
+use tokio::time::{MissedTickBehavior, interval};
+
+use crate::{
+    Core,
+    services::supervised_tasks::TaskHeartbeat,
+    storage::{cache::Caches, change_log::ChangeLog, disk_cache::fill::Writers},
+};
+
+/// The polling interval. A dead node's change is published after two polls: within two seconds even on a busy machine.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A row is orphaned if it is older than this, or was already present at the previous poll.
+const ORPHAN_AGE: Duration = Duration::from_secs(1);
+/// Time for which a row is kept after another node has published it.
+const RETENTION: Duration = Duration::from_millis(changes::MIN_RETENTION_MS.unsigned_abs());
+/// The number of rows per read.
+const PAGE: i64 = 500;
+/// The longest that a writer waits for its change to be published.
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Drops the cache entries that a change affects.
+fn invalidate(caches: &Caches, change: &Change) {
+    let realm = change.realm.as_str().into();
+    match change.kind {
+        Kind::Whole => caches.drop_all(&realm),
+        Kind::Realm => caches.drop_realm(&realm),
+        Kind::Client => caches.drop_client(&realm, &change.entity.as_str().into()),
+        Kind::User => caches.drop_user(&realm, &change.entity.as_str().into()),
+    }
+}
+
+/// Returns the hook that runs after each COMMIT. It runs to completion even if the writer stops waiting.
+pub(crate) fn after_commit(
+    caches: Arc<Caches>,
+    log: ChangeLog,
+    writers: Arc<Writers>,
+) -> impl Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync + 'static {
+    move |store, committed| {
+        for change in &committed {
+            invalidate(&caches, change);
+        }
+        let publishing =
+            crate::services::spans::spawn(publish(store, log.clone(), Arc::clone(&writers), committed));
+        Box::pin(async move {
+            // The change is committed even after a timeout, and its row remains until some node publishes it.
+            let _ = tokio::time::timeout(PUBLISH_TIMEOUT, publishing).await;
+        })
+    }
+}
+
+async fn publish(store: Db, log: ChangeLog, writers: Arc<Writers>, committed: Vec<Change>) {
+    match log.publish(&committed).await {
+        Ok(()) => {
+            // The writer need not wait for this.
+            tokio::spawn(async move { delete_rows(&store, &committed).await });
+            // The change made every cached entry stale, so an outage that begins now needs the new one in the disk
+            // cache.
+            tokio::join!(log.applied_everywhere(), writers.wait());
+        }
+        Err(error) => tracing::warn!(%error, "failed to publish cache invalidation; will retry"),
+    }
+}
+
+async fn delete_rows(store: &Db, published: &[Change]) {
+    if let Err(error) = changes::delete(store, published).await {
+        tracing::debug!(%error, "failed to delete change rows; they will be published again");
+    }
+}
+
+/// Polls for unpublished changes until the store is closed. A database outage is logged once and then waited out.
+pub async fn follow(core: Core, heartbeat: TaskHeartbeat) {
+    let mut left = OrphanedChanges::new(RETENTION);
+    let mut is_unavailable = false;
+    let mut interval = interval(POLL_INTERVAL);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    while !core.store.is_closed() {
+        interval.tick().await;
+        match left.poll(&core).await {
+            Ok(()) => is_unavailable = false,
+            Err(error) if !is_unavailable && !core.store.is_closed() => {
+                is_unavailable = true;
+                tracing::warn!(%error, "failed to publish orphaned cache invalidations");
+            }
+            Err(_) => {}
+        }
+        heartbeat.tick();
+    }
+}
+
+/// The change rows that this node has seen, by id.
+#[derive(Debug)]
+struct OrphanedChanges {
+    seen: HashMap<String, SeenRow>,
+    round: u64,
+    retention: Duration,
+}
+
+/// The state of one change row. Its age is measured locally, because the clocks of nodes differ.
+#[derive(Debug)]
+struct SeenRow {
+    first: Instant,
+    round: u64,
+    is_published: bool,
+}
+
+impl OrphanedChanges {
+    fn new(retention: Duration) -> Self {
+        Self { seen: HashMap::new(), round: 0, retention }
+    }
+
+    /// Publishes each orphaned change once, and deletes rows whose retention has passed.
+    async fn poll(&mut self, core: &Core) -> Result<(), crate::Error> {
+        self.round += 1;
+        let mut place = Some(Cursor::default());
+        while let Some(after) = place {
+            let (standing, end) = changes::list(&core.store, &after, PAGE).await?;
+            self.publish_due(&core.log, &standing).await?;
+            if core.job_lease.is_held() {
+                self.delete_old(&core.store, &standing).await?;
+            }
+            place = end;
+        }
+        let round = self.round;
+        self.seen.retain(|_, seen| seen.round == round);
+        Ok(())
+    }
+
+    async fn publish_due(&mut self, log: &ChangeLog, standing: &[ChangeRow]) -> Result<(), crate::Error> {
+        let due: Vec<Change> = standing
+            .iter()
+            .filter(|row| self.is_due(row))
+            .map(|row| row.change.clone())
+            .filter(|change| !log.contains(change))
+            .collect();
+        if !due.is_empty() {
+            log.publish(&due).await?;
+            metrics::counter!("keyraft_changes_left_behind_total").increment(due.len() as u64);
+        }
+        for row in standing {
+            if let Some(seen) = self.seen.get_mut(&row.change.id) {
+                seen.is_published |= log.contains(&row.change);
+            }
+        }
+        for change in &due {
+            self.mark_published(change);
+        }
+        Ok(())
+    }
+
+    /// Records that a row is present. Returns whether its change must be published.
+    fn is_due(&mut self, row: &ChangeRow) -> bool {
+        let round = self.round;
+        let new = || SeenRow { first: Instant::now(), round, is_published: false };
+        let seen = self.seen.entry(row.change.id.clone()).or_insert_with(new);
+        let stood = seen.round < round;
+        seen.round = round;
+        !seen.is_published && (stood || row.age >= ORPHAN_AGE)
+    }
+
+    fn mark_published(&mut self, change: &Change) {
+        if let Some(seen) = self.seen.get_mut(&change.id) {
+            seen.is_published = true;
+        }
+    }
+
+    async fn delete_old(&self, store: &Db, standing: &[ChangeRow]) -> Result<(), keyraft_store::Error> {
+        let is_old = |row: &&ChangeRow| {
+            let seen = self.seen.get(&row.change.id);
+            seen.is_some_and(|seen| seen.is_published && seen.first.elapsed() >= self.retention)
+        };
+        let old: Vec<Change> = standing.iter().filter(is_old).map(|row| row.change.clone()).collect();
+        changes::delete(store, &old).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_cluster::Cluster;
+    use keyraft_crypto::{password::Hasher, seal::MasterKeys};
+    use keyraft_model::Realm;
+    use keyraft_store::{Settings, realms};
+
+    use super::*;
+    use crate::{services::outbound::Outbound, storage::seal};
+
+    async fn standing(store: &Db) -> usize {
+        changes::list(store, &Cursor::default(), PAGE).await.expect("reads").0.len()
+    }
+
+    #[tokio::test]
+    async fn orphaned_change_is_published_once_and_its_row_is_retained() {
+        let folder = std::env::temp_dir().join(format!("keyraft-changes-{}", keyraft_crypto::random::uuid()));
+        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
+        let (store, keys) = seal::open_store(&settings, &masters, "here").await.expect("opens");
+        let (other, _) = seal::open_store(&settings, &masters, "there").await.expect("opens");
+        let cluster =
+            Cluster::open(keyraft_cluster::Settings::new(folder.join("cluster"))).await.expect("opens");
+        let hasher = Hasher::with_threads(1).expect("starts");
+        let core = Core::new(store, cluster, hasher, keys, Outbound::new(true).expect("is made"));
+        let realm = Realm { id: "r".into(), name: "demo".into(), ..Realm::default() };
+        other.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
+        core.job_lease.set(Some(Instant::now() + Duration::from_mins(1)));
+
+        let mut left = OrphanedChanges::new(RETENTION);
+        for _ in 0..4 {
+            left.poll(&core).await.expect("tells");
+        }
+        assert_eq!((core.cluster.changes_seq(), standing(&other).await), (1, 1));
+
+        // Another node finds the change published, and eventually deletes the row.
+        let mut left = OrphanedChanges::new(Duration::ZERO);
+        for _ in 0..2 {
+            left.poll(&core).await.expect("deletes");
+        }
+        assert_eq!((core.cluster.changes_seq(), standing(&other).await), (1, 0));
+        std::fs::remove_dir_all(folder).expect("is removed");
+    }
+}

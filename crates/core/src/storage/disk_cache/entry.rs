@@ -1,0 +1,122 @@
+//! Describes the files that an entity occupies in the disk cache. Neighbouring releases read each other's files.
+
+use std::borrow::Cow;
+
+use keyraft_model::{Realm, RealmId, UserId};
+use keyraft_store::{RealmParts, Versioned, changes::Kind, clients::records::ClientRecord};
+use serde::Serialize;
+
+use super::{Key, Stamped};
+use crate::{
+    UserRecord,
+    storage::cache::invalidations::{Invalidations, Stamp},
+};
+
+/// The part of the disk cache that a file belongs to. Each has its own limit, so users cannot displace clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Area {
+    /// Realms, clients and service accounts.
+    Realms,
+    /// Other users.
+    Users,
+}
+
+/// An entity, serialized under each of its keys.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    pub(super) area: Area,
+    /// Keys with their plain content. The key by which the background scan checks the entity is last.
+    pub(super) files: Vec<(Vec<u8>, Vec<u8>)>,
+    kind: Kind,
+    realm: RealmId,
+    id: String,
+    version: Stamped<()>,
+}
+
+impl Entry {
+    /// The entry of a realm whose read began at the change number `as_of`.
+    pub(crate) fn realm(invalidations: &dyn Invalidations, as_of: u64, parts: &RealmParts) -> Self {
+        let (id, name) = (&parts.realm.id, parts.realm.name.as_str());
+        // Federated users have password hashes and OTP secrets, which stay off the disk. Only an export reads them.
+        let mut stored = Cow::Borrowed(parts);
+        if parts.realm.extra.contains_key(Realm::FEDERATED_USERS) {
+            stored.to_mut().realm.extra.shift_remove(Realm::FEDERATED_USERS);
+        }
+        Self::new(Kind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
+            .with(&Key::Realm(name), stored)
+            .with(&Key::RealmId(id.as_str()), name)
+    }
+
+    /// The entry of a client.
+    pub(crate) fn client(
+        invalidations: &dyn Invalidations,
+        as_of: u64,
+        realm: &RealmId,
+        found: &Versioned<ClientRecord>,
+    ) -> Self {
+        let client = &found.value.client;
+        Self::new(Kind::Client, realm, client.id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()))
+            .with(&Key::Client(realm.as_str(), &client.client_id), &found.value)
+            .with(&Key::ClientId(realm.as_str(), client.id.as_str()), &found.value)
+    }
+
+    /// The entry of a user or a service account.
+    pub(crate) fn user(
+        invalidations: &dyn Invalidations,
+        as_of: u64,
+        realm: &RealmId,
+        found: &Versioned<UserRecord>,
+    ) -> Self {
+        let id: &UserId = &found.value.user.id;
+        let entry =
+            Self::new(Kind::User, realm, id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()));
+        let entry = match &found.value.user.service_account_client {
+            Some(client) => entry.with(&Key::Service(realm.as_str(), client.as_str()), id),
+            None => Self { area: Area::Users, ..entry },
+        };
+        entry.with(&Key::User(realm.as_str(), id.as_str()), &found.value)
+    }
+
+    fn new(kind: Kind, realm: &RealmId, id: &str, version: Stamped<()>) -> Self {
+        Self { area: Area::Realms, files: Vec::new(), kind, realm: realm.clone(), id: id.to_owned(), version }
+    }
+
+    fn with(mut self, key: &Key<'_>, doc: impl Serialize) -> Self {
+        let Stamped { epoch, ver, as_of, .. } = self.version;
+        self.files.extend(
+            serde_json::to_vec(&Stamped { epoch, ver, as_of, doc }).map(|plain| (key.bytes(), plain)),
+        );
+        self
+    }
+
+    /// Whether no change has invalidated the entry since it was read.
+    pub(super) fn is_current(&self, invalidations: &dyn Invalidations) -> bool {
+        Stamp::new(self.version.ver, self.version.as_of).is_current(
+            invalidations,
+            self.kind,
+            &self.realm,
+            &self.id,
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::storage::cache::invalidations::tests::FakeInvalidations;
+
+    #[test]
+    fn credentials_of_federated_users_stay_out_of_a_realm_entry() {
+        let mut parts = RealmParts::default();
+        parts.realm.name = "the-name".into();
+        let users = json!([{ "credentials": [{ "secretData": "the-hash" }] }]);
+        parts.realm.extra.insert(Realm::FEDERATED_USERS.into(), users);
+
+        let entry = Entry::realm(&FakeInvalidations::default(), 0, &parts);
+
+        let content = String::from_utf8_lossy(&entry.files[0].1);
+        assert!(content.contains("the-name") && !content.contains("the-hash"), "{content}");
+    }
+}

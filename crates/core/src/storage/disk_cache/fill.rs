@@ -1,0 +1,200 @@
+//! Keeps the disk cache complete: every realm, client and service account, and every user who is signed in.
+//!
+//! One worker follows the changes that this node applies from the Raft log, and one follows sign-ins. A third scans
+//! everything: at the start, whenever events may have been missed, and once an hour. None of them reads into memory
+//! what no request has asked for, except a realm whose settings were just changed.
+
+mod refresh;
+mod scan;
+
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+use futures::{StreamExt as _, stream};
+use keyraft_cluster::{Applied, session};
+use keyraft_model::{ClientUuid, RealmId, UserId};
+use keyraft_store::{Error, Flavor, changes::Kind};
+use tokio::{
+    sync::{Notify, oneshot},
+    time::{sleep, timeout},
+};
+
+use super::{Key, entry::Area};
+use crate::{Core, services::supervised_tasks::TaskHeartbeat, storage::unavailable::is_unavailable};
+
+/// The interval at which the workers look for work.
+const TICK: Duration = Duration::from_millis(200);
+/// The number of concurrent reads of a worker.
+const READS: usize = 2;
+/// The limit of entities that wait for a worker. A scan replaces those beyond it.
+const BACKLOG: usize = 10_000;
+/// The number of new or replaced realms in one round that are copied at once. The others are left to the paced scan.
+const URGENT_REALMS: usize = 4;
+/// The longest that a writer waits for its change to reach the disk cache.
+const WRITER_WAITS: Duration = Duration::from_secs(1);
+
+/// The writers that wait until their changes are in this node's disk cache.
+#[derive(Debug, Default)]
+pub(crate) struct Writers {
+    /// `None` while [`run`] is not running.
+    waiting: Mutex<Option<Vec<oneshot::Sender<()>>>>,
+    arrived: Notify,
+}
+
+impl Writers {
+    /// Waits, for a second at most, until the changes that this node has applied are on its disk.
+    pub(crate) async fn wait(&self) {
+        let (done, is_done) = oneshot::channel();
+        match lock(&self.waiting).as_mut() {
+            Some(waiting) => {
+                waiting.retain(|other| !other.is_closed());
+                waiting.push(done);
+            }
+            None => return,
+        }
+        self.arrived.notify_one();
+        let _ = timeout(WRITER_WAITS, is_done).await;
+    }
+}
+
+/// The state that the workers share.
+struct Fill {
+    core: Core,
+    backlog: Mutex<Backlog>,
+}
+
+#[derive(Debug, Default)]
+struct Backlog {
+    /// Whether events may have been missed.
+    needs_scan: bool,
+    /// Realms that were created, replaced or cleared from the caches.
+    realms: BTreeSet<RealmId>,
+    /// Users who signed in.
+    users: BTreeSet<(RealmId, UserId)>,
+}
+
+/// Fills the disk cache until the store is closed. An embedded database has no outages and needs none of it.
+pub async fn run(core: Core, heartbeat: TaskHeartbeat) {
+    if core.disk_cache.0.is_none() || core.store.flavor() == Flavor::Sqlite {
+        return;
+    }
+    let fill = Fill { core, backlog: Mutex::new(Backlog { needs_scan: true, ..Backlog::default() }) };
+    // Starts the journal before the first scan, so that no event falls between them.
+    drop(fill.core.cluster.take_applied());
+    tokio::select! {
+        () = fill.follow_changes(&heartbeat) => {}
+        () = fill.follow_sign_ins() => {}
+        () = fill.scan_when_due() => {}
+    }
+    *lock(&fill.core.writers.waiting) = None;
+}
+
+impl Fill {
+    async fn follow_changes(&self, heartbeat: &TaskHeartbeat) {
+        let writers = &self.core.writers;
+        while !self.core.store.is_closed() {
+            let began = Instant::now();
+            let waiting = lock(&writers.waiting).replace(Vec::new());
+            let changes = self.take_changes();
+            if !changes.is_empty() {
+                let refresh = async |(kind, realm, entity): (Kind, RealmId, String)| {
+                    self.tolerate(self.refresh_changed(kind, &realm, &entity).await);
+                    heartbeat.tick();
+                };
+                stream::iter(changes).for_each_concurrent(READS, refresh).await;
+                self.core.disk_cache.flush().await;
+            }
+            drop(waiting);
+            heartbeat.tick();
+            // Pausing for as long as the round took merges a series of changes to a large realm into few reads.
+            let _ = timeout(began.elapsed().clamp(TICK, 10 * TICK), writers.arrived.notified()).await;
+        }
+    }
+
+    /// Takes the applied events, passes the other workers' share on, and returns the changed entities.
+    fn take_changes(&self) -> BTreeSet<(Kind, RealmId, String)> {
+        let applied = self.core.cluster.take_applied();
+        let (mut backlog, mut changes, mut realms) = (lock(&self.backlog), BTreeSet::new(), 0);
+        backlog.needs_scan |= applied.is_none();
+        for event in applied.into_iter().flatten() {
+            let is_full = backlog.users.len() + backlog.realms.len() >= BACKLOG;
+            backlog.needs_scan |= is_full;
+            match event {
+                Applied::SignedIn(realm, user) => backlog.users.extend((!is_full).then_some((realm, user))),
+                Applied::Changed(change) => {
+                    let Some(kind) = Kind::parse(&change.kind) else { continue };
+                    if kind == Kind::Whole {
+                        backlog.realms.extend((!is_full).then(|| change.realm.clone()));
+                        realms += 1;
+                    }
+                    if kind != Kind::Whole || realms <= URGENT_REALMS {
+                        changes.insert((kind, change.realm, change.entity));
+                    }
+                }
+            }
+        }
+        changes
+    }
+
+    async fn refresh_changed(&self, kind: Kind, realm: &RealmId, entity: &str) -> Result<(), Error> {
+        let core = &self.core;
+        match kind {
+            Kind::Whole => {
+                self.copy_realm(realm).await?;
+                self.refresh_clients(realm, &ClientUuid::default(), &mut |_| {}).await.map(drop)
+            }
+            Kind::Realm => {
+                // The next request needs the realm too, so both share one load, which also offers it to the disk.
+                let _ = core.shared_realm_by_id(realm).await;
+                core.disk_cache.flush().await;
+                if self.has_realm(realm, None).await { Ok(()) } else { self.copy_realm(realm).await }
+            }
+            Kind::Client => self.copy_client(realm, &entity.into()).await,
+            Kind::User => {
+                let (id, key, view) =
+                    (entity.into(), Key::User(realm.as_str(), entity), core.cluster.local_view());
+                let kinds = [session::Kind::Online, session::Kind::Offline];
+                let is_needed = kinds.into_iter().any(|kind| view.count_of_user(realm, &id, kind) > 0)
+                    || core.disk_cache.has(Area::Users, &key).await
+                    || core.disk_cache.has(Area::Realms, &key).await;
+                if is_needed { self.copy_user(realm, &id).await } else { Ok(()) }
+            }
+        }
+    }
+
+    async fn follow_sign_ins(&self) {
+        loop {
+            let users = std::mem::take(&mut lock(&self.backlog).users);
+            let refresh = async |(realm, user): (RealmId, UserId)| {
+                self.tolerate(self.refresh_user(&realm, &user).await);
+            };
+            stream::iter(users).for_each_concurrent(READS, refresh).await;
+            sleep(TICK).await;
+        }
+    }
+
+    /// Leaves an entity that could not be read during an outage to the next scan.
+    fn tolerate(&self, result: Result<(), Error>) {
+        if skip_unreadable(result).is_err() {
+            lock(&self.backlog).needs_scan = true;
+        }
+    }
+}
+
+/// Passes on only an outage: one damaged entity must not keep the others out of the cache.
+fn skip_unreadable(result: Result<(), Error>) -> Result<(), Error> {
+    match result {
+        Err(error) if !is_unavailable(&error) => {
+            tracing::warn!(%error, "failed to read an entity for the disk cache");
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,146 @@
+//! Copies single entities from the database to the disk cache. `copy_*` always reads; `refresh_*` skips current files.
+
+use keyraft_model::{ClientUuid, RealmId, UserId};
+use keyraft_store::{Error, Versioned, changes::Kind, clients::records, realm_parts, users};
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use super::{Fill, skip_unreadable};
+use crate::{
+    UserRecord,
+    storage::disk_cache::{Entry, Key, Stamped, entry::Area},
+};
+
+impl Fill {
+    /// The change number before which a file is renewed although its entity is unchanged.
+    ///
+    /// The log remembers a limited number of changes, and an older file cannot be validated.
+    pub(super) fn horizon(&self) -> u64 {
+        let invalidations = self.core.caches.invalidations();
+        match invalidations.forgotten() {
+            0 => 0,
+            forgotten => forgotten.midpoint(invalidations.seq()),
+        }
+    }
+
+    /// The file of a key if it is current and, where the database's version is known, has that version.
+    async fn current<T: DeserializeOwned>(
+        &self,
+        key: &Key<'_>,
+        (kind, realm, entity): (Kind, &RealmId, &str),
+        ver: Option<i64>,
+    ) -> Option<T> {
+        let copy: Stamped<T> = self.core.disk_cache.find(key).await?;
+        let is_current = ver.is_none_or(|ver| ver == copy.ver)
+            && copy.as_of >= self.horizon()
+            && copy.is_current(self.core.caches.invalidations(), kind, realm, entity);
+        is_current.then_some(copy.doc)
+    }
+
+    /// Whether a realm's files are current. Only the small one is read, which is written after the large one.
+    pub(super) async fn has_realm(&self, id: &RealmId, ver: Option<i64>) -> bool {
+        match self.current::<String>(&Key::RealmId(id.as_str()), (Kind::Realm, id, id.as_str()), ver).await {
+            Some(name) => self.core.disk_cache.has(Area::Realms, &Key::Realm(&name)).await,
+            None => false,
+        }
+    }
+
+    pub(super) async fn copy_realm(&self, id: &RealmId) -> Result<(), Error> {
+        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let as_of = invalidations.seq();
+        let entry =
+            realm_parts::load(&core.store, id).await?.map(|parts| Entry::realm(invalidations, as_of, &parts));
+        if let Some(entry) = entry {
+            core.disk_cache.insert(invalidations, entry).await;
+        }
+        Ok(())
+    }
+
+    /// Copies a client and its service account.
+    pub(super) async fn copy_client(&self, realm: &RealmId, id: &ClientUuid) -> Result<(), Error> {
+        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let as_of = invalidations.seq();
+        let Some(found) = records::find(&core.store, realm, id).await? else { return Ok(()) };
+        core.disk_cache.insert(invalidations, Entry::client(invalidations, as_of, realm, &found)).await;
+        if found.value.client.service_accounts_enabled
+            && let Some(account) = users::find_service_account(&core.store, realm, id).await?
+        {
+            self.refresh_service_account(realm, id, &Versioned { value: account.value.id, ver: account.ver })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Refreshes a page of clients with their service accounts, and returns where the next one starts.
+    ///
+    /// `exists` is called with each key that they occupy.
+    pub(super) async fn refresh_clients(
+        &self,
+        realm: &RealmId,
+        after: &ClientUuid,
+        exists: &mut (dyn FnMut(&Key<'_>) + Send),
+    ) -> Result<Option<ClientUuid>, Error> {
+        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let as_of = invalidations.seq();
+        let page = records::page(&core.store, realm, after).await?;
+        for found in page.clients {
+            let found = match found {
+                Ok(found) => found,
+                Err(error) => {
+                    skip_unreadable(Err(error))?;
+                    continue;
+                }
+            };
+            let (id, name) = (found.value.client.id.as_str(), &found.value.client.client_id);
+            let (by_id, by_name) = (Key::ClientId(realm.as_str(), id), Key::Client(realm.as_str(), name));
+            exists(&by_id);
+            exists(&by_name);
+            let is_current = core.disk_cache.has(Area::Realms, &by_name).await
+                && self
+                    .current::<IgnoredAny>(&by_id, (Kind::Client, realm, id), Some(found.ver))
+                    .await
+                    .is_some();
+            if !is_current {
+                core.disk_cache
+                    .insert(invalidations, Entry::client(invalidations, as_of, realm, &found))
+                    .await;
+            }
+        }
+        for (client, account) in &page.service_accounts {
+            exists(&Key::Service(realm.as_str(), client.as_str()));
+            exists(&Key::User(realm.as_str(), account.value.as_str()));
+            skip_unreadable(self.refresh_service_account(realm, client, account).await)?;
+        }
+        Ok(page.next)
+    }
+
+    async fn refresh_service_account(
+        &self,
+        realm: &RealmId,
+        client: &ClientUuid,
+        account: &Versioned<UserId>,
+    ) -> Result<(), Error> {
+        let is_current =
+            self.core.disk_cache.has(Area::Realms, &Key::Service(realm.as_str(), client.as_str())).await
+                && self.has_user(realm, &account.value, Some(account.ver)).await;
+        if is_current { Ok(()) } else { self.copy_user(realm, &account.value).await }
+    }
+
+    async fn has_user(&self, realm: &RealmId, id: &UserId, ver: Option<i64>) -> bool {
+        let key = Key::User(realm.as_str(), id.as_str());
+        let found = self.current::<UserRecord>(&key, (Kind::User, realm, id.as_str()), ver).await;
+        found.is_some_and(|record| record.credentials.is_some())
+    }
+
+    pub(super) async fn refresh_user(&self, realm: &RealmId, id: &UserId) -> Result<(), Error> {
+        if self.has_user(realm, id, None).await { Ok(()) } else { self.copy_user(realm, id).await }
+    }
+
+    pub(super) async fn copy_user(&self, realm: &RealmId, id: &UserId) -> Result<(), Error> {
+        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let as_of = invalidations.seq();
+        if let Some(found) = users::load(&core.store, realm, id).await? {
+            core.disk_cache.insert(invalidations, Entry::user(invalidations, as_of, realm, &found)).await;
+        }
+        Ok(())
+    }
+}

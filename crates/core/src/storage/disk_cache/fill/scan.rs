@@ -1,0 +1,137 @@
+//! Compares the whole disk cache with the database, one realm at a time, and deletes the files of deleted entities.
+
+use std::time::{Duration, Instant};
+
+use keyraft_model::{ClientUuid, RealmId};
+use keyraft_store::{Error, realm_lists};
+use tokio::time::sleep;
+
+use super::{Fill, TICK, lock, skip_unreadable};
+use crate::storage::disk_cache::{Job, Key, folder::CAPACITY};
+
+/// The interval between scans when nothing calls for one.
+const EVERY: Duration = Duration::from_hours(1);
+/// The pause before the next scan after the database has failed.
+const AFTER_OUTAGE: Duration = Duration::from_secs(1);
+/// The same after the disk has failed.
+const AFTER_DISK_ERROR: Duration = Duration::from_mins(1);
+/// The longest pause between two steps. A step that takes longer mostly waits for a distant database.
+const LONGEST_PAUSE: Duration = Duration::from_millis(50);
+/// The number of signed-in users that a scan copies. More would displace each other, because folders fill unevenly.
+const USERS: usize = CAPACITY / 5 * 4;
+
+/// The progress of a scan.
+struct Scan {
+    step_began: Instant,
+    users_left: usize,
+}
+
+impl Scan {
+    fn new() -> Self {
+        Self { step_began: Instant::now(), users_left: USERS }
+    }
+
+    /// Leaves the processor and the database to requests for as long as the last steps took.
+    async fn pace(&mut self) {
+        let worked = self.step_began.elapsed();
+        if worked >= LONGEST_PAUSE / 10 {
+            sleep(worked.min(LONGEST_PAUSE)).await;
+            self.step_began = Instant::now();
+        }
+    }
+}
+
+impl Fill {
+    pub(super) async fn scan_when_due(&self) {
+        let invalidations = self.core.caches.invalidations();
+        let complete = metrics::gauge!("keyraft_disk_cache_complete");
+        let (mut scanned, mut epoch, mut horizon) = (Instant::now(), invalidations.epoch(), 0);
+        loop {
+            // Every file is at least as new as `horizon`. They are renewed before the log forgets that change.
+            let is_aging = invalidations.forgotten().midpoint(self.horizon()) > horizon;
+            let is_due = std::mem::take(&mut lock(&self.backlog).needs_scan)
+                || is_aging
+                || epoch != invalidations.epoch()
+                || scanned.elapsed() >= EVERY;
+            let result = if is_due {
+                complete.set(0);
+                (scanned, epoch, horizon) = (Instant::now(), invalidations.epoch(), self.horizon());
+                self.scan().await
+            } else {
+                self.scan_backlog().await
+            };
+            let pause = match result {
+                Err(error) => {
+                    tracing::debug!(%error, "the disk cache scan was interrupted");
+                    Some(AFTER_OUTAGE)
+                }
+                Ok(()) => self.core.disk_cache.take_failure().then_some(AFTER_DISK_ERROR),
+            };
+            let needs_scan = {
+                let mut backlog = lock(&self.backlog);
+                backlog.needs_scan |= pause.is_some();
+                backlog.needs_scan
+            };
+            complete.set(u8::from(!needs_scan));
+            sleep(pause.unwrap_or(TICK)).await;
+        }
+    }
+
+    async fn scan(&self) -> Result<(), Error> {
+        let (disk_cache, store) = (&self.core.disk_cache, &self.core.store);
+        // During an outage this fails before thousands of files are listed in vain.
+        realm_lists::versions(store, &RealmId::default()).await?;
+        // Files are listed before the database is read, so that none of an entity that is created meanwhile is pruned.
+        let mut unclaimed = disk_cache.list_realms().await;
+        let mut realms = realm_lists::versions(store, &RealmId::default()).await?;
+        let mut claim = |key: &Key<'_>| {
+            unclaimed.remove(&disk_cache.name(key));
+        };
+        let mut scan = Scan::new();
+        while let Some(last) = realms.last().map(|realm| realm.value.0.clone()) {
+            for realm in realms {
+                let (id, name) = &realm.value;
+                claim(&Key::RealmId(id.as_str()));
+                claim(&Key::Realm(name));
+                self.scan_realm(&mut scan, (id, Some(realm.ver)), &mut claim).await?;
+                self.scan_backlog().await?;
+            }
+            realms = realm_lists::versions(store, &last).await?;
+        }
+        disk_cache.send(Job::Prune(unclaimed)).await;
+        disk_cache.flush().await;
+        Ok(())
+    }
+
+    /// Scans the realms whose files have all become stale at once.
+    async fn scan_backlog(&self) -> Result<(), Error> {
+        let mut scan = Scan::new();
+        loop {
+            let Some(id) = lock(&self.backlog).realms.pop_first() else { return Ok(()) };
+            self.scan_realm(&mut scan, (&id, None), &mut |_| {}).await?;
+        }
+    }
+
+    async fn scan_realm(
+        &self,
+        scan: &mut Scan,
+        (id, ver): (&RealmId, Option<i64>),
+        exists: &mut (dyn FnMut(&Key<'_>) + Send),
+    ) -> Result<(), Error> {
+        if !self.has_realm(id, ver).await {
+            skip_unreadable(self.copy_realm(id).await)?;
+        }
+        let mut next = Some(ClientUuid::default());
+        while let Some(after) = next {
+            next = self.refresh_clients(id, &after, exists).await?;
+            scan.pace().await;
+        }
+        let view = self.core.cluster.local_view();
+        for user in view.signed_in_users(id).take(scan.users_left) {
+            scan.users_left -= 1;
+            skip_unreadable(self.refresh_user(id, &user).await)?;
+            scan.pace().await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,175 @@
+//! Loads realms, clients and users from the database into the memory and disk caches, one shared load per entity.
+
+use std::sync::Arc;
+
+use futures::{FutureExt as _, future::BoxFuture};
+use keyraft_model::{ClientUuid, RealmId, UserId};
+use keyraft_store::{RealmParts, Versioned, clients::records, realm_parts, users};
+
+use crate::{
+    ClientView, Core, RealmView, UserRecord,
+    storage::{
+        cache::{
+            ReadStart,
+            loads::{Loaded, Loads},
+        },
+        disk_cache::Entry,
+        unavailable::SLOW_READ,
+    },
+};
+
+/// The number of clients that are loaded one by one rather than together.
+const FEW_CLIENTS: usize = 4;
+
+/// The running loads of a node.
+#[derive(Default)]
+pub(crate) struct Running {
+    realms: Loads<String, RealmView>,
+    realms_by_id: Loads<RealmId, RealmView>,
+    clients: Loads<(RealmId, ClientKey), ClientView>,
+    users: Loads<(RealmId, UserId), UserRecord>,
+}
+
+/// The key by which a client is looked up in its realm.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum ClientKey {
+    /// The `client_id` of RFC 6749.
+    ClientId(String),
+    /// The id of its row.
+    Id(ClientUuid),
+}
+
+impl Core {
+    pub(crate) async fn shared_realm(&self, name: &str) -> Loaded<RealmView> {
+        let read = || {
+            let (core, name, reading) = (self.clone(), name.to_owned(), self.caches.read_start());
+            async move {
+                let found = realm_parts::load_by_name(&core.store, &name).await?;
+                Ok(found.map(|parts| core.cache_realm(reading, parts)))
+            }
+            .boxed()
+        };
+        self.loads
+            .realms
+            .get(name.to_owned(), self.caches.read_start(), &|| self.caches.realm(name), &read)
+            .await
+    }
+
+    pub(crate) async fn shared_realm_by_id(&self, id: &RealmId) -> Loaded<RealmView> {
+        let cached = || self.caches.realm_by_id(id);
+        if let Some(view) = cached() {
+            return Ok(Some(view));
+        }
+        // Most requests ask by name. Using the last known one lets them share this load.
+        if let Some(name) = self.caches.last_name(id)
+            && let Some(view) = self.shared_realm(&name).await?.filter(|view| view.id == *id)
+        {
+            return Ok(Some(view));
+        }
+        let read = || {
+            let (core, id, reading) = (self.clone(), id.clone(), self.caches.read_start());
+            async move {
+                Ok(realm_parts::load(&core.store, &id).await?.map(|parts| core.cache_realm(reading, parts)))
+            }
+            .boxed()
+        };
+        self.loads.realms_by_id.get(id.clone(), self.caches.read_start(), &cached, &read).await
+    }
+
+    fn cache_realm(&self, reading: ReadStart, parts: RealmParts) -> Arc<RealmView> {
+        let invalidations = self.caches.invalidations();
+        self.disk_cache.offer(invalidations, || Entry::realm(invalidations, reading.as_of, &parts));
+        let view = Arc::new(RealmView::of(parts));
+        self.caches.cache_realm(reading, &view);
+        view
+    }
+
+    pub(crate) async fn shared_client(&self, realm: &RealmId, key: ClientKey) -> Loaded<ClientView> {
+        let cached = || match &key {
+            ClientKey::ClientId(name) => self.caches.client(realm, name),
+            ClientKey::Id(id) => self.caches.client_by_id(realm, id),
+        };
+        let read = || {
+            let (core, realm, key, reading) =
+                (self.clone(), realm.clone(), key.clone(), self.caches.read_start());
+            async move {
+                let found = match &key {
+                    ClientKey::ClientId(name) => {
+                        records::find_by_client_id(&core.store, &realm, name).await?
+                    }
+                    ClientKey::Id(id) => records::find(&core.store, &realm, id).await?,
+                };
+                let (Some(found), invalidations) = (found, core.caches.invalidations()) else {
+                    return Ok(None);
+                };
+                core.disk_cache
+                    .offer(invalidations, || Entry::client(invalidations, reading.as_of, &realm, &found));
+                Ok(Some(core.cache_client(reading, &realm, found)))
+            }
+            .boxed()
+        };
+        self.loads.clients.get((realm.clone(), key.clone()), self.caches.read_start(), &cached, &read).await
+    }
+
+    /// Loads those of the clients that are not in memory with few statements, for a caller that is about to read each.
+    ///
+    /// An administrator in `master` has roles of one client per realm. A failure is left to those reads to report.
+    pub async fn preload_clients(&self, realm: &RealmId, ids: &[&ClientUuid]) {
+        if ids.len() > FEW_CLIENTS {
+            self.load_missing_clients(realm, ids).await;
+        }
+    }
+
+    fn load_missing_clients<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        ids: &'a [&'a ClientUuid],
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let mut missing = ids.to_vec();
+            missing.retain(|id| self.caches.client_by_id(realm, id).is_none());
+            if missing.len() <= FEW_CLIENTS {
+                return;
+            }
+            for some in missing.chunks(records::MANY) {
+                let (reading, read) =
+                    (self.caches.read_start(), records::find_many(&self.store, realm, some));
+                let Ok(Ok(found)) = tokio::time::timeout(SLOW_READ, read).await else { return };
+                for client in found {
+                    self.cache_client(reading, realm, client);
+                }
+            }
+        })
+    }
+
+    fn cache_client(
+        &self,
+        reading: ReadStart,
+        realm: &RealmId,
+        found: Versioned<records::ClientRecord>,
+    ) -> Arc<ClientView> {
+        let Versioned { value: records::ClientRecord { client, scope_mappings }, ver } = found;
+        let view = Arc::new(ClientView { client, ver, scope_mappings });
+        self.caches.cache_client(reading, realm, &view);
+        view
+    }
+
+    pub(crate) async fn shared_user(&self, realm: &RealmId, id: &UserId) -> Loaded<UserRecord> {
+        let read = || {
+            let (core, realm, id, reading) =
+                (self.clone(), realm.clone(), id.clone(), self.caches.read_start());
+            async move {
+                let Some(found) = users::load(&core.store, &realm, &id).await? else { return Ok(None) };
+                let invalidations = core.caches.invalidations();
+                core.disk_cache
+                    .offer(invalidations, || Entry::user(invalidations, reading.as_of, &realm, &found));
+                let user = Arc::new(found.value);
+                core.caches.cache_user(reading, &realm, &user, found.ver);
+                Ok(Some(user))
+            }
+            .boxed()
+        };
+        let key = (realm.clone(), id.clone());
+        self.loads.users.get(key, self.caches.read_start(), &|| self.caches.user(realm, id), &read).await
+    }
+}

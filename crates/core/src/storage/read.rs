@@ -1,0 +1,392 @@
+//! Looks up realms, clients and users: in memory, then in the database, and in the disk cache while that is
+//! unavailable.
+
+use std::sync::Arc;
+
+use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use keyraft_model::{
+    ClientUuid, Consent, Credential, CredentialSummary, RealmId, ScopeId, UnixMs, User, UserId, text,
+    user_attribute,
+};
+use keyraft_store::{consents, credentials, users};
+
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    storage::{disk_cache::Key, load::ClientKey, unavailable::or_cached},
+};
+
+/// Whether a name contains NUL, which no database can store. No entity has such a name, and a query would fail.
+pub(crate) fn is_unstorable(name: &str) -> bool {
+    name.contains('\0')
+}
+
+impl Core {
+    /// Returns a realm by name.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn realm(&self, name: &str) -> Result<Option<Arc<RealmView>>, Error> {
+        if let Some(view) = self.caches.realm(name) {
+            return Ok(Some(view));
+        }
+        if is_unstorable(name) {
+            return Ok(None);
+        }
+        self.load_realm(name).await
+    }
+
+    /// Reads a realm that is not cached.
+    fn load_realm<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<Arc<RealmView>>, Error>> {
+        or_cached(
+            self.shared_realm(name).boxed(),
+            self.realm_from_disk_cache(name).map(|found| found.map(Some)).boxed(),
+        )
+        .boxed()
+    }
+
+    /// Returns a realm by id.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn realm_by_id(&self, id: &RealmId) -> Result<Option<Arc<RealmView>>, Error> {
+        if let Some(view) = self.caches.realm_by_id(id) {
+            return Ok(Some(view));
+        }
+        self.load_realm_by_id(id).await
+    }
+
+    /// Reads a realm that is not cached, by its id.
+    fn load_realm_by_id<'a>(
+        &'a self,
+        id: &'a RealmId,
+    ) -> BoxFuture<'a, Result<Option<Arc<RealmView>>, Error>> {
+        let copied = self.realm_by_id_from_disk_cache(id).map(|found| found.map(Some));
+        or_cached(self.shared_realm_by_id(id).boxed(), copied.boxed()).boxed()
+    }
+
+    /// Returns a client by `client_id`, even if it is disabled.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn client(&self, realm: &RealmView, client_id: &str) -> Result<Option<Arc<ClientView>>, Error> {
+        let id = &realm.id;
+        if let Some(view) = self.caches.client(id, client_id) {
+            return Ok(Some(view));
+        }
+        if is_unstorable(client_id) {
+            return Ok(None);
+        }
+        self.load_client(id, client_id).await
+    }
+
+    /// Reads a client that is not cached.
+    fn load_client<'a>(
+        &'a self,
+        id: &'a RealmId,
+        client_id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
+        let copied =
+            self.client_from_disk_cache(id, Key::Client(id.as_str(), client_id)).map(|found| found.map(Some));
+        or_cached(self.shared_client(id, ClientKey::ClientId(client_id.to_owned())).boxed(), copied.boxed())
+            .boxed()
+    }
+
+    /// Returns a client by id.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn client_by_id(
+        &self,
+        realm: &RealmView,
+        id: &ClientUuid,
+    ) -> Result<Option<Arc<ClientView>>, Error> {
+        let of = &realm.id;
+        if let Some(view) = self.caches.client_by_id(of, id) {
+            return Ok(Some(view));
+        }
+        if is_unstorable(id.as_str()) {
+            return Ok(None);
+        }
+        self.load_client_by_id(of, id).await
+    }
+
+    /// Reads a client that is not cached, by its id.
+    fn load_client_by_id<'a>(
+        &'a self,
+        of: &'a RealmId,
+        id: &'a ClientUuid,
+    ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
+        let copied = self
+            .client_from_disk_cache(of, Key::ClientId(of.as_str(), id.as_str()))
+            .map(|found| found.map(Some));
+        or_cached(self.shared_client(of, ClientKey::Id(id.clone())).boxed(), copied.boxed()).boxed()
+    }
+
+    /// Returns a user by id, with roles and groups.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn user(&self, realm: &RealmView, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
+        self.record(&realm.id, id).await
+    }
+
+    async fn record(&self, of: &RealmId, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
+        if let Some(user) = self.caches.user(of, id) {
+            return Ok(Some(user));
+        }
+        if is_unstorable(id.as_str()) {
+            return Ok(None);
+        }
+        self.load_user(of, id).await
+    }
+
+    /// Reads a user who is not cached.
+    fn load_user<'a>(
+        &'a self,
+        of: &'a RealmId,
+        id: &'a UserId,
+    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
+        let copied = self.user_from_disk_cache(of, id).map(|found| found.map(Some));
+        or_cached(self.shared_user(of, id).boxed(), copied.boxed()).boxed()
+    }
+
+    /// Finds a user by username, or by email address if the realm allows that, ignoring case.
+    ///
+    /// It never returns a service account: its roles belong to its client and must not be reachable by password or
+    /// email.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn find_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+        let named = self.named_user(realm, name).await?;
+        Ok(named.filter(|named| named.user.service_account_client.is_none()))
+    }
+
+    fn named_user<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
+        Box::pin(async move {
+            let (of, name) = (&realm.id, text::lower(name.trim()));
+            if is_unstorable(&name) {
+                return Ok(None);
+            }
+            let remembered = self
+                .cached_user_by_name(realm, &name)
+                .map(|found| found.map(|found| Some(found.user.id.clone())));
+            let read = self.id_of(realm, &name).map_err(Arc::new);
+            let Some(id) = or_cached(read.boxed(), remembered.boxed()).await? else { return Ok(None) };
+            self.caches.user_cache.cache_name(of, name, &id);
+            self.user(realm, &id).await
+        })
+    }
+
+    /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same queries run whether
+    /// or not it exists.
+    async fn id_of(&self, realm: &RealmView, name: &str) -> Result<Option<UserId>, keyraft_store::Error> {
+        let of = &realm.id;
+        let is_email = realm.login_with_email_allowed && name.contains('@');
+        let by_email = if is_email { users::find_by_email(&self.store, of, name).await? } else { None };
+        let by_username = users::find_by_username(&self.store, of, name).await?;
+        Ok(by_email.or(by_username).map(|found| found.value.id))
+    }
+
+    /// The service account of a client.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub fn service_account<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        client: &'a ClientUuid,
+    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
+        Box::pin(async move {
+            let of = &realm.id;
+            let read = users::find_service_account(&self.store, of, client)
+                .map_ok(|found| found.map(|found| found.value.id));
+            let remembered = self.service_account_from_disk_cache(of, client).map(|found| found.map(Some));
+            let Some(id) = or_cached(read.map_err(Arc::new).boxed(), remembered.boxed()).await? else {
+                return Ok(None);
+            };
+            let account = self.user(realm, &id).await?;
+            Ok(account.filter(|account| account.user.service_account_client.as_ref() == Some(client)))
+        })
+    }
+
+    /// The credentials of a user, in the order in which they are offered.
+    ///
+    /// Their HOTP counters may be stale; see [`Core::credentials_with_counters`].
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn credentials(&self, realm: &RealmId, user: &UserId) -> Result<Vec<Credential>, Error> {
+        if let Some(held) = self.caches.credentials(realm, user) {
+            return Ok(held);
+        }
+        or_cached(self.load_credentials(realm, user), std::future::ready(None).boxed()).await
+    }
+
+    fn load_credentials<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        user: &'a UserId,
+    ) -> BoxFuture<'a, Result<Vec<Credential>, Arc<keyraft_store::Error>>> {
+        Box::pin(async move {
+            let reading = self.caches.read_start();
+            let listed = credentials::list(&self.store, realm, user).await?;
+            let held: Vec<_> = listed.into_iter().map(|found| found.value).collect();
+            self.caches.cache_credentials(reading, realm, user, &held);
+            Ok(held)
+        })
+    }
+
+    /// As [`Core::credentials`], without secrets. Unlike those, summaries are in the disk cache.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]. Unknown credentials are never an empty list, which would skip a second factor.
+    pub fn credential_summaries<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        user: &'a UserId,
+    ) -> BoxFuture<'a, Result<Vec<CredentialSummary>, Error>> {
+        Box::pin(async move {
+            let summarize = |held: Vec<Credential>| held.into_iter().map(CredentialSummary::from).collect();
+            if let Some(held) = self.caches.credentials(realm, user) {
+                return Ok(summarize(held));
+            }
+            // The whole credentials are read where possible, so that this node can check them during a later outage.
+            let cached = async { self.record(realm, user).await.ok()??.credentials.clone() };
+            or_cached(self.load_credentials(realm, user).map_ok(summarize).boxed(), cached.boxed()).await
+        })
+    }
+
+    /// Returns a user's consent for a client, or `None` if it was never granted or was revoked.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn consent(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        client: &ClientUuid,
+    ) -> Result<Option<Consent>, Error> {
+        let record = self.record(realm, user).await?;
+        Ok(record.and_then(|record| {
+            record.consents.iter().find(|representation| representation.client == *client).cloned()
+        }))
+    }
+
+    /// Adds client scopes to a user's consent for a client.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn grant_consent(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        client: &ClientUuid,
+        scopes: &[ScopeId],
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        let known = self.consent(realm, user, client).await?;
+        if known.is_some_and(|known| scopes.iter().all(|scope| known.scopes.contains(scope))) {
+            return Ok(());
+        }
+        self.write(async |tx| {
+            let representation = consents::find(&tx, realm, user, client).await?;
+            let created = representation.as_ref().map_or(now, |consent| consent.created);
+            let mut all = representation.map(|consent| consent.scopes).unwrap_or_default();
+            all.extend(scopes.iter().filter(|scope| !all.contains(scope)).cloned().collect::<Vec<_>>());
+            let consent = Consent { client: client.clone(), scopes: all, created, updated: now };
+            consents::put(&tx, realm, user, &consent).await
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Replaces a credential unless it has changed since it was read.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub(crate) async fn replace_credential(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        was: &Credential,
+        renewed: &Credential,
+    ) -> Result<(), Error> {
+        self.write(|tx| {
+            let (realm, user) = (realm.clone(), user.clone());
+            let (was, renewed) = (was.clone(), renewed.clone());
+            async move {
+                let now = credentials::list(&tx, &realm, &user).await?;
+                // A concurrent change by the user or an administrator takes precedence.
+                if let Some(stored) = now.iter().find(|stored| stored.value == was) {
+                    credentials::update(&tx, &realm, &user, &renewed, stored.ver).await?;
+                }
+                Ok::<_, keyraft_store::Error>(())
+            }
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Disables a user whom brute-force detection has locked out permanently (Keycloak's `permanentLockout`).
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub(crate) async fn lock_out_permanently(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
+        self.change_user(realm, user, |user| {
+            user.enabled = false;
+            user.attributes.insert(user_attribute::DISABLED_REASON.into(), vec!["permanentLockout".into()]);
+        })
+        .await
+    }
+
+    /// Removes a required action from a user.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn remove_required_action(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        alias: &str,
+    ) -> Result<(), Error> {
+        self.change_user(realm, user, |user| user.required_actions.retain(|due| due != alias)).await
+    }
+
+    /// Reads, changes and writes a user in one transaction. A deleted user is not recreated.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if a changed username or email address is taken; [`Error::Unavailable`].
+    pub async fn change_user(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        change: impl Fn(&mut User) + Send + Sync,
+    ) -> Result<(), Error> {
+        self.change_user_audited(&crate::admin::audit::Audit::default(), realm, user, change).await
+    }
+
+    /// Like [`Self::change_user`], with an admin event.
+    pub(crate) async fn change_user_audited(
+        &self,
+        audit: &crate::admin::audit::Audit,
+        realm: &RealmView,
+        user: &UserId,
+        change: impl Fn(&mut User) + Send + Sync,
+    ) -> Result<(), Error> {
+        let (id, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        self.write_audited(audit, async |tx| {
+            if let Some(mut found) = users::find(&tx, id, user).await? {
+                change(&mut found.value);
+                users::update(&tx, id, &found.value, found.ver, unique_email).await?;
+            }
+            Ok::<_, keyraft_store::Error>(())
+        })
+        .await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,201 @@
+//! Serves reads from this node's or a peer's cache while the database is unavailable or slow.
+//!
+//! An entry is used only if the Raft log has not invalidated it. A miss is `Unavailable`, never "not found".
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use keyraft_model::{ClientUuid, RealmId, UserId};
+use keyraft_store::{RealmParts, changes::Kind, clients::records::ClientRecord};
+
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    storage::disk_cache::{Key, Stamped},
+};
+
+/// The time after which a read is answered from the cache if possible.
+pub(crate) const SLOW_READ: Duration = Duration::from_millis(1_500);
+
+/// Returns the result of `read`, or that of `cached` if the database is unavailable or takes more than 1.5 s.
+///
+/// After a miss it waits for the database for as long as the store considers it alive.
+///
+/// # Errors
+/// Those of `read`.
+pub(crate) async fn or_cached<T>(
+    mut read: BoxFuture<'_, Result<T, Arc<keyraft_store::Error>>>,
+    mut cached: BoxFuture<'_, Option<T>>,
+) -> Result<T, Error> {
+    let (answer, has_missed) = if let Ok(answer) = tokio::time::timeout(SLOW_READ, &mut read).await {
+        (answer, false)
+    } else {
+        tokio::select! {
+            answer = &mut read => (answer, false),
+            found = &mut cached => match found {
+                Some(found) => return Ok(found),
+                None => (read.await, true),
+            },
+        }
+    };
+    let error = match answer {
+        Ok(value) => return Ok(value),
+        Err(error) => error,
+    };
+    if is_unavailable(&error) {
+        if !has_missed && let Some(found) = cached.await {
+            return Ok(found);
+        }
+        metrics::counter!("keyraft_database_away_total").increment(1);
+    }
+    Err(Arc::try_unwrap(error).map_or_else(|shared| Error::Unavailable(Box::new(shared)), Error::from))
+}
+
+/// Whether an error means that the database is unavailable, and so says nothing about the requested entity.
+pub(crate) fn is_unavailable(error: &keyraft_store::Error) -> bool {
+    matches!(error, keyraft_store::Error::Unavailable { .. })
+}
+
+impl Core {
+    /// Returns a realm by name from this node's or a peer's disk cache.
+    pub(crate) async fn realm_from_disk_cache(&self, name: &str) -> Option<Arc<RealmView>> {
+        let reading = self.caches.read_start();
+        let copy: Stamped<RealmParts> = self
+            .disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, invalidations| {
+                let id = &copy.doc.realm.id;
+                copy.is_current(invalidations, Kind::Realm, id, id.as_str())
+            })
+            .await?;
+        let reading = reading.with_as_of(copy.as_of());
+        let view = Arc::new(RealmView::of(copy.doc));
+        self.caches.cache_realm(reading, &view);
+        Some(view)
+    }
+
+    /// Returns a realm by id from the disk cache.
+    pub(crate) async fn realm_by_id_from_disk_cache(&self, id: &RealmId) -> Option<Arc<RealmView>> {
+        let name: Stamped<String> = self
+            .disk_cache_entry(&Key::RealmId(id.as_str()), |copy, invalidations| {
+                copy.is_current(invalidations, Kind::Realm, id, id.as_str())
+            })
+            .await?;
+        self.realm_from_disk_cache(&name.doc).await.filter(|view| view.id == *id)
+    }
+
+    /// Returns a client by `client_id` or id from the disk cache.
+    pub(crate) async fn client_from_disk_cache(
+        &self,
+        realm: &RealmId,
+        key: Key<'_>,
+    ) -> Option<Arc<ClientView>> {
+        let reading = self.caches.read_start();
+        let copy = self
+            .disk_cache_entry(&key, |copy: &Stamped<ClientRecord>, invalidations| {
+                copy.is_current(invalidations, Kind::Client, realm, copy.doc.client.id.as_str())
+            })
+            .await?;
+        let (ver, as_of) = (copy.ver(), copy.as_of());
+        let ClientRecord { client, scope_mappings } = copy.doc;
+        let view = Arc::new(ClientView { client, ver, scope_mappings });
+        self.caches.cache_client(reading.with_as_of(as_of), realm, &view);
+        Some(view)
+    }
+
+    /// Returns a user from the disk cache.
+    pub(crate) async fn user_from_disk_cache(&self, realm: &RealmId, id: &UserId) -> Option<Arc<UserRecord>> {
+        let reading = self.caches.read_start();
+        let copy = self
+            .disk_cache_entry(
+                &Key::User(realm.as_str(), id.as_str()),
+                |copy: &Stamped<UserRecord>, invalidations| {
+                    copy.is_current(invalidations, Kind::User, realm, id.as_str())
+                },
+            )
+            .await?;
+        let (ver, as_of) = (copy.ver(), copy.as_of());
+        let user = Arc::new(copy.doc);
+        self.caches.cache_user(reading.with_as_of(as_of), realm, &user, ver);
+        Some(user)
+    }
+
+    /// Returns the user that a username or email address last resolved to, if it still matches that user.
+    pub(crate) async fn cached_user_by_name(
+        &self,
+        realm: &RealmView,
+        typed: &str,
+    ) -> Option<Arc<UserRecord>> {
+        let of = &realm.id;
+        let id = self.caches.user_cache.named(of, typed.to_owned())?;
+        let found = self.user(realm, &id).await.ok().flatten()?;
+        let is_address = realm.login_with_email_allowed && found.user.email.as_deref() == Some(typed);
+        (is_address || found.user.username == typed).then_some(found)
+    }
+
+    /// The id of a client's service account from the disk cache.
+    pub(crate) async fn service_account_from_disk_cache(
+        &self,
+        realm: &RealmId,
+        client: &ClientUuid,
+    ) -> Option<UserId> {
+        let key = Key::Service(realm.as_str(), client.as_str());
+        // Files of earlier releases have no version here. The caller checks the account itself.
+        let is_valid =
+            |copy: &Stamped<String>,
+             invalidations: &dyn crate::storage::cache::invalidations::Invalidations| {
+                copy.ver() == 0 || copy.is_current(invalidations, Kind::User, realm, &copy.doc)
+            };
+        let copy = self.disk_cache_entry(&key, is_valid).await?;
+        Some(copy.doc.into())
+    }
+
+    /// Returns a disk cache entry that passes `is_valid`: this node's own, or else a peer's.
+    async fn disk_cache_entry<T: serde::de::DeserializeOwned>(
+        &self,
+        key: &Key<'_>,
+        is_valid: impl Fn(&Stamped<T>, &dyn crate::storage::cache::invalidations::Invalidations) -> bool,
+    ) -> Option<Stamped<T>> {
+        let invalidations = self.caches.invalidations();
+        let own = self.disk_cache.find(key).await.filter(|copy| is_valid(copy, invalidations));
+        if own.is_some() {
+            return own;
+        }
+        for sealed in self.peers.ask(key).await {
+            let copy = self.disk_cache.open_sealed(key, &sealed).filter(|copy| is_valid(copy, invalidations));
+            if copy.is_some() {
+                return copy;
+            }
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn cache_answers_for_a_slow_database_and_a_miss_waits_for_it() {
+        // The read's duration in milliseconds, whether it succeeds, and the cached value; the result and its time.
+        for (millis, succeeds, cached, expected) in [
+            (100, true, Some("cache"), (Some("database"), 100)),
+            (100, false, Some("cache"), (Some("cache"), 100)),
+            (100, false, None, (None, 100)),
+            (9_000, true, Some("cache"), (Some("cache"), 1_500)),
+            (9_000, true, None, (Some("database"), 9_000)),
+            (1_800, false, None, (None, 1_800)),
+        ] {
+            let read = async move {
+                sleep(Duration::from_millis(millis)).await;
+                let outage = keyraft_store::Error::Unavailable { statement: "test", source: None };
+                if succeeds { Ok("database") } else { Err(Arc::new(outage)) }
+            };
+            let began = Instant::now();
+
+            let result = or_cached(read.boxed(), async move { cached }.boxed()).await;
+
+            assert_eq!((result.ok(), began.elapsed().as_millis()), expected);
+        }
+    }
+}

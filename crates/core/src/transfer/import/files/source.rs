@@ -1,0 +1,257 @@
+//! A realm to import, whose users may still be in their files.
+
+use std::sync::Arc;
+
+use keyraft_model::{JsonObject, Realm};
+use serde_json::{Value, json};
+
+use super::{
+    Placeholders,
+    input::Input,
+    split::{Document, Element, LIST, List, Splitter, line_breaks},
+};
+use crate::{
+    Error,
+    transfer::{
+        import::{MaskedSecrets, shape::invalid_at, users::PLACE},
+        json::{
+            self,
+            file::{self, Dialect, Misread, Step},
+            shape::Shape,
+        },
+        realm_data::Representation,
+    },
+};
+
+/// A realm to import.
+#[derive(Debug, Default)]
+pub struct Source {
+    /// The realm, with its service accounts and any users that have been loaded.
+    pub(in crate::transfer::import) representation: Representation,
+    pub(in crate::transfer::import) origin: Option<Origin>,
+    /// The users that are still in files.
+    pub(in crate::transfer::import) users: Vec<Section>,
+    /// The members that are still in files, each list with the index of its organization.
+    pub(in crate::transfer::import) members: Vec<(usize, Section)>,
+    /// The treatment of secrets that are `**********`.
+    pub masked_secrets: MaskedSecrets,
+}
+
+impl From<Representation> for Source {
+    fn from(representation: Representation) -> Self {
+        Self { representation, ..Self::default() }
+    }
+}
+
+impl Source {
+    /// Reads the realm at the path `inner` of a document.
+    pub(super) fn read(
+        document: &Arc<Document>,
+        inner: String,
+        placeholders: Option<&Arc<Placeholders>>,
+    ) -> Result<Self, Error> {
+        let (input, root) = (&document.input, format!("{}{inner}", document.root));
+        let at = if inner.is_empty() { 0 } else { file::locate(&document.text, 0, &inner) };
+        let text = Text { input, bytes: &document.text, at, path: &root, placeholders };
+        let realm = text.read("RealmRepresentation").map_err(|fault| {
+            invalid_at(&input.place(document.line(fault.at), &file::path(&root, &fault.path)), &fault.cause)
+        })?;
+        let mut representation =
+            realm.ok_or_else(|| invalid_at(&input.place(document.line(at), &root), "expected a realm"))?;
+        let section = |object: &mut JsonObject, class| {
+            let list =
+                document.lists.get(usize::try_from(object.shift_remove(LIST)?.as_u64()?).ok()?)?.clone();
+            Some(Section { input: Arc::clone(input), list, class, placeholders: placeholders.cloned() })
+        };
+        let users = section(&mut representation, "UserRepresentation").into_iter().collect();
+        let organizations = representation.get_mut("organizations").and_then(Value::as_array_mut);
+        let members = organizations
+            .into_iter()
+            .flatten()
+            .enumerate()
+            .filter_map(|(index, one)| Some((index, section(one.as_object_mut()?, "MemberRepresentation")?)))
+            .collect();
+        let origin = Some(Origin { document: Arc::clone(document), inner, at });
+        Ok(Self { representation, origin, users, members, masked_secrets: MaskedSecrets::default() })
+    }
+
+    /// The realm's name, if it has one.
+    pub fn name(&self) -> Option<&str> {
+        self.representation.get("realm")?.as_str()
+    }
+
+    /// Adds the users of a users file.
+    pub(super) fn append_users(&mut self, mut other: Self) {
+        self.users.append(&mut other.users);
+        for field in ["users", Realm::FEDERATED_USERS] {
+            if let Some(Value::Array(users)) = other.representation.shift_remove(field) {
+                append(&mut self.representation, field, users);
+            }
+        }
+    }
+
+    /// The number of users and members that are still in files, and their size in bytes.
+    pub(super) fn unloaded(&self) -> (usize, u64) {
+        let sections = self.users.iter().chain(self.members.iter().map(|(_, section)| section));
+        sections
+            .fold((0, 0), |(count, bytes), section| (count + section.list.count, bytes + section.list.bytes))
+    }
+
+    /// Moves all users and members into the representation. `with_places` records where each user stood.
+    pub(super) fn load_all(&mut self, with_places: bool) -> Result<(), Error> {
+        for section in std::mem::take(&mut self.users) {
+            let mut users = Vec::new();
+            section.each(true, |item| {
+                users.push(if with_places { item.with_place() } else { item.fields.into() });
+                Ok(())
+            })?;
+            append(&mut self.representation, "users", users);
+        }
+        for (index, section) in std::mem::take(&mut self.members) {
+            let mut members = Vec::new();
+            section.each(true, |item| {
+                members.push(item.fields.into());
+                Ok(())
+            })?;
+            self.representation["organizations"][index]["members"] = Value::Array(members);
+        }
+        Ok(())
+    }
+
+    /// Moves the service accounts into the representation.
+    pub(super) fn load_service_accounts(&mut self) -> Result<(), Error> {
+        for section in &self.users {
+            for element in &section.list.service_accounts {
+                let account = section.item(element)?.map(Item::with_place);
+                append(&mut self.representation, "users", account.into_iter().collect());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn append(realm: &mut Representation, field: &str, mut more: Vec<Value>) {
+    if !more.is_empty()
+        && let Value::Array(list) = realm.entry(field).or_insert_with(|| json!([]))
+    {
+        list.append(&mut more);
+    }
+}
+
+/// The position of a realm in its file.
+#[derive(Debug)]
+pub(in crate::transfer::import) struct Origin {
+    document: Arc<Document>,
+    inner: String,
+    at: usize,
+}
+
+impl Origin {
+    /// Adds the file and line to an error that names only a JSON path or a field of the realm.
+    pub(in crate::transfer::import) fn locate(&self, error: Error) -> Error {
+        let Error::Invalid { field, rule } = error else { return error };
+        let path = match field.strip_prefix('$') {
+            Some(path) => path.to_owned(),
+            None if field.contains(['/', ' ']) => return Error::Invalid { field, rule },
+            None => format!(".{field}"),
+        };
+        let Document { input, root, text, .. } = &*self.document;
+        let line = self.document.line(file::locate(text, self.at, &path));
+        Error::Invalid { field: input.place(line, &format!("{root}{}{path}", self.inner)), rule }
+    }
+}
+
+/// A list of users or members in a file.
+#[derive(Clone, Debug)]
+pub(in crate::transfer::import) struct Section {
+    input: Arc<Input>,
+    list: List,
+    class: &'static str,
+    placeholders: Option<Arc<Placeholders>>,
+}
+
+/// One user or member of a file.
+pub(in crate::transfer::import) struct Item {
+    pub(in crate::transfer::import) fields: JsonObject,
+    /// Its file, line and JSON path.
+    pub(in crate::transfer::import) place: String,
+    /// Its size in the file, in bytes.
+    pub(in crate::transfer::import) size: usize,
+}
+
+impl Item {
+    fn with_place(mut self) -> Value {
+        self.fields.insert(PLACE.into(), self.place.into());
+        self.fields.into()
+    }
+}
+
+impl Section {
+    /// The number of elements that are not service accounts.
+    pub(in crate::transfer::import) fn count(&self) -> usize {
+        self.list.count - self.list.service_accounts.len()
+    }
+
+    /// Reads the elements one by one. It blocks.
+    pub(in crate::transfer::import) fn each(
+        &self,
+        with_service_accounts: bool,
+        mut visit: impl FnMut(Item) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let mut splitter = Splitter::at_list(&self.input, &self.list)?;
+        let mut index = 0;
+        while let Some(element) = splitter.element(&self.list.path, index)? {
+            let is_account = self.list.service_accounts.binary_search_by_key(&index, |one| one.index).is_ok();
+            if (with_service_accounts || !is_account)
+                && let Some(item) = self.item(&element)?
+            {
+                visit(item)?;
+            }
+            index += 1;
+        }
+        // Opening fails if the file was rewritten while it was read.
+        self.input.open(0).map(drop).map_err(|error| self.input.failed(&error))
+    }
+
+    /// Reads an element; `None` if it is `null`.
+    fn item(&self, element: &Element) -> Result<Option<Item>, Error> {
+        let (input, bytes) = (&*self.input, element.text.as_slice());
+        let path = format!("{}[{}]", self.list.path, element.index);
+        let text = Text { input, bytes, at: 0, path: &path, placeholders: self.placeholders.as_ref() };
+        let fields = text.read(self.class).map_err(|fault| {
+            let line = element.line + line_breaks(&bytes[..fault.at]);
+            let place = input.place(line, &file::path(&path, &fault.path));
+            let user = file::read(bytes, 0, &Shape::Any, Dialect::default()).unwrap_or_default();
+            let name = user["username"].as_str().map(|name| format!(" (user {name:?})"));
+            invalid_at(&(place + name.as_deref().unwrap_or_default()), &fault.cause)
+        })?;
+        Ok(fields.map(|fields| Item { fields, place: input.place(element.line, &path), size: bytes.len() }))
+    }
+}
+
+/// The text of one object in a file.
+struct Text<'a> {
+    input: &'a Input,
+    bytes: &'a [u8],
+    at: usize,
+    path: &'a str,
+    placeholders: Option<&'a Arc<Placeholders>>,
+}
+
+impl Text<'_> {
+    /// Reads it as `class`, with placeholders replaced and without nulls; `None` if it is `null`.
+    fn read(&self, class: &'static str) -> Result<Option<JsonObject>, Misread> {
+        let substitute = |text: &str, steps: &[Step]| {
+            let place = || format!("{}: {}", self.input.path.display(), file::path(self.path, steps));
+            self.placeholders
+                .map_or_else(|| Ok(text.to_owned()), |values| values.replace(text, steps, &place))
+        };
+        let dialect = Dialect { is_yaml: self.input.is_yaml, substitute: Some(&substitute) };
+        let Value::Object(mut object) = file::read(self.bytes, self.at, &Shape::Class(class), dialect)?
+        else {
+            return Ok(None);
+        };
+        json::strip_nulls(&mut object);
+        Ok(Some(object))
+    }
+}

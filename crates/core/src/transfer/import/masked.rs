@@ -1,0 +1,186 @@
+//! Handles secrets that are `**********`, the mask that a partial export puts in their place.
+//!
+//! Stored as it is, the mask is a working secret that everyone knows.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use keyraft_crypto::random;
+use keyraft_model::{Client, JsonObject, Realm, component::KEY_PROVIDER, secrets::MASKED};
+use serde_json::Value;
+
+use super::clients::SECRET_CHARS;
+use crate::Core;
+
+/// The treatment of a masked secret.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MaskedSecrets {
+    /// Store a random secret instead.
+    #[default]
+    Replace,
+    /// Store the mask, as Keycloak does. For development only.
+    Keep,
+}
+
+impl Core {
+    /// Makes the admin API keep masked secrets from now on, as a development server does.
+    pub fn keep_masked_secrets(&self) {
+        self.keeps_masked_secrets.store(true, Relaxed);
+    }
+
+    /// The treatment of masked secrets on this server.
+    pub fn masked_secrets(&self) -> MaskedSecrets {
+        if self.keeps_masked_secrets.load(Relaxed) { MaskedSecrets::Keep } else { MaskedSecrets::Replace }
+    }
+}
+
+/// Handles the masked secrets of a realm or a partial import, and returns a line about each.
+pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<String> {
+    let mut found = Found { treatment, lines: Vec::new() };
+    found.in_map(realm, "smtpServer", "$", |name| Realm::SMTP_SECRETS.contains(&name));
+    if realm.get("privateKey").is_some_and(|key| key == MASKED) {
+        realm.shift_remove("privateKey");
+        found.lines.push(format!("$.privateKey: {NO_KEY}"));
+    }
+    for (list, key) in [("clients", "clientId"), ("applications", "name"), ("oauthClients", "name")] {
+        for (path, client) in named(realm.get_mut(list), &format!("$.{list}"), key) {
+            found.in_fields(client, &path, |name| matches!(name, "secret" | "registrationAccessToken"));
+            found.in_map(client, "attributes", &path, Client::is_secret_attribute);
+        }
+    }
+    // Keycloak masks every value of a configuration that it does not know to be public.
+    for (list, key) in [
+        ("identityProviders", "alias"),
+        ("authenticatorConfig", "alias"),
+        ("userFederationProviders", "displayName"),
+    ] {
+        for (path, provider) in named(realm.get_mut(list), &format!("$.{list}"), key) {
+            found.in_map(provider, "config", &path, |_| true);
+        }
+    }
+    found.in_components(realm.get_mut("components"), "$.components");
+    for list in ["users", Realm::FEDERATED_USERS] {
+        for (path, user) in named(realm.get_mut(list), &format!("$.{list}"), "username") {
+            found.lines.extend(in_user(user, &path, treatment));
+        }
+    }
+    found.lines
+}
+
+/// Handles the masked credentials of a user. One that is to be replaced is removed instead, which also prevents its
+/// use.
+pub(super) fn in_user(user: &mut JsonObject, path: &str, treatment: MaskedSecrets) -> Option<String> {
+    let credentials = user.get_mut("credentials")?.as_array_mut()?;
+    let is_masked =
+        |one: &Value| ["value", "secretData", "hashedSaltedValue"].iter().any(|name| one[name] == MASKED);
+    credentials.iter().find(|one| is_masked(one))?;
+    if treatment == MaskedSecrets::Keep {
+        return Some(format!("{path}.credentials: {KEPT}"));
+    }
+    credentials.retain(|one| !is_masked(one));
+    Some(format!("{path}.credentials: left out; the user needs a new one"))
+}
+
+const KEPT: &str = "kept, so anyone can use it; only start-dev does this";
+const NO_KEY: &str = "left out, because a mask is not a key";
+
+struct Found {
+    treatment: MaskedSecrets,
+    lines: Vec<String>,
+}
+
+impl Found {
+    fn in_map(&mut self, object: &mut JsonObject, field: &str, path: &str, is_secret: impl Fn(&str) -> bool) {
+        if let Some(Value::Object(map)) = object.get_mut(field) {
+            self.in_fields(map, &format!("{path}.{field}"), is_secret);
+        }
+    }
+
+    fn in_fields(&mut self, object: &mut JsonObject, path: &str, is_secret: impl Fn(&str) -> bool) {
+        for (name, value) in object.iter_mut().filter(|(name, _)| is_secret(name)) {
+            let values = match value {
+                Value::Array(values) => values.as_mut_slice(),
+                single => std::slice::from_mut(single),
+            };
+            for value in values.iter_mut().filter(|value| **value == MASKED) {
+                let effect = match self.treatment {
+                    MaskedSecrets::Keep => KEPT,
+                    MaskedSecrets::Replace => {
+                        *value = random::alphanumeric(SECRET_CHARS).into();
+                        "replaced by a random secret; set the real one"
+                    }
+                };
+                self.lines.push(format!("{path}.{}: {effect}", name.escape_debug()));
+            }
+        }
+    }
+
+    fn in_components(&mut self, kinds: Option<&mut Value>, path: &str) {
+        for (kind, list) in kinds.and_then(Value::as_object_mut).into_iter().flatten() {
+            for (path, component) in named(Some(list), &format!("{path}[{kind:?}]"), "name") {
+                if kind == KEY_PROVIDER
+                    && let Some(Value::Object(config)) = component.get_mut("config")
+                {
+                    // A provider that generates its key then makes a new one.
+                    config.retain(|name, value| {
+                        let is_masked = *value == MASKED || value[0] == MASKED;
+                        self.lines.extend(
+                            is_masked.then(|| format!("{path}.config.{}: {NO_KEY}", name.escape_debug())),
+                        );
+                        !is_masked
+                    });
+                }
+                self.in_map(component, "config", &path, |_| true);
+                self.in_components(component.get_mut("subComponents"), &format!("{path}.subComponents"));
+            }
+        }
+    }
+}
+
+/// The objects of a list, each with a path that names it by its field `key`.
+fn named<'a>(list: Option<&'a mut Value>, path: &str, key: &str) -> Vec<(String, &'a mut JsonObject)> {
+    let items = list.and_then(Value::as_array_mut).into_iter().flatten().enumerate();
+    let with_path = |(index, item): (usize, &'a mut Value)| {
+        let step = item[key].as_str().map_or_else(|| index.to_string(), |name| format!("{name:?}"));
+        Some((format!("{path}[{step}]"), item.as_object_mut()?))
+    };
+    items.filter_map(with_path).collect()
+}
+
+/// Logs the lines of [`in_realm`].
+pub(super) fn log(realm: &str, lines: &[String]) {
+    for line in lines {
+        tracing::warn!("import: realm {realm:?} has the masked secret {line}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn every_masked_secret_is_named_and_only_development_keeps_it() {
+        let ldap = json!({"name": "ldap", "config": {"bindCredential": [MASKED]},
+                          "subComponents": {"x.Mapper": [{"config": {"token": [MASKED]}}]}});
+        let representation = json!({
+            "displayName": MASKED,
+            "smtpServer": {"password": MASKED, "authTokenClientSecret": MASKED},
+            "clients": [{"clientId": "c", "secret": MASKED, "attributes": {"client.secret.rotated": MASKED}}],
+            "identityProviders": [{"alias": "i", "config": {"clientSecret": MASKED}}],
+            "authenticatorConfig": [{"alias": "a", "config": {"custom": MASKED}}],
+            "components": {"x.Storage": [ldap], KEY_PROVIDER: [{"config": {"secret": [MASKED]}}]},
+            "users": [{"username": "u", "credentials": [{"value": MASKED}, {"value": "real"}]}],
+        });
+        for (treatment, left) in [(MaskedSecrets::Replace, 1), (MaskedSecrets::Keep, 10)] {
+            let mut realm = representation.as_object().expect("an object").clone();
+
+            let lines = in_realm(&mut realm, treatment);
+
+            assert_eq!(lines.len(), 10, "{lines:#?}");
+            assert!(lines[2].starts_with(r#"$.clients["c"].secret: "#), "{lines:#?}");
+            let text = Value::Object(realm).to_string();
+            assert!(text.matches(MASKED).count() == left && text.contains("real"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Checks and builds a realm, and hashes the passwords of its loaded users, before anything is written.
+
+use std::sync::Arc;
+
+use keyraft_crypto::password::Hasher;
+use keyraft_model::UnixMs;
+
+use super::{
+    Progress, Report, build, complete,
+    files::{Section, Source},
+    hash_passwords, literals, masked,
+    members::Members,
+    report::Findings,
+    stream::UserStream,
+};
+use crate::{
+    Error,
+    admin::components::keys,
+    auth::abuse_limits,
+    realm::{key_rotation, policies::password::PasswordPolicy},
+    transfer::{json, realm_data::RealmData, realm_defaults},
+};
+
+/// A realm that is ready to be written.
+#[derive(Debug)]
+pub(super) struct Prepared {
+    pub(super) data: RealmData,
+    /// The report on the image. Streamed users are added to it when they are written.
+    pub(super) report: Report,
+    /// The users that are not in the image.
+    pub(super) stream: Option<Arc<UserStream>>,
+    /// Whether a server wrote the representation.
+    pub(super) is_export: bool,
+}
+
+/// Prepares a realm.
+///
+/// # Errors
+/// [`Error::Invalid`] with the JSON path of an invalid value; [`Error::Busy`].
+pub(super) async fn prepare(
+    hasher: &Hasher,
+    source: Source,
+    now: UnixMs,
+    progress: &Progress,
+) -> Result<Prepared, Error> {
+    let Source { mut representation, users: sections, members: unread, masked_secrets, .. } = source;
+    json::strip_nulls(&mut representation);
+    let is_export = representation.contains_key("keycloakVersion");
+    let literals = literals::remaining(&representation, "$");
+    let masked = masked::in_realm(&mut representation, masked_secrets);
+    let completion = complete::realm(&mut representation)?;
+    let (mut data, mut names, members) = build::realm(representation, now)?;
+    key_rotation::period(&data.parts.realm)?;
+    abuse_limits::check_settings(&data.parts.realm)?;
+
+    let (mut members, mut findings) =
+        read_members(unread, members, std::mem::take(&mut names.findings)).await?;
+    let mut matched = members.finish();
+    for user in &mut data.users {
+        members.assign(user, &mut matched);
+        findings.users.count(user);
+    }
+    let stream = UserStream { sections, names, members, matched, masked_secrets, is_export, now };
+    progress.expect_users(data.users.len() + stream.count());
+    if stream.count() == 0 {
+        stream.members.report_unmatched(&stream.matched, &mut findings);
+    }
+
+    if completion.lacks_keys {
+        let realm = &data.parts.realm;
+        let secs = u64::try_from(now.secs()).unwrap_or(0);
+        let keys = realm_defaults::keys::generate(realm.id.as_str(), &realm.name, secs).await?;
+        data.parts.components.extend(keys);
+    }
+    let name = data.parts.realm.name.clone();
+    keys::fill(&mut data.parts.components, &name, now).await?;
+    let policy = data.parts.realm.password_policy.clone();
+    hash_passwords(hasher, policy.as_deref(), &mut data.users, now, progress).await?;
+
+    findings.literals.extend(literals);
+    let mut report = Report::of(&data, findings, completion);
+    report.masked = masked;
+    if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {
+        report
+            .unbuilt
+            .push(format!("passwordPolicy: {problem}; no new password is accepted until that is fixed"));
+    }
+    Ok(Prepared { data, report, stream: (stream.count() > 0).then(|| Arc::new(stream)), is_export })
+}
+
+/// Adds the members that are still in files.
+async fn read_members(
+    unread: Vec<(usize, Section)>,
+    mut members: Members,
+    mut findings: Findings,
+) -> Result<(Members, Findings), Error> {
+    if unread.is_empty() {
+        return Ok((members, findings));
+    }
+    let read = tokio::task::spawn_blocking(move || {
+        for (organization, section) in unread {
+            section.each(true, |member| {
+                members.add(organization, &member.fields, &mut findings);
+                Ok(())
+            })?;
+        }
+        Ok((members, findings))
+    });
+    read.await.map_err(|error| Error::Internal(format!("reading members failed: {error}")))?
+}

@@ -1,0 +1,51 @@
+//! Reports required actions, and keys of their configuration, that are not built.
+
+use keyraft_model::action_id;
+
+use super::users::Samples;
+use crate::{
+    realm::{
+        required_actions::{Action, unknown_providers},
+        settings::{Provider, required_actions::ACTIONS},
+        support::Support,
+    },
+    transfer::realm_data::RealmData,
+};
+
+pub(super) fn actions(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let all = &data.parts.required_actions;
+    for id in unknown_providers(all) {
+        ignored.push(format!("the required action {id:?} is not built; it is never triggered"));
+    }
+    for action in all.iter().filter(|action| action.enabled) {
+        let alias = &action.alias;
+        if Action::parse(alias).is_some() {
+            for (key, _) in action.config.iter().filter(|(_, value)| !matches!(value.as_str(), "" | "false"))
+            {
+                let support = Provider::find(ACTIONS, alias).and_then(|provider| provider.key(key));
+                if let Some(Support::Harmless(reason)) = support {
+                    ignored.push(format!("the required action {alias:?}, {key}: {reason}"));
+                }
+            }
+        } else if action.default_action {
+            unbuilt.push(format!("the required action {alias:?} is a default and is not built"));
+        } else if alias == action_id::UPDATE_EMAIL {
+            unbuilt
+                .push(format!("the required action {alias:?} is not built; users cannot change their email"));
+        }
+    }
+}
+
+/// Reports the users who owe a required action that is not built.
+pub(super) fn owed(data: &RealmData, owed: &Samples, unbuilt: &mut Vec<String>) {
+    for (alias, owners) in owed {
+        let is_enabled =
+            data.parts.required_actions.iter().any(|action| action.enabled && action.alias == *alias);
+        let effect = if is_enabled {
+            "their logins are refused"
+        } else {
+            "it is disabled, so only their password grants are refused"
+        };
+        unbuilt.push(format!("the required action {alias:?} is not built and is owed by {owners}; {effect}"));
+    }
+}

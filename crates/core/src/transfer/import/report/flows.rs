@@ -1,0 +1,100 @@
+//! Reports the executions of bound flows that do not run, from the registry that the flow interpreter reads.
+
+use keyraft_model::{Execution, Flow, FlowId, Requirement};
+
+use crate::{
+    admin::flows::providers::{self, Config},
+    realm::{client_policies::selected_flows, support::Support},
+    transfer::realm_data::RealmData,
+};
+
+pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let (parts, realm) = (&data.parts, &data.parts.realm);
+    let mut report = FlowReport { data, unbuilt, ignored };
+    let by_policy = selected_flows(realm);
+    let bindings = [
+        ("browserFlow", &realm.browser_flow, true),
+        ("directGrantFlow", &realm.direct_grant_flow, true),
+        ("registrationFlow", &realm.registration_flow, realm.registration_allowed),
+        ("resetCredentialsFlow", &realm.reset_credentials_flow, realm.reset_password_allowed),
+    ];
+    let bindings =
+        bindings.into_iter().chain(by_policy.iter().map(|alias| ("auth-flow-enforcer", alias, true)));
+    for (binding, alias, _) in bindings.filter(|(_, _, is_used)| *is_used) {
+        match parts.flows.iter().find(|flow| flow.alias == *alias) {
+            Some(flow) => report.flow(flow, &format!("{binding} {alias:?}"), &mut Vec::new()),
+            None => {
+                report.unbuilt.push(format!("{binding}: there is no flow {alias:?}; its logins are refused"));
+            }
+        }
+    }
+    if let Some(flow) = parts.flows.iter().find(|flow| flow.alias == realm.client_authentication_flow) {
+        report.flow(flow, &format!("clientAuthenticationFlow {:?}", flow.alias), &mut Vec::new());
+    }
+    for client in data.clients.iter().map(|entry| &entry.client) {
+        for (binding, id) in &client.authentication_flow_binding_overrides {
+            if let Some(flow) = parts.flows.iter().find(|flow| flow.id.as_str() == id) {
+                let place = format!("client {:?}, {binding} {:?}", client.client_id, flow.alias);
+                report.flow(flow, &place, &mut Vec::new());
+            }
+        }
+    }
+}
+
+struct FlowReport<'a> {
+    data: &'a RealmData,
+    unbuilt: &'a mut Vec<String>,
+    ignored: &'a mut Vec<String>,
+}
+
+impl FlowReport<'_> {
+    fn flow(&mut self, flow: &Flow, place: &str, seen: &mut Vec<FlowId>) {
+        if seen.contains(&flow.id) {
+            return;
+        }
+        seen.push(flow.id.clone());
+        let flows = &self.data.parts.flows;
+        for execution in &flow.executions {
+            match (&execution.flow, execution.requirement) {
+                (_, Requirement::Disabled) => {}
+                (Some(id), _) => {
+                    if let Some(below) = flows.iter().find(|flow| flow.id == *id) {
+                        self.flow(below, place, seen);
+                    }
+                }
+                // A client meets only its own alternative, and is reported with it.
+                (None, Requirement::Alternative) if flow.provider_id == "client-flow" => {}
+                (None, _) => self.execution(execution, place),
+            }
+        }
+    }
+
+    fn execution(&mut self, execution: &Execution, place: &str) {
+        let name = execution.authenticator.as_deref().unwrap_or_default();
+        let subject = format!("{place}: the execution {name:?} ({:?})", execution.requirement);
+        let provider = providers::find(name);
+        match (provider.map_or(Support::Refuses, |provider| provider.support), execution.requirement) {
+            (Support::Run, _) => {}
+            (Support::Harmless(reason), Requirement::Alternative) => {
+                self.ignored.push(format!("{subject}: {reason}"));
+            }
+            (_, Requirement::Alternative) => self.unbuilt.push(format!(
+                "{subject} is not built; its users are refused unless another alternative verifies a credential"
+            )),
+            _ => self.unbuilt.push(format!("{subject} is not built")),
+        }
+        let configs = &self.data.parts.configs;
+        let config = Config(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
+        for (key, support) in provider.map_or(&[][..], |provider| provider.keys) {
+            if let (Support::Refuses, Some(value)) = (support, config.filled(key)) {
+                self.unbuilt.push(format!("{subject}: {key} {value:?} is not built"));
+            }
+        }
+        if name == "reset-otp" && config.get("action_on_otp_reset_flag") == Some("Remove one") {
+            self.unbuilt.push(format!("{subject}: \"Remove one\" refuses users with several OTP devices"));
+        }
+        for key in providers::AMR_KEYS.into_iter().filter(|key| config.filled(key).is_some()) {
+            self.ignored.push(format!("{subject}: {key} has no effect; the amr claim stays empty"));
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Reports identity providers, directories, key providers and event listeners that are not built.
+
+use keyraft_crypto::keys::KeyMaterial;
+use keyraft_model::component::KEY_PROVIDER;
+
+use super::users::{Sample, Samples};
+use crate::{realm::federation, transfer::realm_data::RealmData};
+
+/// The effect of a federation provider that is not built.
+const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
+
+/// The one listener that is built: it writes events to the log.
+const LISTENER: &str = "jboss-logging";
+
+pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
+    for alias in data.parts.realm.identity_providers().map(|idp| idp.alias) {
+        unbuilt.push(format!("identity provider {alias:?}: signing in through others is not built"));
+    }
+    if let Some(old) = data.parts.realm.extra.get("userFederationProviders").and_then(|list| list.as_array())
+    {
+        unbuilt.extend(old.iter().map(|provider| {
+            let name = provider["displayName"].as_str().unwrap_or_default();
+            format!("user federation {name:?} is not built; {DIRECTORY}")
+        }));
+    }
+    for component in &data.parts.components {
+        if component.provider_type.ends_with(".UserStorageProvider") {
+            let name = component.name.as_deref().unwrap_or_default();
+            unbuilt.push(format!(
+                "user federation {name:?} ({}) is not built; {DIRECTORY}",
+                component.provider_id
+            ));
+        }
+    }
+}
+
+/// Users who are linked to a federation provider, by what happens when they sign in.
+pub(super) fn linked_users(
+    data: &RealmData,
+    (linked, with_password): (&Samples, &Samples),
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    let (mut local, mut refused) = (Sample::default(), Sample::default());
+    for (link, users) in linked {
+        let provider = federation::provider_in(&data.parts.realm, &data.parts.components, link);
+        if !provider.is_some_and(|provider| provider.enabled) {
+            refused.merge(users);
+        } else if let Some(users) = with_password.get(link) {
+            local.merge(users);
+        }
+    }
+    if refused.count > 0 {
+        unbuilt.push(format!(
+            "user federation: {refused} cannot sign in; their provider is disabled or missing"
+        ));
+    }
+    if local.count > 0 {
+        ignored.push(format!(
+            "user federation: {local} sign in with the password stored here, even if the directory has disabled them"
+        ));
+    }
+}
+
+pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
+    for key in data.parts.components.iter().filter(|component| component.provider_type == KEY_PROVIDER) {
+        let cause = match KeyMaterial::from_component(|name| key.config(name)) {
+            Ok(Some(_)) => continue,
+            Ok(None) => "this kind of key is not supported".to_owned(),
+            Err(_) if key.config("privateKey").is_some() => {
+                "expected an RSA key of at least 2048 bits".to_owned()
+            }
+            Err(error) => error.to_string(),
+        };
+        let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
+        ignored.push(format!(
+            "key provider {name:?} ({kind}): its key cannot be read ({cause}); other keys sign, so applications that \
+             pin this key must be updated"
+        ));
+    }
+    for listener in data.parts.realm.events_listeners.iter().filter(|name| *name != LISTENER) {
+        ignored.push(format!("eventsListeners: {listener:?} is not built; it receives no events"));
+    }
+}

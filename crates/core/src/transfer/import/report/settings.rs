@@ -1,0 +1,88 @@
+//! Reports realm settings and client attributes that are set and do not run. Values are never printed: some are secrets.
+
+use keyraft_model::text::LOCALES;
+use serde_json::Value;
+
+use super::few;
+use crate::{
+    realm::{
+        settings::{Settings, client, realm},
+        support::Support,
+    },
+    transfer::{realm_data::RealmData, realm_defaults},
+};
+
+pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let names = client::ATTRIBUTES.iter().flat_map(|group| group.names.iter().map(move |name| (group, name)));
+    for (group, name) in names.filter(|(group, _)| group.support != Support::Run) {
+        let clients = data.clients.iter().map(|entry| &entry.client).filter(|client| {
+            client.is_openid_connect() && client.attribute(name).is_some_and(|value| group.is_reported(value))
+        });
+        let ids: Vec<_> = clients.map(|client| client.client_id.clone()).collect();
+        match group.support {
+            Support::Refuses => {
+                unbuilt.extend(
+                    ids.iter().map(|id| format!("client {id:?}: {name} is not built; {}", group.effect)),
+                );
+            }
+            Support::Harmless(reason) if !ids.is_empty() => {
+                ignored.push(format!("client attribute {name} of {}: {reason}", few(&ids)));
+            }
+            Support::Harmless(_) | Support::Run => {}
+        }
+    }
+}
+
+pub(super) fn realm(
+    data: &RealmData,
+    contradicting: &[String],
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    let settings = &data.parts.realm;
+    let (fields, defaults) =
+        (serde_json::to_value(settings).unwrap_or_default(), realm_defaults::default_settings());
+    let field = |name: &str| match fields.get(name).filter(|value| defaults.get(name) != Some(value))? {
+        Value::Null => None,
+        Value::String(text) => Some(text.clone()),
+        other => Some(other.to_string()),
+    };
+    report("realm setting", realm::FIELDS, field, unbuilt, ignored);
+    let attribute = |name: &str| settings.attribute(name).map(str::to_owned);
+    report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
+    let is_translated = |tag: &&String| LOCALES.contains(&tag.split('-').next().unwrap_or_default());
+    let untranslated: Vec<_> =
+        settings.supported_locales.iter().flatten().filter(|tag| !is_translated(tag)).cloned().collect();
+    if settings.internationalization_enabled && !untranslated.is_empty() {
+        ignored.push(format!(
+            "realm setting supportedLocales: pages and emails are not translated into {}; only the realm's own \
+             localization texts are",
+            few(&untranslated)
+        ));
+    }
+    for name in contradicting {
+        ignored
+            .push(format!("realm attribute {name}: it contradicts the realm setting, which is used instead"));
+    }
+}
+
+/// Adds one line for each group of settings in which any is set.
+fn report(
+    kind: &str,
+    registry: &[Settings],
+    value: impl Fn(&str) -> Option<String>,
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    for group in registry.iter().filter(|group| group.support != Support::Run) {
+        let is_set = |name: &&str| value(name).is_some_and(|value| group.is_reported(&value));
+        let names = group.names.iter().copied().filter(is_set).collect::<Vec<_>>().join(", ");
+        match group.support {
+            _ if names.is_empty() => {}
+            Support::Harmless(reason) => ignored.push(format!("{kind} {names}: {reason}")),
+            Support::Refuses | Support::Run => {
+                unbuilt.push(format!("{kind} {names} is not built; {}", group.effect));
+            }
+        }
+    }
+}

@@ -1,0 +1,334 @@
+//! Checks syntax, types and field names in one pass, and stops at the first fault.
+
+use serde_json::{Map, Number, Value};
+
+use super::{
+    Fault,
+    coerce::{coerce, expected},
+    file::{Dialect, Step},
+    shape::{self, Shape},
+    without_bom,
+};
+
+/// The maximum nesting of objects and arrays in a request body.
+const MAX_DEPTH: usize = 100;
+
+/// The same in a file, which has room for the deepest tree of groups.
+const MAX_FILE_DEPTH: usize = 140;
+
+/// Reads one document from bytes.
+pub(super) struct Scanner<'a> {
+    pub(super) bytes: &'a [u8],
+    pub(super) at: usize,
+    depth: usize,
+    lenient: bool,
+    /// The additional syntax of a file; `None` for a request body.
+    pub(super) file: Option<Dialect<'a>>,
+    /// The path of the current value. After a fault, it is the path of the fault.
+    pub(super) path: Vec<Step>,
+    /// The last fault in words. It never quotes a value, which may be a secret.
+    pub(super) cause: String,
+}
+
+impl<'a> Scanner<'a> {
+    /// Creates a reader that rejects unknown fields.
+    pub(super) fn strict(bytes: &'a [u8]) -> Self {
+        let bytes = without_bom(bytes);
+        Self { bytes, at: 0, depth: 0, lenient: false, file: None, path: Vec::new(), cause: String::new() }
+    }
+
+    /// Creates a reader that drops unknown fields of the outermost object.
+    pub(super) fn lenient(bytes: &'a [u8]) -> Self {
+        Self { lenient: true, ..Self::strict(bytes) }
+    }
+
+    /// Creates a reader of a file, which keeps unknown fields.
+    pub(super) fn of_file(bytes: &'a [u8], dialect: Dialect<'a>) -> Self {
+        Self { bytes, file: Some(dialect), ..Self::strict(bytes) }
+    }
+
+    /// Reads the whole document as `shape`.
+    pub(super) fn document(mut self, shape: &Shape) -> Result<Value, Fault> {
+        self.blank();
+        if self.at == self.bytes.len() {
+            return Err(Fault::Empty);
+        }
+        // As in Keycloak, anything after the value is ignored.
+        self.value(shape)
+    }
+
+    pub(super) fn value(&mut self, shape: &Shape) -> Result<Value, Fault> {
+        let Some(byte) = self.peek() else { return Err(self.broken("a value")) };
+        if self.file.is_some()
+            && let Some(value) = self.file_spelling(byte, shape)?
+        {
+            return Ok(value);
+        }
+        if let Shape::OrNothing(wanted) = shape {
+            let (at, depth, steps) = (self.at, self.depth, self.path.len());
+            return match self.value(wanted) {
+                Err(Fault::Mismatch | Fault::TooLarge) => {
+                    (self.at, self.depth) = (at, depth);
+                    self.path.truncate(steps);
+                    let nothing = match **wanted {
+                        Shape::Map(_) => Value::Object(Map::new()),
+                        _ => Value::Null,
+                    };
+                    self.value(&Shape::Any).map(|_| nothing)
+                }
+                read => read,
+            };
+        }
+        if let Shape::OneOrMany(element) = shape {
+            return match byte {
+                b'[' => self.list(element),
+                b'n' => self.scalar(&Shape::Any),
+                _ => Ok(Value::Array(vec![self.value(element)?])),
+            };
+        }
+        if let Shape::Map(element) = shape
+            && matches!(**element, Shape::OneOrMany(_))
+            && !matches!(byte, b'{' | b'n')
+        {
+            // Keycloak iterates over the fields of such a value, and a non-object has none.
+            self.value(&Shape::Any)?;
+            return Ok(Value::Object(Map::new()));
+        }
+        match byte {
+            b'{' => match shape {
+                Shape::Any => self.fields(|_| Some(&Shape::Any), ""),
+                Shape::Map(value) => self.fields(|_| Some(value), ""),
+                Shape::Class(name) => {
+                    let fields = shape::fields(name).ok_or(Fault::Mismatch)?;
+                    self.fields(|member| fields.get(member), name)
+                }
+                _ => Err(self.unfit(Fault::Mismatch, shape)),
+            },
+            b'[' => match shape {
+                Shape::Any => self.list(&Shape::Any),
+                Shape::List(element) => self.list(element),
+                _ => Err(self.unfit(Fault::Mismatch, shape)),
+            },
+            _ => self.scalar(shape),
+        }
+    }
+
+    fn fields<'s>(&mut self, of: impl Fn(&str) -> Option<&'s Shape>, class: &str) -> Result<Value, Fault> {
+        self.enter()?;
+        let mut fields = Map::new();
+        if self.closes(b'}')? {
+            return Ok(Value::Object(fields));
+        }
+        loop {
+            let name = self.name()?;
+            let unknown = self.file.map(|_| &Shape::Any);
+            match of(&name).or(unknown) {
+                Some(shape) => {
+                    self.path.push(Step::Field(name));
+                    let value = self.value(shape)?;
+                    if let Some(Step::Field(name)) = self.path.pop() {
+                        fields.insert(name, value);
+                    }
+                }
+                None if self.lenient && self.depth == 1 => {
+                    self.value(&Shape::Any)?;
+                }
+                None => return Err(self.unrecognized(class, name)),
+            }
+            if self.ends(b'}')? {
+                return Ok(Value::Object(fields));
+            }
+        }
+    }
+
+    /// Reads the name of a field and its colon, and stops at the value.
+    pub(super) fn name(&mut self) -> Result<String, Fault> {
+        if self.peek() != Some(b'"') {
+            return Err(self.broken("a field name in double quotes"));
+        }
+        let name = self.substituted_string()?;
+        self.blank();
+        if self.peek() != Some(b':') {
+            return Err(self.broken("`:` after the field name"));
+        }
+        self.at += 1;
+        self.blank();
+        Ok(name)
+    }
+
+    fn list(&mut self, element: &Shape) -> Result<Value, Fault> {
+        self.enter()?;
+        let mut elements = Vec::new();
+        if self.closes(b']')? {
+            return Ok(Value::Array(elements));
+        }
+        loop {
+            self.path.push(Step::Index(elements.len()));
+            elements.push(self.value(element)?);
+            self.path.pop();
+            if self.ends(b']')? {
+                return Ok(Value::Array(elements));
+            }
+        }
+    }
+
+    fn scalar(&mut self, shape: &Shape) -> Result<Value, Fault> {
+        let value = match self.peek() {
+            Some(b'"') => Value::String(self.substituted_string()?),
+            Some(b'-' | b'0'..=b'9') => {
+                let start = self.at;
+                let number = self.number()?;
+                // A number that becomes a string keeps its original digits.
+                if *shape == Shape::Text {
+                    return Ok(String::from_utf8_lossy(&self.bytes[start..self.at]).into());
+                }
+                Value::Number(number)
+            }
+            Some(b't') => self.word("true", Value::Bool(true))?,
+            Some(b'f') => self.word("false", Value::Bool(false))?,
+            Some(b'n') => self.word("null", Value::Null)?,
+            _ => return Err(self.broken("a value")),
+        };
+        match value {
+            Value::String(text) if self.file.is_some() => self.file_string(text, shape),
+            value => self.coerced(value, shape),
+        }
+    }
+
+    pub(super) fn coerced(&mut self, value: Value, shape: &Shape) -> Result<Value, Fault> {
+        coerce(value, shape).map_err(|fault| self.unfit(fault, shape))
+    }
+
+    fn unfit(&mut self, fault: Fault, shape: &Shape) -> Fault {
+        self.cause = format!("expected {}", expected(shape));
+        fault
+    }
+
+    pub(super) fn broken(&mut self, wanted: &str) -> Fault {
+        let end = if self.at < self.bytes.len() { "" } else { ", but the file ends" };
+        self.cause = format!("expected {wanted}{end}");
+        Fault::Broken
+    }
+
+    /// Returns the fault for an unknown field. Jackson reports the position after the value's first token: a whole
+    /// number or keyword, or the opening character of a string, array or object.
+    fn unrecognized(&mut self, class: &str, field: String) -> Fault {
+        match self.peek() {
+            Some(b'"' | b'[' | b'{') => self.at += 1,
+            _ => {
+                if self.scalar(&Shape::Any).is_err() {
+                    return Fault::Broken;
+                }
+            }
+        }
+        let before = &self.bytes[..self.at];
+        let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
+        let line = before.split(|byte| *byte == b'\n').count();
+        Fault::Unrecognized { class: class.to_owned(), field, line, column: self.at - line_start + 1 }
+    }
+
+    fn number(&mut self) -> Result<Number, Fault> {
+        let start = self.at;
+        while self
+            .bytes
+            .get(self.at)
+            .is_some_and(|b| matches!(b, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E'))
+        {
+            self.at += 1;
+        }
+        serde_json::from_slice(&self.bytes[start..self.at]).map_err(|_| self.broken("a JSON number"))
+    }
+
+    fn word(&mut self, word: &str, value: Value) -> Result<Value, Fault> {
+        let end = self.at + word.len();
+        if self.bytes.get(self.at..end) != Some(word.as_bytes()) {
+            return Err(self.broken("a value"));
+        }
+        self.at = end;
+        Ok(value)
+    }
+
+    /// Reads a string. `serde_json` decodes one that has escapes.
+    pub(super) fn string(&mut self) -> Result<String, Fault> {
+        let (bytes, start) = (self.bytes, self.at);
+        let (mut end, mut is_plain) = (start + 1, true);
+        while end < bytes.len() && bytes[end] != b'"' {
+            is_plain &= bytes[end] != b'\\' && bytes[end] >= b' ';
+            end += if bytes[end] == b'\\' { 2 } else { 1 };
+        }
+        if end >= bytes.len() {
+            return Err(self.broken("a closing quote for this string"));
+        }
+        let Ok(inside) = std::str::from_utf8(&bytes[start + 1..end]) else {
+            return Err(self.broken("text in UTF-8; save the file in that encoding"));
+        };
+        let text = if is_plain {
+            inside.to_owned()
+        } else {
+            serde_json::from_slice(&bytes[start..=end])
+                .map_err(|_| self.broken("a closed string with valid escapes and no line break or tab"))?
+        };
+        self.at = end + 1;
+        Ok(text)
+    }
+
+    pub(super) fn enter(&mut self) -> Result<(), Fault> {
+        self.depth += 1;
+        self.at += 1;
+        let limit = if self.file.is_some() { MAX_FILE_DEPTH } else { MAX_DEPTH };
+        if self.depth > limit {
+            return Err(self.broken(&format!("at most {limit} levels of nesting")));
+        }
+        Ok(())
+    }
+
+    /// Whether an object or list ends here.
+    pub(super) fn closes(&mut self, close: u8) -> Result<bool, Fault> {
+        self.blank();
+        match self.peek() {
+            Some(byte) if byte == close => {
+                self.leave();
+                Ok(true)
+            }
+            Some(_) => Ok(false),
+            None => Err(self.broken(&format!("`{}`", char::from(close)))),
+        }
+    }
+
+    /// Whether an object or list ends after an element; otherwise stands at the next one.
+    pub(super) fn ends(&mut self, close: u8) -> Result<bool, Fault> {
+        self.blank();
+        match self.peek() {
+            Some(b',') => {
+                self.at += 1;
+                self.blank();
+                Ok(self.file.is_some() && self.closes(close)?)
+            }
+            Some(byte) if byte == close => {
+                self.leave();
+                Ok(true)
+            }
+            _ => Err(self.broken(&format!("`,` or `{}`", char::from(close)))),
+        }
+    }
+
+    fn leave(&mut self) {
+        self.depth -= 1;
+        self.at += 1;
+    }
+
+    pub(super) fn peek(&self) -> Option<u8> {
+        if self.at < self.bytes.len() { Some(self.bytes[self.at]) } else { None }
+    }
+
+    /// Skips white space, and comments in a file.
+    pub(super) fn blank(&mut self) {
+        loop {
+            match self.peek() {
+                Some(b' ' | b'\t' | b'\r' | b'\n') => self.at += 1,
+                Some(b'/' | b'#') if self.file.is_some() && self.skip_comment() => {}
+                _ => return,
+            }
+        }
+    }
+}

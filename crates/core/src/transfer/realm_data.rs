@@ -1,0 +1,101 @@
+//! A whole realm in memory, as an import or realm creation builds it and an export reads it.
+
+use keyraft_crypto::Secret;
+use keyraft_model::{Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, User};
+use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::NewUser};
+
+use crate::transfer::import::Progress;
+
+/// The number of users per insert batch.
+pub(crate) const USER_BATCH: usize = 1024;
+
+/// A realm with all its contents.
+#[derive(Debug, Default)]
+pub struct RealmData {
+    /// Settings, flows, components, scopes, roles, groups.
+    pub parts: RealmParts,
+    /// Clients.
+    pub clients: Vec<ClientData>,
+    /// Users, service accounts included.
+    pub users: Vec<UserData>,
+}
+
+/// A client with its scope mappings.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ClientData {
+    /// The client.
+    pub client: Client,
+    /// The roles that its tokens may carry if full scope is not allowed.
+    pub scope_mappings: Vec<RoleId>,
+}
+
+/// A user with their credentials, roles, groups and consents.
+#[derive(Debug, Default)]
+pub struct UserData {
+    /// The user.
+    pub user: User,
+    /// The credentials, in order of preference.
+    pub credentials: Vec<Credential>,
+    /// The direct role mappings.
+    pub roles: Vec<RoleId>,
+    /// The direct group memberships.
+    pub groups: Vec<GroupId>,
+    /// The consents.
+    pub consents: Vec<Consent>,
+    /// An imported clear-text password, which is hashed before the user is written.
+    pub password: Option<Secret>,
+    /// The number of credentials that the import listed before that password.
+    pub password_position: usize,
+    /// Whether another user has the same email address, from a time when the realm allowed that.
+    pub shares_email: bool,
+    /// The file, line and JSON path that the user was imported from, for messages.
+    pub place: Option<String>,
+}
+
+impl RealmData {
+    /// Inserts the realm with all its contents. Its id and name must be free.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] when the id or name is taken; [`Error::Unavailable`].
+    pub async fn insert(&self, tx: &Tx, progress: &Progress) -> Result<(), Error> {
+        let (parts, realm) = (&self.parts, &self.parts.realm.id);
+        realm_parts::insert(tx, parts).await?;
+        let all: Vec<_> =
+            self.clients.iter().map(|entry| (&entry.client, entry.scope_mappings.as_slice())).collect();
+        clients::insert_all(tx, realm, &all).await?;
+        for (at, some) in self.users.chunks(USER_BATCH).enumerate() {
+            if at == 1 {
+                users::refresh_statistics(tx).await?;
+            }
+            insert_users(tx, &parts.realm, some).await?;
+            progress.written(some.len());
+        }
+        Ok(())
+    }
+}
+
+/// Writes a batch of users.
+pub(crate) async fn insert_users(tx: &Tx, realm: &Realm, batch: &[UserData]) -> Result<(), Error> {
+    for shares_email in [false, true] {
+        let alike = batch.iter().filter(|entry| entry.shares_email == shares_email);
+        let alike: Vec<_> = alike.map(UserData::as_new).collect();
+        users::insert_all(tx, &realm.id, &alike, !realm.duplicate_emails_allowed && !shares_email).await?;
+    }
+    Ok(())
+}
+
+impl UserData {
+    /// Returns the user in the form that the store inserts.
+    pub(crate) fn as_new(&self) -> NewUser<'_> {
+        NewUser {
+            user: &self.user,
+            credentials: &self.credentials,
+            roles: &self.roles,
+            groups: &self.groups,
+            consents: &self.consents,
+        }
+    }
+}
+
+/// A Keycloak representation: a JSON object.
+pub type Representation = JsonObject;

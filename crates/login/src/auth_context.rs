@@ -1,0 +1,263 @@
+//! The state of a login in progress during one request.
+//!
+//! It is rebuilt for every request from the sealed parts that the browser carries. It renders no page and does not decide
+//! what comes next: handlers change it, and [`crate::engine`] continues from there.
+
+mod bindings;
+mod cookies;
+mod events;
+pub(crate) mod facts;
+mod links;
+mod run_flow;
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::{
+    Core, Error, UserRecord,
+    auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, eligibility},
+    realm::required_actions::Action,
+};
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
+
+use crate::{
+    auth_session::{AuthSession, ClientRef, FlowBinding, FollowedLink, TabRef},
+    flow::Completion,
+    identity::{self, IDENTITY, Identity},
+    invited::Invited,
+    login::{Login, TAB},
+    protocol::{Browser, LoginRequest, Protocol},
+};
+
+/// The context of one request in a login in progress.
+pub(crate) struct AuthContext {
+    pub(crate) login: Login,
+    pub(crate) browser: Browser,
+    pub(crate) request: LoginRequest,
+    /// The browser's random cookie.
+    pub(crate) browser_id: String,
+    pub(crate) tab_id: String,
+    pub(crate) auth_session: AuthSession,
+    /// The browser's existing single sign-on session.
+    pub(crate) identity: Option<Identity>,
+    /// The user, once known: from the authentication session, or else from the existing session.
+    pub(crate) user: Option<Arc<UserRecord>>,
+    /// The user's credentials, loaded on demand.
+    pub(crate) credentials: Option<Vec<CredentialSummary>>,
+    /// The roles that conditions of the realm's flows name.
+    pub(crate) roles: NamedRoles,
+    /// The invitation that the request names, if it is still valid.
+    pub(crate) invited: Option<Invited>,
+    /// The result of the flow, once it has succeeded in this request.
+    pub(crate) completion: Completion,
+    /// The successful credential attempt of this request.
+    pub(crate) attempt: SuccessfulAttempt,
+    pub(crate) now: UnixMs,
+}
+
+impl AuthContext {
+    /// Builds the context. The error carries the data for an error page.
+    pub(crate) async fn new(
+        login: Login,
+        mut browser: Browser,
+        request: LoginRequest,
+        browser_id: String,
+        tab_id: String,
+    ) -> Result<Self, (Box<Browser>, Error)> {
+        let gathered = Self::gather(&login, &mut browser, &request, &browser_id, &tab_id).await;
+        let roles = login.services().core.roles_of_conditions(&browser.realm).await;
+        let invited = invited(&login, &browser, &request).await;
+        match gathered.and_then(|gathered| Ok((gathered, roles?, invited?))) {
+            Ok(((auth_session, identity, user, now), roles, invited)) => Ok(Self {
+                login,
+                browser,
+                request,
+                browser_id,
+                tab_id,
+                auth_session,
+                identity,
+                user,
+                credentials: None,
+                roles,
+                invited,
+                completion: Completion::default(),
+                attempt: SuccessfulAttempt::default(),
+                now,
+            }),
+            Err(error) => Err((Box::new(browser), error)),
+        }
+    }
+
+    /// Returns the id of this login, derived from the browser and the tab.
+    pub(crate) fn login_id(&self) -> String {
+        let text = format!("{}|{}", self.browser_id, self.tab_id);
+        encoding::base64url(&digest::sha256(text.as_bytes()))
+    }
+
+    /// Returns the id of this login in action links, in Keycloak's format: session, tab and client.
+    pub(crate) fn asid(&self) -> String {
+        format!("{}.{}.{}", self.login_id(), self.tab_id, self.browser.client.client.id)
+    }
+
+    /// Returns the secret for an OTP setup in this tab.
+    pub(crate) fn otp_secret(&self, user: &UserId) -> String {
+        self.login.services().sealing.otp_secret(self.client_ref(), self.tab_ref(), user)
+    }
+
+    /// Whether the user has an OTP credential. The credentials must be loaded.
+    pub(crate) fn has_otp(&self) -> bool {
+        self.credentials.iter().flatten().any(|credential| credential.kind == credential_type::OTP)
+    }
+
+    /// Returns the names of the requested scopes.
+    pub(crate) fn scope_names(&self) -> Vec<String> {
+        self.browser.realm.scopes_of(&self.request.scopes).map(|scope| scope.name.clone()).collect()
+    }
+
+    /// Records that an action is done.
+    pub(crate) fn note_done(&mut self, alias: &str) {
+        self.auth_session.action_shown_at = None;
+        self.auth_session.pending_actions.retain(|pending_actions| pending_actions != alias);
+        if self.request.action.as_deref() == Some(alias) {
+            self.auth_session.action_status = Some("success".to_owned());
+        }
+    }
+
+    async fn gather(
+        login: &Login,
+        browser: &mut Browser,
+        request: &LoginRequest,
+        browser_id: &str,
+        tab_id: &str,
+    ) -> Result<(AuthSession, Option<Identity>, Option<Arc<UserRecord>>, UnixMs), Error> {
+        let core = &login.services().core;
+        let issuer = browser.origin.issuer(&browser.realm.settings);
+        let mut identity = identity::find(core, &browser.realm, &issuer, &browser.cookies).await?;
+        if identity.is_none() && browser.cookies.get(IDENTITY).is_some() {
+            identity::clear(&mut browser.cookies);
+        }
+        if let Some(found) = &identity
+            && core
+                .user(&browser.realm, &found.session.user)
+                .await?
+                .is_none_or(|user| eligibility::check_user(&browser.realm, &user).is_err())
+        {
+            // As in Keycloak, a session ends when its user is found disabled; after being re-enabled, the user signs in
+            // again.
+            core.sessions.end(&found.session.sid, Kind::Online).await?;
+            identity::clear(&mut browser.cookies);
+            identity = None;
+        }
+        let now = core.sessions.view().await?.now();
+        let client_ref = ClientRef { realm: &browser.realm.id, client_id: &request.client_id };
+        let at = TabRef::new(browser_id, tab_id, request);
+        let cookie = browser.cookies.get_part(TAB, tab_id);
+        let auth_session =
+            cookie.and_then(|cookie| login.services().sealing.open_auth_session(client_ref, at, cookie, now));
+        let mut auth_session = auth_session.unwrap_or_default();
+        let id =
+            auth_session.user.clone().or_else(|| identity.as_ref().map(|found| found.session.user.clone()));
+        let mut user = match id {
+            Some(id) => core.user(&browser.realm, &id).await?,
+            None => None,
+        };
+        let tab_is_good = auth_session.user.is_none()
+            || is_still_valid(core, browser, &auth_session, user.as_deref()).await?;
+        if !tab_is_good {
+            auth_session = AuthSession::default();
+            user = None;
+        }
+        Ok((auth_session, identity, user, now))
+    }
+
+    pub(crate) fn core(&self) -> &Core {
+        &self.login.services().core
+    }
+
+    /// The protocol of the login's client.
+    pub(crate) fn protocol(&self) -> &Arc<dyn Protocol> {
+        self.login.protocol_of(&self.browser)
+    }
+
+    /// Ends sessions of this realm, and queues logout notifications for their clients.
+    pub(crate) async fn end_sessions(&self, sessions: &[(String, Kind)]) -> Result<(), Error> {
+        let realm = &self.browser.realm;
+        let issuer = self.browser.origin.issuer(&realm.settings);
+        Box::pin(keyraft_core::auth::logout::end_several(self.core(), (realm, &issuer), sessions))
+            .await
+            .map(drop)
+    }
+
+    pub(crate) fn client_ref(&self) -> ClientRef<'_> {
+        ClientRef { realm: &self.browser.realm.id, client_id: &self.request.client_id }
+    }
+
+    pub(crate) fn tab_ref(&self) -> TabRef<'_> {
+        TabRef::new(&self.browser_id, &self.tab_id, &self.request)
+    }
+
+    /// Consumes this login's action link and returns whether it was still unused.
+    pub(crate) async fn take_link(&mut self) -> Result<bool, Error> {
+        let (Some(link), Some(user)) = (self.auth_session.link.clone(), self.user.clone()) else {
+            return Ok(true);
+        };
+        if link.taken {
+            return Ok(true);
+        }
+        let realm = Arc::clone(&self.browser.realm);
+        if !self
+            .core()
+            .consume_action_token(&realm, &user.user.id, &link.ticket, self.auth_session.started_at)
+            .await?
+        {
+            return Ok(false);
+        }
+        if user.user.email.as_deref() == Some(link.email.as_str()) && !user.user.email_verified {
+            // Possession of the link proves control of the mailbox.
+            self.core().change_user(&realm, &user.user.id, |user| user.email_verified = true).await?;
+        }
+        self.auth_session.link = Some(FollowedLink { taken: true, ..link });
+        Ok(true)
+    }
+}
+
+/// Returns the invitation that a request names, if it can be accepted now.
+async fn invited(login: &Login, browser: &Browser, request: &LoginRequest) -> Result<Option<Invited>, Error> {
+    let Some(id) = &request.invitation else { return Ok(None) };
+    let core = &login.services().core;
+    let now = core.sessions.view().await?.now();
+    Ok(Box::pin(Invited::find(core, &browser.realm, id, now)).await?.ok())
+}
+
+/// Whether an authentication session is still valid: the user exists and their credentials are unchanged.
+async fn is_still_valid(
+    core: &Core,
+    browser: &Browser,
+    auth_session: &AuthSession,
+    user: Option<&UserRecord>,
+) -> Result<bool, Error> {
+    let Some(user) = user else { return Ok(false) };
+    let credentials = core.credential_summaries(&browser.realm.id, &user.user.id).await?;
+    // The person who verified the email address elsewhere owns the account, and may not be the one who registered it.
+    let awaits_verification = auth_session
+        .pending_actions
+        .iter()
+        .any(|pending_actions| pending_actions == Action::VerifyEmail.alias());
+    if auth_session.binding == FlowBinding::Registration && awaits_verification && user.user.email_verified {
+        return Ok(false);
+    }
+    Ok(auth_session.credentials.is_empty() || auth_session.credentials == fingerprint(&credentials))
+}
+
+/// Returns a short digest of a user's current credentials.
+pub(crate) fn fingerprint(credentials: &[CredentialSummary]) -> Vec<u8> {
+    let text: String = credentials
+        .iter()
+        .filter(|credential| credential.kind == credential_type::PASSWORD)
+        .flat_map(|credential| {
+            [credential.id.to_string(), "|".into(), credential.created_date.to_string(), "|".into()]
+        })
+        .collect();
+    digest::sha256(text.as_bytes())[..8].to_vec()
+}

@@ -1,0 +1,59 @@
+//! Switches a login between the realm's flow bindings, and checks which of them are available.
+
+use keyraft_core::admin::flows::providers::Authenticator;
+
+use super::AuthContext;
+use crate::{
+    auth_session::{self, AuthSession, FlowBinding},
+    flow::{self, Facts, Progress, Step},
+};
+
+impl AuthContext {
+    /// Switches this tab to another flow and discards its progress, even if a user is signed in.
+    pub(crate) fn enter(&mut self, binding: FlowBinding) {
+        self.auth_session = AuthSession { binding, ..AuthSession::default() };
+        self.user = None;
+        self.credentials = None;
+    }
+
+    /// Continues in a new tab, which invalidates the forms of this one.
+    pub(crate) fn enter_new_tab(&mut self, binding: FlowBinding) {
+        self.clear_auth_session();
+        self.tab_id = auth_session::new_tab_id();
+        self.enter(binding);
+    }
+
+    /// Whether the realm allows the current flow. A flow that is already under way may continue.
+    pub(crate) fn is_open(&self) -> bool {
+        let realm = &self.browser.realm.settings;
+        match self.auth_session.binding {
+            FlowBinding::SignIn | FlowBinding::Link => true,
+            FlowBinding::ResetCredentials => {
+                realm.reset_password_allowed || !self.auth_session.passed.is_empty()
+            }
+            // An invited user can register only while the invitation is valid.
+            FlowBinding::Registration if self.request.invitation.is_some() => {
+                self.invited.is_some() || !self.auth_session.passed.is_empty()
+            }
+            FlowBinding::Registration => realm.registration_allowed || !self.auth_session.passed.is_empty(),
+        }
+    }
+
+    /// Whether to link to another flow: the realm allows it, and it can be started here.
+    pub(crate) fn offers(&self, binding: FlowBinding) -> bool {
+        let realm = &self.browser.realm;
+        let (is_open, alias, first) = match binding {
+            FlowBinding::ResetCredentials => {
+                (realm.reset_password_allowed, &realm.reset_credentials_flow, Authenticator::ChooseUser)
+            }
+            FlowBinding::Registration => (
+                realm.registration_allowed || self.invited.is_some(),
+                &realm.registration_flow,
+                Authenticator::RegistrationForm,
+            ),
+            FlowBinding::SignIn | FlowBinding::Link => return false,
+        };
+        let step = || flow::next(alias, &Progress::default(), &Facts::anonymous(realm));
+        is_open && matches!(step(), Ok(Step::Ask(prompt)) if prompt.authenticator == first)
+    }
+}

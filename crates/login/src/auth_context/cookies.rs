@@ -1,0 +1,72 @@
+//! The cookies of a login in progress: the browser's random cookie, and one for each tab.
+
+use axum::response::Response;
+use keyraft_crypto::digest;
+use keyraft_web::cookies::Lifetime;
+
+use super::AuthContext;
+use crate::{
+    auth_session,
+    login::{BROWSER, TAB},
+};
+
+/// The maximum number of tabs per browser whose progress is kept.
+const MAX_TABS: usize = 5;
+
+impl AuthContext {
+    /// Returns the session code for the forms of this step.
+    pub(crate) fn session_code(&self) -> String {
+        self.login.services().sealing.session_code(self.client_ref(), self.tab_ref(), &self.auth_session)
+    }
+
+    /// Whether a form's session code is the current one, so that the form belongs to this login and step.
+    pub(crate) fn is_session_code(&self, code: Option<&str>) -> bool {
+        let code = code.unwrap_or_default();
+        digest::constant_time_eq(code.as_bytes(), self.session_code().as_bytes())
+    }
+
+    /// Sets the browser's random cookie if it is missing.
+    pub(crate) fn ensure_browser_cookie(&mut self) {
+        if self.browser.cookies.get(BROWSER) != Some(self.browser_id.as_str()) {
+            self.browser.cookies.set(BROWSER, &self.browser_id, Lifetime::Browser);
+        }
+    }
+
+    /// Writes the authentication session to its cookie, dropping the oldest tabs beyond five.
+    pub(crate) fn save_auth_session(&mut self) {
+        if self.auth_session.is_blank() {
+            return;
+        }
+        if self.auth_session.expires <= self.now {
+            let secs = self.browser.realm.access_code_lifespan_login;
+            self.auth_session.expires = self.now.plus(auth_session::tab_lifespan(secs));
+        }
+        let Some(sealed) = self.login.services().sealing.seal_auth_session(
+            self.client_ref(),
+            self.tab_ref(),
+            &self.auth_session,
+        ) else {
+            return;
+        };
+        let others: Vec<_> =
+            self.browser.cookies.parts(TAB).into_iter().filter(|part| *part != self.tab_id).collect();
+        for old in others.iter().take((others.len() + 1).saturating_sub(MAX_TABS)) {
+            self.browser.cookies.clear_part(TAB, old);
+        }
+        let tab_id = self.tab_id.clone();
+        self.browser.cookies.set_part(TAB, &tab_id, &sealed, Lifetime::Browser);
+    }
+
+    /// Clears the authentication session's cookie.
+    pub(crate) fn clear_auth_session(&mut self) {
+        let tab_id = self.tab_id.clone();
+        if self.browser.cookies.get_part(TAB, &tab_id).is_some() {
+            self.browser.cookies.clear_part(TAB, &tab_id);
+        }
+    }
+
+    pub(crate) fn with_cookies(&self, mut response: Response) -> Response {
+        self.browser.cookies.apply(response.headers_mut());
+        response
+    }
+}

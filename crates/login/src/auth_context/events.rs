@@ -1,0 +1,101 @@
+//! The events of a login, with Keycloak's types and details.
+
+use keyraft_core::UserRecord;
+use keyraft_model::{Attributes, Event, EventType};
+
+use super::AuthContext;
+
+impl AuthContext {
+    /// Emits an event of this login.
+    pub(crate) fn event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
+        self.event_about(self.user.as_deref(), kind, error, details);
+    }
+
+    /// Emits an event about a user who may not be authenticated yet.
+    pub(crate) fn event_about(
+        &self,
+        user: Option<&UserRecord>,
+        kind: EventType,
+        error: Option<&str>,
+        details: &[(&str, &str)],
+    ) {
+        self.core().events.emit(&self.build_event(user, kind, error, details));
+    }
+
+    /// Emits the two events of a credential change: the legacy one for its type, and `UPDATE_CREDENTIAL`.
+    pub(crate) fn credential_event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
+        for kind in [kind, EventType::UpdateCredential] {
+            self.event(if error.is_some() { kind.error() } else { kind }, error, details);
+        }
+    }
+
+    /// Builds an event without emitting it.
+    pub(crate) fn build_event(
+        &self,
+        user: Option<&UserRecord>,
+        kind: EventType,
+        error: Option<&str>,
+        details: &[(&str, &str)],
+    ) -> Event {
+        let is_known = user.is_some();
+        let mut all_details: Attributes = self
+            .protocol()
+            .event_details(&self.request)
+            .into_iter()
+            .filter(|(name, _)| includes_detail(name, kind, error, is_known))
+            .map(|(name, text)| (name.to_owned(), text))
+            .collect();
+        if includes_detail("response_mode", kind, error, is_known) {
+            all_details.insert("remember_me".into(), self.auth_session.remember_me.to_string());
+        }
+        // A non-secret id that correlates the events of this login.
+        all_details.insert("code_id".into(), self.login_id().chars().take(24).collect());
+        all_details.extend(details.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())));
+        if !self.auth_session.attempted.is_empty() {
+            all_details.insert("username".into(), self.auth_session.attempted.clone());
+        }
+        Event {
+            kind: kind.to_string(),
+            realm_id: self.browser.realm.id.clone(),
+            client_id: Some(self.request.client_id.clone()),
+            user_id: user.map(|user| user.user.id.to_string()),
+            session_id: self.identity.as_ref().map(|identity| identity.session.sid.clone()),
+            ip_address: Some(self.browser.origin.client_ip.to_string()),
+            error: error.map(str::to_owned),
+            details: all_details,
+            ..Event::default()
+        }
+    }
+}
+
+/// Whether an event includes this detail of the client's request. Later events include more.
+fn includes_detail(name: &str, kind: EventType, error: Option<&str>, is_known: bool) -> bool {
+    let is_entry_event = matches!(
+        kind.error(),
+        EventType::RegisterError | EventType::ResetPasswordError | EventType::SendResetPasswordError
+    );
+    let is_signing_in = kind == EventType::LoginError && !(is_known && error == Some("rejected_by_user"));
+    match name {
+        "auth_type" => is_signing_in,
+        "response_type" | "response_mode" => !is_entry_event && !is_signing_in,
+        _ => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_login_events_include_more_request_details() {
+        let includes = |kind, error, is_known| {
+            ["redirect_uri", "auth_type", "response_mode"]
+                .map(|name| includes_detail(name, kind, error, is_known))
+        };
+
+        assert_eq!(includes(EventType::RegisterError, Some("username_in_use"), false), [true, false, false]);
+        assert_eq!(includes(EventType::LoginError, Some("user_not_found"), false), [true, true, false]);
+        assert_eq!(includes(EventType::LoginError, Some("rejected_by_user"), true), [true, false, true]);
+        assert_eq!(includes(EventType::UpdateProfile, None, true), [true, false, true]);
+    }
+}

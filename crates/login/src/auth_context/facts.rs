@@ -1,0 +1,111 @@
+//! Gathers the facts about the user, the session and the request for the flow interpreter.
+
+use keyraft_core::realm::{policies::password::PasswordPolicy, required_actions::Action};
+use keyraft_model::{UnixMs, credential_type};
+
+use super::AuthContext;
+use crate::{
+    auth_session::FlowBinding,
+    flow::{self, Facts, FlowFailure, Flows, Session, Step, levels},
+    identity::Identity,
+};
+
+/// Keycloak's default of a required action's `max_auth_age`.
+const MAX_AUTH_AGE_SECS: i64 = 300;
+
+impl AuthContext {
+    /// Runs the flow for a user with credentials of these types.
+    pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<Step, FlowFailure> {
+        let (realm, user) = (&*self.browser.realm, self.user.as_deref());
+        let scopes: Vec<&str> =
+            realm.scopes_of(&self.request.scopes).map(|scope| scope.name.as_str()).collect();
+        let session =
+            self.continued().filter(|_| self.auth_session.binding == FlowBinding::SignIn).map(|identity| {
+                Session {
+                    needs_reauthentication: self.needs_reauthentication(),
+                    level_ages: levels::ages(Some(&identity.session), self.now),
+                    is_for_organization: self
+                        .request
+                        .scopes
+                        .iter()
+                        .any(|id| realm.organization_scopes.contains(id)),
+                }
+            });
+        let facts = Facts {
+            realm,
+            user,
+            credentials,
+            roles: &self.roles.held_by(realm, user),
+            scopes: &scopes,
+            level: self.request.level.max(self.level_of_action(credentials)),
+            session: session.as_ref(),
+            idp_hint: self.request.idp_hint.as_deref(),
+            is_interactive: true,
+        };
+        flow::next(&self.flow_alias(), &self.auth_session.progress(), &facts)
+    }
+
+    /// The level that the action in `kc_action` needs.
+    fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
+        // After the action the level stays for a user who stepped up to it; a first device is no reason to step up.
+        let counts = self.auth_session.action_status.is_none()
+            || self.auth_session.passed.values().any(|kind| kind == credential_type::OTP);
+        if self.request.action.as_deref() != Some(Action::ConfigureTotp.alias()) || !counts {
+            return None;
+        }
+        levels::to_set_up(
+            Flows::of(&self.browser.realm),
+            &self.flow_alias(),
+            credential_type::OTP,
+            credentials,
+        )
+    }
+
+    /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.
+    pub(crate) fn required_level(&self) -> Option<i64> {
+        if self.request.demands_level {
+            return self.request.level;
+        }
+        self.request.level.min(self.protocol().minimum_level(&self.browser))
+    }
+
+    /// Returns the existing session that this login continues, if it belongs to the login's user.
+    pub(crate) fn continued(&self) -> Option<&Identity> {
+        let user = self.user.as_ref()?;
+        self.identity.as_ref().filter(|identity| identity.session.user == user.user.id)
+    }
+
+    /// Whether the session's user must authenticate again, because the client demands it or the last login is too old.
+    pub(crate) fn needs_reauthentication(&self) -> bool {
+        let age = self.now.secs().saturating_sub(auth_time(self).secs());
+        let mut limits = self.request.max_age_secs.into_iter().chain(self.max_age_of_action());
+        self.request.force_login || limits.any(|max_age| age > max_age)
+    }
+
+    /// Returns the maximum authentication age in seconds for the requested action, which prevents account takeover from
+    /// an unattended browser.
+    ///
+    /// For a password change, the password policy takes precedence, as in Keycloak.
+    fn max_age_of_action(&self) -> Option<i64> {
+        let (realm, alias) = (&self.browser.realm, self.request.action.as_deref()?);
+        if self
+            .identity
+            .as_ref()
+            .is_some_and(|found| self.auth_session.recent.as_ref() == Some(&found.session.sid))
+        {
+            return None;
+        }
+        let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
+        let policy = realm.password_policy.as_deref().filter(|_| alias == Action::UpdatePassword.alias());
+        let configured = action.config.get("max_auth_age").and_then(|secs| secs.parse().ok());
+        Some(PasswordPolicy::of(policy).max_auth_age_secs().or(configured).unwrap_or(MAX_AUTH_AGE_SECS))
+    }
+}
+
+/// Returns the time at which the session's user last authenticated.
+pub(crate) fn auth_time(cx: &AuthContext) -> UnixMs {
+    let Some(identity) = &cx.identity else { return cx.now };
+    let noted = identity.session.notes.get("AUTH_TIME").and_then(|secs| secs.parse().ok());
+    // An impersonated session has no such time, and its start must not let an administrator set the user's password.
+    UnixMs::from_secs(noted.unwrap_or(0))
+}

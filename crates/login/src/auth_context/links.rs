@@ -1,0 +1,62 @@
+//! Builds the URLs of the login endpoints.
+
+use url::form_urlencoded::Serializer;
+
+use super::AuthContext;
+use crate::auth_session::FlowBinding;
+
+/// The links of one page. They share the parameters that continue the login, which are sealed once.
+pub(crate) struct Links<'a> {
+    cx: &'a AuthContext,
+    base: String,
+    continuation: String,
+}
+
+impl AuthContext {
+    /// Returns a builder for the links of a page.
+    pub(crate) fn links(&self) -> Links<'_> {
+        let mut query = Serializer::new(String::new());
+        query.append_pair("client_id", &self.request.client_id).append_pair("tab_id", &self.tab_id);
+        let mut continuation = query.finish();
+        if let Some(data) = self.login.services().sealing.seal_request(self.client_ref(), &self.request) {
+            // It is base64url, so it needs no escaping.
+            continuation.push_str("&client_data=");
+            continuation.push_str(&data);
+        }
+        Links { cx: self, base: self.browser.origin.issuer(&self.browser.realm.settings), continuation }
+    }
+
+    /// Returns the URL of a login endpoint, with the parameters that continue this login.
+    pub(crate) fn url(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
+        self.links().to(endpoint, execution, with_code)
+    }
+
+    /// Returns the endpoint that shows and handles the steps of the current flow.
+    pub(crate) fn endpoint(&self) -> &'static str {
+        match self.auth_session.binding {
+            // These endpoints restart their flow, so they serve only its first step.
+            FlowBinding::ResetCredentials if self.auth_session.passed.is_empty() => "reset-credentials",
+            FlowBinding::Registration if self.auth_session.passed.is_empty() => "registration",
+            FlowBinding::SignIn
+            | FlowBinding::Link
+            | FlowBinding::ResetCredentials
+            | FlowBinding::Registration => "authenticate",
+        }
+    }
+}
+
+impl Links<'_> {
+    /// Returns the URL of an endpoint, optionally with an execution and a session code.
+    pub(crate) fn to(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
+        let mut step = Serializer::new(String::new());
+        if with_code {
+            step.append_pair("session_code", &self.cx.session_code());
+        }
+        if let Some(execution) = execution {
+            step.append_pair("execution", execution);
+        }
+        let step = step.finish();
+        let and = if step.is_empty() { "" } else { "&" };
+        format!("{}/login-actions/{endpoint}?{step}{and}{}", self.base, self.continuation)
+    }
+}

@@ -1,0 +1,207 @@
+//! Runs the flow interpreter for a browser, and records the user's answers.
+
+use std::{borrow::Cow, sync::Arc};
+
+use keyraft_core::{
+    Error, UserRecord,
+    admin::flows::providers::{self, Authenticator},
+    auth::eligibility,
+};
+use keyraft_model::{FlowId, credential_type};
+
+use super::{AuthContext, fingerprint};
+use crate::{
+    auth_session::{self, FlowBinding},
+    authenticators::{self, organization, session_limits::LimitedLogin},
+    flow::{Completion, FlowFailure, Step, levels},
+};
+
+/// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
+const ASSUMED: [&[&str]; 2] =
+    [&[credential_type::PASSWORD], &[credential_type::PASSWORD, credential_type::OTP]];
+
+impl AuthContext {
+    /// Returns the flow's next step. If the flow has succeeded, [`AuthContext::completion`] is set too.
+    pub(crate) async fn step(&mut self) -> Result<Result<Step, FlowFailure>, Error> {
+        if !self.is_open() {
+            return Ok(Err(FlowFailure::NoAlternativeSucceeded));
+        }
+        self.load_credentials().await?;
+        let is_link = self.auth_session.binding == FlowBinding::Link;
+        match if is_link { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
+            Ok(Step::Ask(prompt))
+                if !authenticators::is_answerable(prompt.authenticator, self.auth_session.binding) =>
+            {
+                Ok(Err(FlowFailure::NotBuilt(providers::id_of(prompt.authenticator).to_owned())))
+            }
+            Ok(Step::Done(completion)) => {
+                self.completion = completion.clone();
+                self.note_resets();
+                Ok(self.check_user().await?.map_or(Ok(Step::Done(completion)), Err))
+            }
+            other => Ok(other),
+        }
+    }
+
+    /// Whether the flow has succeeded.
+    pub(crate) async fn is_done(&mut self) -> Result<bool, Error> {
+        Ok(matches!(self.step().await?, Ok(Step::Done(_))))
+    }
+
+    /// Prevents user enumeration: after only a username, the flow prompts for a credential even if the account does not
+    /// exist or lacks it. Every answer to such a page is wrong.
+    fn interpret_discreetly(&self) -> Result<Step, FlowFailure> {
+        let held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
+        let step = self.interpret(&held);
+        let would_reveal = self.user.is_none()
+            || matches!(
+                step,
+                Err(FlowFailure::NotConfigured(_)
+                    | FlowFailure::NoAlternativeSucceeded
+                    | FlowFailure::NoCredential)
+            );
+        let has_typed_username = !self.auth_session.passed.is_empty() && self.is_unauthenticated();
+        if self.auth_session.binding != FlowBinding::SignIn || !has_typed_username || !would_reveal {
+            return step;
+        }
+        let mut assumed = ASSUMED.into_iter().map(|credentials| self.interpret(credentials));
+        assumed.find(|step| matches!(step, Ok(Step::Ask(_)))).unwrap_or(step)
+    }
+
+    /// Whether the browser has neither a session nor passed a step that checks a credential.
+    pub(crate) fn is_unauthenticated(&self) -> bool {
+        self.continued().is_none() && self.auth_session.passed.values().all(String::is_empty)
+    }
+
+    /// Records the actions of the reset steps. Every run of the flow returns them, but they are done only once.
+    fn note_resets(&mut self) {
+        if !self.auth_session.extension.has_resets && !self.completion.resets.is_empty() {
+            self.auth_session.extension.has_resets = true;
+            self.auth_session
+                .pending_actions
+                .extend(self.completion.resets.iter().map(|action| action.alias().to_owned()));
+        }
+        if let Some(link) = &mut self.auth_session.link {
+            link.ends_here |= self.completion.forces_login;
+        }
+    }
+
+    /// Applies the rules that the flow has left for the authenticated user.
+    async fn check_user(&self) -> Result<Option<FlowFailure>, Error> {
+        let Some(user) = &self.user else { return Ok(Some(FlowFailure::NoAlternativeSucceeded)) };
+        if let Err(reason) = eligibility::check(&self.browser.realm, &self.browser.client, user) {
+            return Ok(Some(FlowFailure::Ineligible(reason)));
+        }
+        // Refuse before any required action, unless an enrolment may still reach the level.
+        let is_final =
+            self.auth_session.binding == FlowBinding::SignIn && self.completion.enrolments.is_empty();
+        if is_final && self.request.demands_level && self.completion.is_below(self.request.level) {
+            return Ok(Some(FlowFailure::LevelNotReached));
+        }
+        if self.completion.requires_membership {
+            let aliases = self.protocol().organizations(&self.browser, &self.request);
+            if let Err(failure) = organization::check_membership(&self.browser.realm, user, &aliases) {
+                return Ok(Some(failure));
+            }
+        }
+        self.limited(user).denial(self.core()).await
+    }
+
+    pub(crate) fn limited<'a>(&'a self, user: &'a UserRecord) -> LimitedLogin<'a> {
+        LimitedLogin {
+            limits: &self.completion.session_limits,
+            realm: &self.browser.realm.id,
+            user: &user.user.id,
+            client: &self.browser.client.client.id,
+            joined: self.continued().map(|identity| &*identity.session),
+        }
+    }
+
+    /// The session's note of levels after this login; `None` if this login reached none.
+    pub(crate) fn levels_to_note(&self) -> Option<String> {
+        let new = &self.completion.new_levels;
+        let mut all =
+            self.continued().map(|identity| levels::reached_in(&identity.session)).unwrap_or_default();
+        all.extend(new.iter().map(|level| (*level, self.now.secs())));
+        (!new.is_empty()).then(|| serde_json::to_string(&all).unwrap_or_default())
+    }
+
+    /// Whether the user authenticated in this login, rather than by single sign-on.
+    pub(crate) fn is_fresh(&self) -> bool {
+        !self.completion.is_single_sign_on
+    }
+
+    pub(crate) async fn load_credentials(&mut self) -> Result<(), Error> {
+        if self.credentials.is_none()
+            && let Some(user) = &self.user
+        {
+            let realm = &self.browser.realm.id;
+            self.credentials = Some(self.core().credential_summaries(realm, &user.user.id).await?);
+        }
+        Ok(())
+    }
+
+    /// The user with this username or email address.
+    pub(crate) async fn find_user(&self, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+        if name.is_empty() {
+            return Ok(None);
+        }
+        self.core().find_user(&self.browser.realm, name).await
+    }
+
+    /// Records that an execution was passed with a credential of type `kind`, by `user` or by an unknown username.
+    pub(crate) async fn record_success(
+        &mut self,
+        execution: &FlowId,
+        user: Option<&Arc<UserRecord>>,
+        kind: &str,
+    ) -> Result<(), Error> {
+        let id = user.map(|user| user.user.id.clone());
+        if self.auth_session.user != id {
+            self.auth_session.user = id;
+            self.auth_session.passed.clear();
+            self.credentials = None;
+        }
+        self.user = user.cloned();
+        if self.auth_session.passed.is_empty() {
+            self.auth_session.started_at = self.now;
+            let secs = self.browser.realm.access_code_lifespan_login;
+            self.auth_session.expires = self.now.plus(auth_session::tab_lifespan(secs));
+        }
+        self.load_credentials().await?;
+        self.auth_session.credentials = self.credentials.as_deref().map(fingerprint).unwrap_or_default();
+        self.auth_session.passed.insert(execution.clone(), kind.to_owned());
+        Ok(())
+    }
+
+    /// Counts the OTP that confirmed a new device as the answer to the OTP steps, which the flow would now ask.
+    pub(crate) async fn pass_otp_steps(&mut self) -> Result<(), Error> {
+        while let Ok(Step::Ask(prompt)) = self.step().await?
+            && prompt.authenticator == Authenticator::OtpForm
+        {
+            // Bound to the user: an answer without one would count for any session that it is combined with.
+            let user = self.user.clone();
+            self.record_success(&prompt.execution, user.as_ref(), credential_type::OTP).await?;
+        }
+        Ok(())
+    }
+
+    /// The alias of the flow that runs. A client policy or the client can override the browser flow.
+    pub(crate) fn flow_alias(&self) -> Cow<'_, str> {
+        let realm = &self.browser.realm;
+        match self.auth_session.binding {
+            FlowBinding::SignIn | FlowBinding::Link => {}
+            FlowBinding::ResetCredentials => return Cow::from(&realm.reset_credentials_flow),
+            FlowBinding::Registration => return Cow::from(&realm.registration_flow),
+        }
+        if let Some(alias) = self.protocol().browser_flow(&self.request) {
+            return Cow::from(alias);
+        }
+        let overridden = self.browser.client.client.authentication_flow_binding_overrides.get("browser");
+        Cow::from(match overridden.filter(|id| !id.is_empty()) {
+            // An override that names no flow must not fall back to the realm's, which might ask for less.
+            Some(id) => realm.flows.iter().find(|flow| flow.id.as_str() == id).map_or(id, |flow| &flow.alias),
+            None => &realm.browser_flow,
+        })
+    }
+}

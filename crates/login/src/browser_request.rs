@@ -1,0 +1,48 @@
+//! The parts of a browser's request that every login endpoint needs.
+
+use std::sync::Arc;
+
+use http::HeaderMap;
+use keyraft_core::{ClientView, RealmView};
+use keyraft_web::{CookieJar, Fields, RequestOrigin, extract::Locales};
+
+use crate::{
+    auth_session::ClientRef,
+    login::Login,
+    protocol::{Browser, LoginRequest},
+};
+
+/// A browser's request to a login endpoint.
+pub(crate) struct BrowserRequest {
+    pub(crate) realm: Arc<RealmView>,
+    pub(crate) query: Fields,
+    pub(crate) headers: HeaderMap,
+    pub(crate) origin: RequestOrigin,
+}
+
+impl BrowserRequest {
+    pub(crate) fn cookies(&self) -> CookieJar {
+        CookieJar::read(&self.headers, &self.origin, &self.realm.settings)
+    }
+
+    /// Returns the [`Browser`] for this request and client.
+    pub(crate) fn browser(&self, client: Arc<ClientView>) -> Browser {
+        Browser {
+            realm: Arc::clone(&self.realm),
+            client,
+            cookies: self.cookies(),
+            origin: self.origin.clone(),
+            locales: Locales::read(&self.headers, &self.query),
+        }
+    }
+
+    pub(crate) fn request(&self, login: &Login, client_id: &str) -> Option<LoginRequest> {
+        let client_ref = ClientRef { realm: &self.realm.id, client_id };
+        let data = self.query.filled("client_data")?;
+        login
+            .services()
+            .sealing
+            .open_request(client_ref, data)
+            .filter(|request| request.client_id == client_id)
+    }
+}

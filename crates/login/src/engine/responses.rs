@@ -1,0 +1,100 @@
+//! The responses of a login: pages, error redirects to the client, and their events.
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{Error, realm::required_actions::Action};
+use keyraft_model::EventType;
+use keyraft_web::page::redirect;
+
+use crate::{
+    actions,
+    auth_context::AuthContext,
+    authenticators,
+    flow::{FlowFailure, Prompt},
+    protocol::AbortReason,
+    view::{self, Notice},
+};
+
+impl AuthContext {
+    /// Redirects to the page of a required action or to the consent page.
+    pub(super) fn go_to(&mut self, execution: &str) -> Response {
+        self.save_auth_session();
+        let url = self.url("required-action", Some(execution), false);
+        self.with_cookies(redirect(StatusCode::FOUND, &url))
+    }
+
+    /// Shows the page of an execution that prompts the user.
+    pub(crate) async fn page(&mut self, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
+        self.load_credentials().await?;
+        self.save_auth_session();
+        let response = authenticators::challenge(self, prompt, &notice);
+        Ok(self.with_cookies(response))
+    }
+
+    /// Shows the page of a due required action.
+    pub(crate) fn action_page(&mut self, action: Action, notice: &Notice) -> Response {
+        // A verification email has its own lifespan.
+        self.auth_session.action_shown_at = (action != Action::VerifyEmail).then_some(self.now);
+        if self.request.action.is_some() && !self.needs_reauthentication() {
+            self.auth_session.recent = self.continued().map(|identity| identity.session.sid.clone());
+        }
+        self.save_auth_session();
+        self.with_cookies(actions::page(self, action, notice))
+    }
+
+    /// Ends the login and reports the reason to the client.
+    pub(crate) async fn abort(&self, why: AbortReason) -> Response {
+        let error = match why {
+            // No event: clients try `prompt=none` whenever they open, and the terms action has emitted its own.
+            AbortReason::LoginRequired | AbortReason::TermsDeclined => None,
+            AbortReason::InteractionRequired => Some("interaction_required"),
+            AbortReason::AccessDenied => Some("rejected_by_user"),
+            AbortReason::Expired => Some("expired_code"),
+            AbortReason::NotAllowed => Some("not_allowed"),
+        };
+        if error.is_some() {
+            self.event(EventType::LoginError, error, &[]);
+        }
+        let response = self.protocol().refuse(&self.browser, &self.request, why).await;
+        self.with_cookies(response)
+    }
+
+    /// Handles a failed flow: shows an error page and emits an event that names the cause.
+    pub(crate) async fn refuse(&self, failure: &FlowFailure) -> Response {
+        if self.request.silent && !matches!(failure, FlowFailure::Broken(_)) {
+            return self.abort(AbortReason::LoginRequired).await;
+        }
+        let error = match failure {
+            FlowFailure::NotBuilt(_) => "authenticator_not_supported",
+            FlowFailure::Denied(_) => "access_denied",
+            FlowFailure::Ineligible(_) => "user_disabled",
+            FlowFailure::LevelNotReached | FlowFailure::NotMember(_) | FlowFailure::TooManySessions(_) => {
+                "generic_authentication_error"
+            }
+            FlowFailure::NotConfigured(_) => "credential_setup_required",
+            FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential => "invalid_user_credentials",
+            FlowFailure::Broken(_) => "invalid_flow",
+        };
+        self.event(EventType::LoginError, Some(error), &[("reason", &failure.to_string())]);
+        let page = |status, key: &str| view::error(self, status, key);
+        self.with_cookies(match failure {
+            // Setting up the credential would be a separate step, which is not available either.
+            FlowFailure::NotBuilt(name) | FlowFailure::NotConfigured(name) => {
+                view::step_not_available(self, name)
+            }
+            FlowFailure::Denied(message) => {
+                page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))
+            }
+            FlowFailure::Ineligible(_) => page(StatusCode::BAD_REQUEST, "accountDisabledMessage"),
+            FlowFailure::LevelNotReached => page(StatusCode::BAD_REQUEST, "acrNotFulfilled"),
+            FlowFailure::NotMember(organization) => view::not_member(self, organization.as_deref()),
+            FlowFailure::TooManySessions(message) => {
+                page(StatusCode::FORBIDDEN, message.as_deref().unwrap_or("sessionLimitExceeded"))
+            }
+            FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential => {
+                page(StatusCode::BAD_REQUEST, "invalidUserMessage")
+            }
+            FlowFailure::Broken(_) => page(StatusCode::BAD_REQUEST, "internalServerError"),
+        })
+    }
+}

@@ -1,0 +1,152 @@
+//! The extractors with which every login endpoint restores the login in progress.
+//!
+//! A handler takes a [`BrowserRequest`] if it needs only the realm, a [`ResumedLogin`] if a login must be in progress,
+//! and a [`FormSubmission`] if that comes with a form. Requests without a login are answered before the handler runs,
+//! with a link to continue if there is one.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{FromRequest, FromRequestParts, Path, Request},
+    response::Response,
+};
+use http::{HeaderMap, StatusCode, request::Parts};
+use keyraft_core::{ClientView, Error};
+use keyraft_web::{Fields, Form, Query, RequestOrigin};
+
+use crate::{
+    auth_context::AuthContext,
+    browser_request::BrowserRequest,
+    login::{BROWSER, Login},
+    protocol::{AbortReason, Browser, LoginRequest},
+    view,
+};
+
+/// The client of the account pages, which every realm has.
+const ACCOUNT: &str = "account";
+
+/// A request that continues a login in progress.
+pub(crate) struct ResumedLogin {
+    pub(crate) cx: AuthContext,
+    pub(crate) query: Fields,
+}
+
+impl ResumedLogin {
+    /// See [`AuthContext::respond`].
+    pub(crate) async fn respond(&mut self, taken: Result<Option<Response>, Error>) -> Response {
+        self.cx.respond(taken).await
+    }
+}
+
+impl FromRequestParts<Login> for BrowserRequest {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
+        type Asked = (Path<String>, Query, RequestOrigin, HeaderMap);
+        let (Path(name), Query(query), origin, headers) = Asked::from_request_parts(parts, login).await?;
+        match login.services().core.realm(&name).await {
+            Ok(Some(realm)) => {
+                let query = query.without_html_escapes();
+                let req = Self { realm, query, headers, origin };
+                if req.origin.is_secure_enough(&req.realm.settings) {
+                    return Ok(req);
+                }
+                Err(view::error_at(&req, StatusCode::BAD_REQUEST, "httpsRequiredMessage"))
+            }
+            Ok(None) => Err(view::no_realm(&headers)),
+            Err(error) => Err(view::unavailable_without_realm(&headers, origin.at, &error)),
+        }
+    }
+}
+
+impl FromRequestParts<Login> for ResumedLogin {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
+        let req = BrowserRequest::from_request_parts(parts, login).await?;
+        let mut cx = req.resume(login).await.map_err(|response| *response)?;
+        // The final command would reject a finished login too, but before that a replayed cookie could set a password.
+        match cx.is_over().await {
+            Ok(false) => Ok(Self { cx, query: req.query }),
+            Ok(true) => {
+                cx.clear_auth_session();
+                Err(cx.abort(AbortReason::Expired).await)
+            }
+            Err(error) => Err(view::unavailable(&cx.browser, &error)),
+        }
+    }
+}
+
+/// A form posted to a login in progress. The form's limits are checked first, so an oversized one gets the same error
+/// for everyone and costs no lookup.
+pub(crate) struct FormSubmission {
+    pub(crate) resumed: ResumedLogin,
+    pub(crate) form: Fields,
+}
+
+impl FromRequest<Login> for FormSubmission {
+    type Rejection = Response;
+
+    async fn from_request(request: Request, login: &Login) -> Result<Self, Response> {
+        let (mut parts, body) = request.into_parts();
+        let request = Request::from_parts(parts.clone(), body);
+        let Form(form) = Form::from_request(request, login).await?;
+        let resumed = ResumedLogin::from_request_parts(&mut parts, login).await?;
+        Ok(Self { resumed, form })
+    }
+}
+
+impl BrowserRequest {
+    /// Returns the client and login request named in the URL, or `None` if they are unknown.
+    ///
+    /// # Errors
+    /// The response to send if the client or realm is disabled or cannot be loaded.
+    pub(crate) async fn login_request(
+        &self,
+        login: &Login,
+    ) -> Result<Option<(Arc<ClientView>, LoginRequest)>, Box<Response>> {
+        let client_id = self.query.filled("client_id").unwrap_or_default();
+        let found = login.services().core.client(&self.realm, client_id).await;
+        let client = found.map_err(|error| {
+            Box::new(view::unavailable_without_realm(&self.headers, self.origin.at, &error))
+        })?;
+        let Some((client, request)) = client.zip(self.request(login, client_id)) else { return Ok(None) };
+        if !client.client.enabled || !self.realm.enabled {
+            return Err(Box::new(view::disabled(self, &client)));
+        }
+        Ok(Some((client, request)))
+    }
+
+    /// Returns the [`Browser`] for the account client; `None` if the realm has none.
+    ///
+    /// # Errors
+    /// The response to send if the client cannot be loaded.
+    pub(crate) async fn account(&self, login: &Login) -> Result<Option<Browser>, Box<Response>> {
+        let found = login.services().core.client(&self.realm, ACCOUNT).await;
+        let client = found.map_err(|error| {
+            Box::new(view::unavailable_without_realm(&self.headers, self.origin.at, &error))
+        })?;
+        let is_open = |client: &Arc<ClientView>| client.client.enabled && self.realm.enabled;
+        Ok(client.filter(is_open).map(|client| self.browser(client)))
+    }
+
+    /// Restores the login in progress.
+    ///
+    /// A browser that lost its cookies cannot continue. It restarts the same request if `client_data` still identifies
+    /// one.
+    async fn resume(&self, login: &Login) -> Result<AuthContext, Box<Response>> {
+        let asked = self.login_request(login).await?;
+        let browser_id = self.cookies().get(BROWSER).map(str::to_owned);
+        let tab_id = self.query.filled("tab_id").filter(|id| is_tab_id(id));
+        let (Some((client, request)), Some(browser_id), Some(tab_id)) = (asked, browser_id, tab_id) else {
+            return Err(Box::new(view::cookies_missing(self, login).await));
+        };
+        AuthContext::new(login.clone(), self.browser(client), request, browser_id, tab_id.to_owned())
+            .await
+            .map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))
+    }
+}
+
+fn is_tab_id(text: &str) -> bool {
+    text.len() <= 32 && text.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
+}

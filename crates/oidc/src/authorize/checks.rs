@@ -1,0 +1,400 @@
+//! Validates an authorization request. The order of the checks matters.
+//!
+//! The client and the redirect URI come first: until both are validated, no error is redirected. `CHECKS` lists the
+//! remaining checks, each of which sees a request with a valid client and redirect URI.
+
+use std::borrow::Cow;
+
+use http::StatusCode;
+use keyraft_core::realm::client_policies::Violation;
+use keyraft_core::{ClientView, Error};
+use keyraft_model::{Client, client_attribute};
+use keyraft_wire::oauth::authorization_request::ParseError;
+use keyraft_wire::oauth::pkce::{self, Method};
+use keyraft_wire::oauth::resource::is_resource;
+use keyraft_wire::oauth::{
+    AuthorizationRequest, ErrorCode, RedirectUris, ResponseMode, ResponseType, redirect_uri, scope,
+};
+
+use super::request_object::RequestObjectError;
+use crate::client_policies;
+use crate::pages::ErrorMessage;
+use crate::realm_request::RealmRequest;
+use crate::tokens::GrantedScopes;
+
+const STANDARD_FLOW_OFF: &str = "Client is not allowed to initiate browser login with given \
+     response_type. Standard flow is disabled for the client.";
+const IMPLICIT_FLOW_OFF: &str = "Client is not allowed to initiate browser login with given response_type. \
+     Implicit flow is disabled for the client.";
+const BOUND_TOKENS_ONLY: &str =
+    "DPoP is not supported for implicit nor hybrid flows. Client requires DPoP bound access tokens.";
+
+/// The validated destination of an authorization response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RedirectTarget {
+    /// The redirect URI.
+    pub redirect_uri: String,
+    /// The response mode.
+    pub mode: ResponseMode,
+    /// The `state` parameter.
+    pub state: Option<String>,
+}
+
+/// The result of a successful validation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ValidatedRequest {
+    /// The destination of the response.
+    pub target: RedirectTarget,
+    /// The response type.
+    pub kind: ResponseType,
+    /// The PKCE method, if there is a challenge.
+    pub method: Method,
+}
+
+/// An error of the authorization endpoint.
+#[derive(Debug, thiserror::Error)]
+pub enum AuthorizeError {
+    /// The realm requires HTTPS for this request.
+    #[error("https is required")]
+    HttpsRequired,
+    /// The realm is disabled.
+    #[error("realm is disabled")]
+    RealmDisabled,
+    /// The client id or another parameter cannot be parsed.
+    #[error(transparent)]
+    ParseError(ParseError),
+    /// The client does not exist.
+    #[error("client is unknown")]
+    ClientUnknown,
+    /// The client is disabled.
+    #[error("client is disabled")]
+    ClientDisabled,
+    /// The client uses another protocol.
+    #[error("client uses another protocol")]
+    Protocol,
+    /// The client is bearer-only.
+    #[error("client is bearer-only")]
+    BearerOnly,
+    /// The request object is invalid.
+    #[error(transparent)]
+    RequestObject(#[from] RequestObjectError),
+    /// The redirect URI is not registered for the client.
+    #[error("redirect_uri is not registered for this client")]
+    RedirectUri,
+    /// The pushed request was used, has expired or belongs to another client.
+    #[error("request_uri names no request that waits")]
+    PushedGone,
+    /// An essential `acr` cannot be reached.
+    #[error("claims ask for an unknown acr")]
+    Claims,
+    /// Registration is disabled.
+    #[error("registration is disabled")]
+    RegistrationOff,
+    /// Password reset is disabled.
+    #[error("password reset is disabled")]
+    ResetOff,
+    /// The client's tokens would be less protected than configured; the response names the missing feature.
+    #[error("{1:?}")]
+    Unprotected(RedirectTarget, Option<Cow<'static, str>>),
+    /// A client policy refuses the request. The client is notified if its redirect URI was verified by then.
+    #[error("{1}")]
+    Policy(Option<Box<RedirectTarget>>, Violation),
+    /// An error that is redirected to the client.
+    #[error("{1:?} {2:?}")]
+    Redirect(RedirectTarget, ErrorCode, Option<Cow<'static, str>>),
+    /// An internal error.
+    #[error("internal error")]
+    Failure(#[from] Error),
+}
+
+/// The public presentation of an error.
+#[derive(Debug)]
+pub enum Presentation<'a> {
+    /// An error page, because no redirect is allowed.
+    Page(ErrorMessage),
+    /// A page with an error description that has no message key.
+    Description(&'a str),
+    /// The page for an internal error.
+    Failure(&'a Error),
+    /// An error redirect to the client.
+    Redirect(&'a RedirectTarget, ErrorCode, Option<&'a str>),
+}
+
+impl AuthorizeError {
+    /// Returns the public presentation of this error.
+    pub fn presentation(&self) -> Presentation<'_> {
+        Presentation::Page(match self {
+            Self::HttpsRequired => {
+                ErrorMessage { status: StatusCode::FORBIDDEN, key: "httpsRequiredMessage", argument: "" }
+            }
+            Self::RealmDisabled => ErrorMessage::bad_request("realmNotEnabledMessage"),
+            // Keycloak's message names no parameter; the advice below it does.
+            Self::ParseError(ParseError::ClientId) => {
+                ErrorMessage::about("invalidRequestMessage", "client_id")
+            }
+            Self::ParseError(ParseError::MaxAge) => ErrorMessage::about("invalidRequestMessage", "max_age"),
+            Self::PushedGone => ErrorMessage::about("invalidRequestMessage", "request_uri"),
+            Self::Failure(error) | Self::RequestObject(RequestObjectError::Failure(error)) => {
+                return Presentation::Failure(error);
+            }
+            Self::RequestObject(error) => ErrorMessage::about("invalidRequestMessage", error.parameter()),
+            Self::ClientUnknown => ErrorMessage::bad_request("clientNotFoundMessage"),
+            Self::ClientDisabled => ErrorMessage::bad_request("clientDisabledMessage"),
+            Self::Protocol => ErrorMessage::bad_request("wrongClientProtocolMessage"),
+            Self::BearerOnly => {
+                ErrorMessage { status: StatusCode::FORBIDDEN, key: "bearerOnlyMessage", argument: "" }
+            }
+            Self::RedirectUri => ErrorMessage::about("invalidParameterMessage", "redirect_uri"),
+            Self::Claims => ErrorMessage::about("invalidParameterMessage", "claims"),
+            Self::RegistrationOff => ErrorMessage::bad_request("registrationNotAllowedMessage"),
+            Self::ResetOff => ErrorMessage::bad_request("resetCredentialNotAllowedMessage"),
+            Self::Unprotected(target, missing) => {
+                return Presentation::Redirect(target, ErrorCode::InvalidRequest, missing.as_deref());
+            }
+            Self::Redirect(target, code, description) => {
+                return Presentation::Redirect(target, *code, description.as_deref());
+            }
+            Self::Policy(None, violation) => return Presentation::Description(&violation.description),
+            Self::Policy(Some(target), violation) => {
+                return Presentation::Redirect(
+                    target,
+                    client_policies::error_code(violation),
+                    Some(&violation.description),
+                );
+            }
+        })
+    }
+}
+
+/// Checks that the realm accepts the request.
+///
+/// # Errors
+///
+/// The realm is disabled or requires HTTPS.
+pub fn check_realm(req: &RealmRequest) -> Result<(), AuthorizeError> {
+    if !req.is_secure_enough() {
+        return Err(AuthorizeError::HttpsRequired);
+    }
+    if req.realm.enabled { Ok(()) } else { Err(AuthorizeError::RealmDisabled) }
+}
+
+/// Checks that the client may use the authorization endpoint.
+///
+/// # Errors
+///
+/// The client is disabled, bearer-only or of another protocol.
+pub fn check_client(client: &Client) -> Result<(), AuthorizeError> {
+    if !client.enabled {
+        return Err(AuthorizeError::ClientDisabled);
+    }
+    if !client.is_openid_connect() {
+        return Err(AuthorizeError::Protocol);
+    }
+    if client.bearer_only { Err(AuthorizeError::BearerOnly) } else { Ok(()) }
+}
+
+/// The input of a check.
+struct CheckInput<'a> {
+    req: &'a RealmRequest,
+    client: &'a ClientView,
+    request: &'a AuthorizationRequest,
+    kind: ResponseType,
+}
+
+/// The error code and description of a failed check.
+pub(crate) type CheckError = (ErrorCode, Option<Cow<'static, str>>);
+
+fn invalid(description: &'static str) -> CheckError {
+    (ErrorCode::InvalidRequest, Some(Cow::Borrowed(description)))
+}
+
+/// One check.
+type Check = fn(&CheckInput<'_>) -> Result<(), CheckError>;
+
+/// The checks that follow the redirect URI, in order.
+const CHECKS: [Check; 6] = [pushed_only, contradictions, duplicates, granted_scopes, nonce, resource];
+
+/// Validates the request of a client that passed [`check_client`].
+///
+/// # Errors
+///
+/// The first check that fails.
+pub fn validate(
+    req: &RealmRequest,
+    client: &ClientView,
+    request: &AuthorizationRequest,
+) -> Result<ValidatedRequest, AuthorizeError> {
+    let mut target = RedirectTarget {
+        redirect_uri: check_redirect_uri(req, &client.client, request)?,
+        mode: ResponseMode::Query,
+        state: request.state.clone(),
+    };
+    let kind = match response_type(&client.client, request, &mut target.mode) {
+        Ok(kind) => kind,
+        Err((code, description)) => return Err(AuthorizeError::Redirect(target, code, description)),
+    };
+    let input = CheckInput { req, client, request, kind };
+    let validated = CHECKS
+        .iter()
+        .try_for_each(|check| check(&input))
+        .and_then(|()| if is_implicit(kind) { Ok(Method::Plain) } else { check_pkce(client, request) });
+    match validated {
+        Ok(method) => Ok(ValidatedRequest { target, kind, method }),
+        Err((code, description)) => Err(AuthorizeError::Redirect(target, code, description)),
+    }
+}
+
+fn check_redirect_uri(
+    req: &RealmRequest,
+    client: &Client,
+    request: &AuthorizationRequest,
+) -> Result<String, AuthorizeError> {
+    match &request.redirect_uri {
+        Some(uri) if is_redirect_uri(client, req.base_url(), uri) => Ok(uri.clone()),
+        // OpenID Connect requires the parameter; OAuth does not if only one URI is registered.
+        None if !scope::is_openid(request.scope.as_deref()) => {
+            let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.base_url());
+            let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
+            uris.only().ok_or(AuthorizeError::RedirectUri)
+        }
+        Some(_) | None => Err(AuthorizeError::RedirectUri),
+    }
+}
+
+/// Whether a redirect URI is allowed for the client; `base` is the server's base URL for this realm.
+pub fn is_redirect_uri(client: &Client, base: &str, uri: &str) -> bool {
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), base);
+    let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
+    uris.allow_redirect(uri)
+}
+
+/// Parses `response_type` and `response_mode`. `mode` is the mode for error responses: `query` until it is known.
+fn response_type(
+    client: &Client,
+    request: &AuthorizationRequest,
+    mode: &mut ResponseMode,
+) -> Result<ResponseType, CheckError> {
+    *mode = request.response_mode.as_deref().and_then(ResponseMode::named).unwrap_or(*mode);
+    let text = request.response_type.as_deref().ok_or_else(|| invalid("Missing parameter: response_type"))?;
+    let kind = ResponseType::parse(text).ok_or((ErrorCode::UnsupportedResponseType, None))?;
+    let named = ResponseMode::parse(request.response_mode.as_deref(), kind);
+    *mode = named.ok_or_else(|| invalid("Invalid parameter: response_mode"))?;
+    match *mode {
+        ResponseMode::Query if kind.is_front_channel() => {
+            return Err(invalid("Response_mode 'query' not allowed for implicit or hybrid flow"));
+        }
+        // Encrypted responses are not supported.
+        ResponseMode::QueryJwt if kind.is_front_channel() => {
+            return Err(invalid(
+                "Response_mode 'query.jwt' is allowed only when the authorization response token is encrypted",
+            ));
+        }
+        _ => {}
+    }
+    match disabled_flow_error(client, kind) {
+        Some(text) => Err((ErrorCode::UnauthorizedClient, Some(Cow::Borrowed(text)))),
+        None => Ok(kind),
+    }
+}
+
+/// Returns the error description if the client has the requested flow disabled.
+pub(super) fn disabled_flow_error(client: &Client, kind: ResponseType) -> Option<&'static str> {
+    if (kind.code || kind.none) && !client.standard_flow_enabled {
+        Some(STANDARD_FLOW_OFF)
+    } else if kind.is_front_channel() && !client.implicit_flow_enabled {
+        Some(IMPLICIT_FLOW_OFF)
+    } else if kind.is_front_channel() && client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
+        // The front channel carries no `DPoP` proof, so the token would be a bearer token.
+        Some(BOUND_TOKENS_ONLY)
+    } else {
+        None
+    }
+}
+
+fn pushed_only(input: &CheckInput<'_>) -> Result<(), CheckError> {
+    if !input.request.pushed
+        && input.client.client.is_attribute(client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS)
+    {
+        return Err(invalid("Pushed Authorization Request is only allowed."));
+    }
+    Ok(())
+}
+
+/// Rejects a `response_type` that differs from the request object's: an intermediary may have read the outer one
+/// (OpenID Connect Core section 6.1).
+fn contradictions(input: &CheckInput<'_>) -> Result<(), CheckError> {
+    if input.request.contradicts { Err(invalid("Parameter response_type does not match")) } else { Ok(()) }
+}
+
+/// Prevents parameter pollution: another component may have read the other value.
+fn duplicates(input: &CheckInput<'_>) -> Result<(), CheckError> {
+    if input.request.duplicated { Err(invalid("duplicated parameter")) } else { Ok(()) }
+}
+
+fn granted_scopes(input: &CheckInput<'_>) -> Result<(), CheckError> {
+    match GrantedScopes::request(&input.req.realm, input.client, input.request.scope.as_deref()) {
+        Ok(_) => Ok(()),
+        Err(error) => Err((ErrorCode::InvalidScope, Some(Cow::Owned(error.to_string())))),
+    }
+}
+
+/// An ID token from the front channel must be bound to its request (OpenID Connect Core 3.2.2.1).
+fn nonce(input: &CheckInput<'_>) -> Result<(), CheckError> {
+    if input.kind.id_token && input.request.nonce.is_none() {
+        return Err(invalid("Missing parameter: nonce"));
+    }
+    Ok(())
+}
+
+/// Rejects a malformed `resource` (RFC 8707 section 2). A valid one has no effect on tokens.
+fn resource(input: &CheckInput<'_>) -> Result<(), CheckError> {
+    match input.request.resource.as_deref() {
+        Some(uri) if !is_resource(uri) => Err((
+            ErrorCode::InvalidTarget,
+            Some(Cow::Borrowed("The requested resource is invalid, missing, unknown, or malformed.")),
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Whether tokens are requested without a code, in which case PKCE protects nothing.
+pub(super) fn is_implicit(kind: ResponseType) -> bool {
+    kind.is_front_channel() && !kind.code
+}
+
+/// The `code_challenge_method` that a client has to use.
+pub(super) fn required_method(client: &ClientView) -> Option<&str> {
+    client.client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD)
+}
+
+/// Checks the request against the client's PKCE requirements (RFC 7636).
+///
+/// # Errors
+///
+/// The error for the client.
+pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) -> Result<Method, CheckError> {
+    let required = required_method(client);
+    let challenge = request.code_challenge.as_deref();
+    let sent = request.code_challenge_method.as_deref();
+    if let Some(required) = required {
+        let sent = sent.ok_or_else(|| invalid("Missing parameter: code_challenge_method"))?;
+        if sent != required {
+            return Err(invalid(
+                "Invalid parameter: code challenge method is not matching the configured one",
+            ));
+        }
+    }
+    if challenge.is_none() && (sent.is_some() || required.is_some()) {
+        return Err(invalid("Missing parameter: code_challenge"));
+    }
+    let method = match sent {
+        None => Method::Plain,
+        Some(text) => {
+            Method::parse(text).ok_or_else(|| invalid("Invalid parameter: code_challenge_method"))?
+        }
+    };
+    if challenge.is_some_and(|challenge| !pkce::is_well_formed(challenge)) {
+        return Err(invalid("Invalid parameter: code_challenge"));
+    }
+    Ok(method)
+}

@@ -1,0 +1,102 @@
+//! The error events of authorization requests that start no login.
+
+use keyraft_login::FlowBinding;
+use keyraft_model::EventType;
+use keyraft_wire::oauth::authorization_request::ParseError;
+use keyraft_wire::oauth::{ErrorCode, Params, ResponseMode, ResponseType};
+
+use super::checks::AuthorizeError;
+use crate::Oidc;
+use crate::events::{details, event};
+use crate::realm_request::RealmRequest;
+
+/// Emits the error event. A disabled flow has no event, and internal errors are only logged.
+pub(super) fn emit_error(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    params: &Params,
+    binding: FlowBinding,
+    error: &AuthorizeError,
+) {
+    let Some(error_name) = event_error(error) else { return };
+    let kind = match binding {
+        FlowBinding::SignIn | FlowBinding::Link => EventType::LoginError,
+        FlowBinding::Registration => EventType::RegisterError,
+        FlowBinding::ResetCredentials => EventType::ResetPasswordError,
+    };
+    let is_named =
+        !matches!(error, AuthorizeError::ParseError(ParseError::ClientId) | AuthorizeError::RealmDisabled);
+    let mut event = event(req, kind, params.standard("client_id").filter(|_| is_named));
+    event.details = details(request_details(params, error));
+    event.details.extend(reason(error).map(|reason| ("reason".to_owned(), reason)));
+    if let AuthorizeError::Policy(_, violation) = error {
+        event.details.extend(violation.details());
+    }
+    event.error = Some(error_name.to_owned());
+    oidc.core.events.emit(&event);
+}
+
+const fn event_error(error: &AuthorizeError) -> Option<&'static str> {
+    Some(match error {
+        AuthorizeError::Policy(_, violation) => violation.error,
+        AuthorizeError::HttpsRequired => "ssl_required",
+        AuthorizeError::RealmDisabled => "realm_disabled",
+        AuthorizeError::ClientUnknown => "client_not_found",
+        AuthorizeError::ClientDisabled => "client_disabled",
+        AuthorizeError::Protocol => "invalid_client",
+        AuthorizeError::RedirectUri => "invalid_redirect_uri",
+        AuthorizeError::BearerOnly
+        | AuthorizeError::Unprotected(..)
+        | AuthorizeError::Redirect(_, ErrorCode::UnauthorizedClient, _) => "not_allowed",
+        AuthorizeError::ParseError(_)
+        | AuthorizeError::RequestObject(_)
+        | AuthorizeError::PushedGone
+        | AuthorizeError::Claims
+        | AuthorizeError::Redirect(..) => "invalid_request",
+        AuthorizeError::RegistrationOff | AuthorizeError::ResetOff | AuthorizeError::Failure(_) => {
+            return None;
+        }
+    })
+}
+
+fn reason(error: &AuthorizeError) -> Option<String> {
+    match error {
+        AuthorizeError::ParseError(ParseError::ClientId) => {
+            let text =
+                "Parameter 'client_id' not present or present multiple times in the HTTP request parameters";
+            Some(text.to_owned())
+        }
+        AuthorizeError::Protocol => Some("Wrong client protocol.".to_owned()),
+        AuthorizeError::Redirect(_, ErrorCode::UnsupportedResponseType, None) => {
+            Some("Unsupported response_type".to_owned())
+        }
+        AuthorizeError::Redirect(_, _, text) | AuthorizeError::Unprotected(_, text) => {
+            text.as_deref().filter(|text| *text != "duplicated parameter").map(str::to_owned)
+        }
+        AuthorizeError::ParseError(ParseError::MaxAge)
+        | AuthorizeError::RequestObject(_)
+        | AuthorizeError::PushedGone
+        | AuthorizeError::Claims => Some(error.to_string()),
+        _ => None,
+    }
+}
+
+/// Returns the request's parameters for the event, as far as they were validated.
+fn request_details<'a>(params: &'a Params, error: &AuthorizeError) -> Vec<(&'static str, &'a str)> {
+    let code = match error {
+        AuthorizeError::RedirectUri => {
+            return params.standard("redirect_uri").map(|uri| ("redirect_uri", uri)).into_iter().collect();
+        }
+        AuthorizeError::Redirect(_, code, _) => *code,
+        AuthorizeError::Unprotected(..) | AuthorizeError::Policy(Some(_), _) => ErrorCode::InvalidRequest,
+        _ => return Vec::new(),
+    };
+    let sent = params.standard("response_type");
+    let mode = sent
+        .and_then(ResponseType::parse)
+        .and_then(|kind| ResponseMode::parse(params.standard("response_mode"), kind));
+    let uri = params.standard("redirect_uri").filter(|_| code == ErrorCode::UnauthorizedClient);
+    let request_details =
+        [sent.map(|sent| ("response_type", sent)), mode.map(|mode| ("response_mode", mode.event_name()))];
+    request_details.into_iter().flatten().chain(uri.map(|uri| ("redirect_uri", uri))).collect()
+}

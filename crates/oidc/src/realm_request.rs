@@ -1,0 +1,86 @@
+//! The extractor that every endpoint starts with: the realm, its issuer and the request's headers.
+
+use std::sync::Arc;
+
+use axum::extract::{FromRequestParts, RawPathParams};
+use axum::response::Response;
+use http::request::Parts;
+use http::{HeaderMap, StatusCode};
+use keyraft_core::RealmView;
+use keyraft_web::{RequestId, RequestOrigin, failure};
+
+use crate::Oidc;
+
+/// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
+#[derive(Clone, Debug)]
+pub struct RealmRequest {
+    /// The realm.
+    pub realm: Arc<RealmView>,
+    /// The base URLs and client IP address resolved for this request.
+    pub origin: RequestOrigin,
+    /// The realm's issuer.
+    pub issuer: String,
+    /// The request's headers.
+    pub headers: HeaderMap,
+    /// The request's id, for pages and the log.
+    pub id: Option<RequestId>,
+}
+
+impl RealmRequest {
+    /// Returns the caller's IP address as a string.
+    pub fn ip(&self) -> String {
+        self.origin.client_ip.to_string()
+    }
+
+    /// Returns the server's base URL for this realm.
+    pub fn base_url(&self) -> &str {
+        self.origin.realm_base(&self.realm.settings)
+    }
+
+    /// Whether the request satisfies the realm's `sslRequired`.
+    pub fn is_secure_enough(&self) -> bool {
+        self.origin.is_secure_enough(&self.realm.settings)
+    }
+
+    /// Returns a header that may occur at most once.
+    ///
+    /// # Errors
+    ///
+    /// The header is repeated or is not valid text.
+    pub fn header(&self, name: http::HeaderName) -> Result<Option<&str>, AmbiguousHeader> {
+        let mut lines = self.headers.get_all(name).iter();
+        let first = lines.next().map(|line| line.to_str().map_err(|_| AmbiguousHeader)).transpose()?;
+        if lines.next().is_some() { Err(AmbiguousHeader) } else { Ok(first) }
+    }
+}
+
+/// A header that is repeated or is not valid text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("header is repeated or is not valid text")]
+pub struct AmbiguousHeader;
+
+impl FromRequestParts<Oidc> for RealmRequest {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, oidc: &Oidc) -> Result<Self, Response> {
+        let origin = RequestOrigin::from_request_parts(parts, oidc).await?;
+        let id = parts.extensions.get::<RequestId>().copied();
+        let path = RawPathParams::from_request_parts(parts, oidc).await.ok();
+        let name = path.as_ref().and_then(|path| path.iter().find(|(name, _)| *name == "realm"));
+        let found = match name {
+            Some((_, name)) => oidc.core.realm(name).await.map_err(|error| unavailable(&error, parts, id))?,
+            None => None,
+        };
+        let realm = found.ok_or_else(|| failure::no_page(&parts.headers, id, "Realm does not exist"))?;
+        let issuer = origin.issuer(&realm.settings);
+        Ok(Self { realm, issuer, origin, headers: parts.headers.clone(), id })
+    }
+}
+
+/// Logs the error and responds with 503.
+fn unavailable(error: &keyraft_core::Error, parts: &Parts, id: Option<RequestId>) -> Response {
+    crate::error_response::log(error);
+    let mut response = failure::internal(&parts.headers, id);
+    *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    response
+}

@@ -1,0 +1,107 @@
+//! Collects the entities that a transaction changes, so that every node's cache can be invalidated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{Error, Source, Tx, source::args, sql::statements};
+
+statements! {
+    RAISE_REALM = "UPDATE realm SET ver = ver + 1 WHERE id = $1 AND id = $2 RETURNING ver";
+    RAISE_CLIENT = "UPDATE client SET ver = ver + 1 WHERE realm_id = $1 AND id = $2 RETURNING ver";
+    RAISE_USER = "UPDATE usr SET ver = ver + 1 WHERE realm_id = $1 AND id = $2 RETURNING ver";
+}
+
+/// The kind of cached entity that changed. Roles, groups, scopes, flows and components are part of their realm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    /// A realm with everything in it, which was created, replaced or deleted.
+    Whole,
+    /// A realm with all its parts except clients and users.
+    Realm,
+    /// A client with its scope mappings.
+    Client,
+    /// A user with their roles, groups, credentials and consents.
+    User,
+}
+
+impl Kind {
+    /// Returns the stored name.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Whole => "whole",
+            Self::Realm => "realm",
+            Self::Client => "client",
+            Self::User => "user",
+        }
+    }
+
+    /// Parses a stored name.
+    pub fn parse(text: &str) -> Option<Self> {
+        [Self::Whole, Self::Realm, Self::Client, Self::User].into_iter().find(|kind| kind.as_str() == text)
+    }
+}
+
+/// Kind, realm, entity.
+pub(crate) type Key = (Kind, String, String);
+
+/// The changed entities. They are ordered, so that two transactions lock the same rows in the same order.
+#[derive(Debug, Default)]
+pub(crate) struct ChangeSet {
+    changed: BTreeMap<Key, Option<i64>>,
+    new_realms: BTreeSet<String>,
+}
+
+impl ChangeSet {
+    pub(crate) fn add(&mut self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
+        if self.new_realms.contains(realm) {
+            return;
+        }
+        let changed = self.changed.entry((kind, realm.to_owned(), entity.to_owned())).or_default();
+        *changed = (*changed).max(ver);
+    }
+
+    pub(crate) fn realm_is_new(&mut self, realm: &str) {
+        self.new_realms.insert(realm.to_owned());
+    }
+
+    pub(crate) fn take(&mut self) -> BTreeMap<Key, Option<i64>> {
+        std::mem::take(&mut self.changed)
+    }
+}
+
+/// Increments a row's version and returns it. For a deleted row, returns the version of a new row.
+pub(crate) async fn bump_version(tx: &Tx, kind: Kind, realm: &str, entity: &str) -> Result<i64, Error> {
+    let sql = match kind {
+        Kind::Whole | Kind::Realm => RAISE_REALM,
+        Kind::Client => RAISE_CLIENT,
+        Kind::User => RAISE_USER,
+    };
+    match tx.row(sql, args![realm, entity]).await? {
+        Some(row) => row.int(sql, 0),
+        None => Ok(Tx::first_ver()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entity_is_recorded_once_with_its_highest_version() {
+        let mut change_set = ChangeSet::default();
+        change_set.add(Kind::User, "r", "alice", None);
+        change_set.add(Kind::User, "r", "alice", Some(3));
+        change_set.add(Kind::User, "r", "alice", None);
+
+        assert_eq!(change_set.take().into_values().collect::<Vec<_>>(), [Some(3)]);
+    }
+
+    #[test]
+    fn changes_in_a_new_realm_are_not_recorded() {
+        let mut change_set = ChangeSet::default();
+        change_set.add(Kind::Realm, "r", "r", Some(1));
+        change_set.realm_is_new("r");
+        change_set.add(Kind::User, "r", "alice", Some(1));
+
+        assert_eq!(change_set.take().len(), 1);
+    }
+}

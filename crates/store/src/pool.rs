@@ -1,0 +1,395 @@
+//! A connection pool for PostgreSQL and `CockroachDB` with a liveness check, which bounds every wait.
+//!
+//! A hung database sends nothing, and neither does the socket to a vanished one. So a late response triggers a probe on
+//! another connection. If that stays unanswered too, the statement fails and no older connection is reused. A
+//! connection returns to the pool within a time limit, and never with an open transaction: a caller that is cancelled
+//! during `BEGIN` leaves one that the driver is unaware of.
+
+use std::{
+    io,
+    pin::pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use sqlx::{AssertSqlSafe, Postgres, pool::PoolConnection, postgres::PgPoolOptions};
+use tokio::time::{sleep, timeout};
+
+use crate::{
+    Error, Flavor, Settings, Sql,
+    endpoint::{self, Endpoint},
+    error::Failure,
+    hosts::Hosts,
+    liveness,
+    source::{self, Arg, Row},
+};
+
+/// The time after which a response is late.
+const LATE: Duration = Duration::from_millis(800);
+/// The time limit of a probe, including its connection.
+const PROBE: Duration = Duration::from_millis(800);
+/// The time limit of a statement while the database responds to probes.
+const MAX_STATEMENT: Duration = Duration::from_secs(30);
+/// The time limit of a migration step.
+const MAX_SCHEMA_CHANGE: Duration = Duration::from_hours(12);
+/// The time limit for cleaning up a returned connection.
+const RETURN: Duration = Duration::from_secs(1);
+
+/// The interval at which a migration step is checked.
+const STEP_CHECK: Duration = Duration::from_secs(5);
+/// The comment by which [`NO_STEP_RUNS`] recognizes a migration step.
+const STEP_TAG: &str = "/* keyraft migration */";
+
+const NO_STEP_RUNS: Sql = Sql::new(
+    "pool::NO_STEP_RUNS",
+    "SELECT current_setting('track_activities') = 'on' AND NOT EXISTS (SELECT 1 FROM pg_stat_activity \
+     WHERE datname = current_database() AND state = 'active' AND query LIKE '/* keyraft migration */%')",
+);
+const IS_READ_ONLY: Sql =
+    Sql::new("pool::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on'");
+
+/// A connection pool with host selection and a liveness check. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Pool {
+    hosts: Arc<Hosts>,
+    acquire_timeout: Duration,
+}
+
+impl Pool {
+    /// Creates the pool, which connects on first use.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] for settings that cannot be used.
+    pub(crate) fn open(settings: &Settings) -> Result<Self, Error> {
+        let pool = PgPoolOptions::new()
+            .max_connections(settings.max_connections.max(2))
+            .min_connections(0)
+            // `acquire` has the shorter limit, which depends on the round-trip time.
+            .acquire_timeout(settings.acquire_timeout + MAX_STATEMENT)
+            .acquire_slow_threshold(MAX_STATEMENT)
+            .idle_timeout(Duration::from_mins(5))
+            .max_lifetime(Duration::from_secs(rand::random_range(300..600)))
+            .test_before_acquire(false);
+        Ok(Self { hosts: Hosts::new(settings, pool)?, acquire_timeout: settings.acquire_timeout })
+    }
+
+    /// Returns the flavor of the database that the URL leads to.
+    ///
+    /// # Errors
+    /// Fails if no host is usable.
+    pub(crate) async fn flavor(&self) -> Result<Flavor, sqlx::Error> {
+        Ok(self.hosts.endpoint().await?.profile.flavor)
+    }
+
+    /// Acquires a connection.
+    ///
+    /// # Errors
+    /// Fails if none became free or could be opened in time.
+    pub(crate) async fn acquire(&self) -> Result<PooledConnection, sqlx::Error> {
+        let acquire = async {
+            let endpoint = self.hosts.endpoint().await?;
+            let connection = endpoint.pool.acquire().await.inspect_err(|error| {
+                if !endpoint.profile.is_pooled && endpoint::rejects_marker(error) {
+                    endpoint.set_outdated();
+                }
+                self.hosts.reload(&endpoint);
+                self.react(&endpoint, error);
+            })?;
+            let connection = Some(connection);
+            Ok(PooledConnection {
+                connection,
+                has_begun: false,
+                last_statement: "",
+                endpoint,
+                pool: self.clone(),
+            })
+        };
+        let limit = self.hosts.liveness.allow(self.acquire_timeout);
+        timeout(limit, acquire).await.unwrap_or_else(|_| {
+            // A pool that is merely busy is no reason to leave the host.
+            if !self.hosts.liveness.has_responded_within(PROBE) {
+                self.hosts.fail_over(None);
+            }
+            Err(sqlx::Error::PoolTimedOut)
+        })
+    }
+
+    /// Whether the pool was closed.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.hosts.is_closed()
+    }
+
+    /// Closes all connections, waiting for those in use.
+    pub(crate) async fn close(&self) {
+        self.hosts.close().await;
+    }
+
+    /// Waits for the response to `statement`, unless the database hangs.
+    async fn bounded<T>(
+        &self,
+        statement: &str,
+        response: impl Future<Output = Result<T, sqlx::Error>>,
+    ) -> Result<T, sqlx::Error> {
+        let sent = Instant::now();
+        let hangs = async {
+            loop {
+                sleep(LATE).await;
+                // Boxed, because few statements get this far.
+                if sent.elapsed() >= MAX_STATEMENT || !Box::pin(self.is_alive(statement)).await {
+                    break;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            response = response => response,
+            () = hangs => Err(timed_out()),
+        }
+    }
+
+    /// Like [`Pool::bounded`], and records a success. `BEGIN` and the like do not count: they read no table.
+    async fn observed<T>(
+        &self,
+        sql: Sql,
+        response: impl Future<Output = Result<T, sqlx::Error>>,
+    ) -> Result<T, sqlx::Error> {
+        let sent = Instant::now();
+        let value = self.bounded(sql.text, response).await?;
+        if sql.name != IS_READ_ONLY.name {
+            self.hosts.liveness.record_response(sent.elapsed());
+        }
+        Ok(value)
+    }
+
+    /// Whether the tables of `statement` can be read over another connection.
+    ///
+    /// Under load there may be no connection, or none early enough. Then a recent response to any statement counts.
+    async fn is_alive(&self, statement: &str) -> bool {
+        let (began, limit) = (Instant::now(), self.hosts.liveness.allow(PROBE));
+        let is_busy = || self.hosts.liveness.has_responded_within(limit);
+        let Ok(Ok(mut connection)) = timeout(limit, self.acquire()).await else { return is_busy() };
+        let left = limit.saturating_sub(began.elapsed());
+        let probe = connection.with_preamble(liveness::probe(statement));
+        match timeout(left, connection.send_unbounded(probe)).await {
+            Ok(Ok(())) => true,
+            // For example, a table that has not been created yet.
+            Ok(Err(error)) if !Failure::of(&error).is_outage() => true,
+            // The probe may have drawn a connection that was closed while idle.
+            Ok(Err(error)) => Failure::of(&error) == Failure::Lost && is_busy(),
+            Err(_) => {
+                connection.close();
+                left < limit / 2 && is_busy()
+            }
+        }
+    }
+
+    /// Waits until no response to a migration step can be expected any more: other connections to its host have failed,
+    /// or the server has finished and the response was lost, as when a firewall forgets an idle connection.
+    async fn step_is_lost(&self, endpoint: &Endpoint) {
+        let (sent, mut misses) = (Instant::now(), 0);
+        // A response may be under way at the first miss.
+        while misses < 2 && sent.elapsed() < MAX_SCHEMA_CHANGE && !endpoint.was_retired_since(sent) {
+            sleep(STEP_CHECK).await;
+            if endpoint.profile.flavor == Flavor::Postgres {
+                let rows = async { self.acquire().await?.rows(NO_STEP_RUNS, Vec::new()).await }.await;
+                let has_ended = |row: &Row| matches!(row.bool(NO_STEP_RUNS, 0), Ok(true));
+                misses = if rows.is_ok_and(|rows| rows.iter().any(has_ended)) { misses + 1 } else { 0 };
+            }
+        }
+    }
+
+    /// Retires all connections to a host, and looks for another, after an error that may affect them all.
+    fn react(&self, endpoint: &Arc<Endpoint>, error: &sqlx::Error) {
+        if Failure::of(error).ends_connection() {
+            self.leave(endpoint);
+        }
+    }
+
+    fn leave(&self, endpoint: &Arc<Endpoint>) {
+        endpoint.retire_connections();
+        self.hosts.fail_over(Some(endpoint));
+    }
+}
+
+fn timed_out() -> sqlx::Error {
+    io::Error::from(io::ErrorKind::TimedOut).into()
+}
+
+/// A connection acquired from the pool.
+#[derive(Debug)]
+pub(crate) struct PooledConnection {
+    /// `None` once it was closed.
+    connection: Option<PoolConnection<Postgres>>,
+    /// Whether a transaction may be open.
+    has_begun: bool,
+    /// The statement whose tables are probed if `COMMIT` is late.
+    last_statement: &'static str,
+    endpoint: Arc<Endpoint>,
+    pool: Pool,
+}
+
+impl PooledConnection {
+    /// Runs a statement and returns its rows.
+    pub(crate) async fn rows(&mut self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
+        let is_wrapped = self.wrap(sql).await?;
+        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
+        let rows = self.pool.observed(sql, source::pg_rows(&mut **connection, sql, args)).await;
+        self.finish(rows, is_wrapped).await
+    }
+
+    /// Runs a statement and returns how many rows it changed.
+    pub(crate) async fn exec(&mut self, sql: Sql, args: Vec<Arg>) -> Result<u64, sqlx::Error> {
+        let is_wrapped = self.wrap(sql).await?;
+        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
+        let count = self.pool.observed(sql, source::pg_exec(&mut **connection, sql, args)).await;
+        self.finish(count, is_wrapped).await
+    }
+
+    /// Begins a transaction for a statement that has none and passes through a pooler. Returns whether it did.
+    async fn wrap(&mut self, sql: Sql) -> Result<bool, sqlx::Error> {
+        self.last_statement = sql.text;
+        let is_needed = self.endpoint.profile.is_pooled && !self.has_begun;
+        if is_needed {
+            Box::pin(self.begin("BEGIN")).await?;
+        }
+        Ok(is_needed)
+    }
+
+    async fn finish<T>(
+        &mut self,
+        result: Result<T, sqlx::Error>,
+        is_wrapped: bool,
+    ) -> Result<T, sqlx::Error> {
+        let value = self.settle(result)?;
+        if is_wrapped {
+            Box::pin(self.commit()).await?;
+        }
+        Ok(value)
+    }
+
+    /// Reads a table by key, to check that the database serves data.
+    pub(crate) async fn ping(&mut self) -> Result<(), sqlx::Error> {
+        let probe = self.with_preamble(liveness::probe(""));
+        self.send(probe).await
+    }
+
+    /// Adds the settings that a read needs behind a pooler, in a transaction that ends when the connection is returned.
+    fn with_preamble(&mut self, query: String) -> String {
+        if self.endpoint.preamble.is_empty() {
+            return query;
+        }
+        self.has_begun = true;
+        format!("BEGIN; {}{query}", self.endpoint.preamble)
+    }
+
+    /// Leaves a server that has become read-only, as a failed write would.
+    pub(crate) async fn check_writable(&mut self) -> Result<(), sqlx::Error> {
+        let rows = self.rows(IS_READ_ONLY, Vec::new()).await?;
+        if rows.first().is_some_and(|row| matches!(row.bool(IS_READ_ONLY, 0), Ok(true))) {
+            self.pool.leave(&self.endpoint);
+        }
+        Ok(())
+    }
+
+    /// Runs a migration step, which may take hours.
+    ///
+    /// It is sent as a simple query. `CockroachDB` unlocks a `schema_locked` table only for a statement that is alone in
+    /// its transaction, and does not recognize a prepared one from sqlx as such.
+    pub(crate) async fn change_schema(&mut self, step: &str) -> Result<(), sqlx::Error> {
+        let query = match self.endpoint.profile.flavor {
+            Flavor::Cockroach if self.endpoint.profile.is_pooled && self.pool.hosts.has_schema => {
+                let reason = "migrating a named schema of CockroachDB needs a connection without a pooler";
+                return Err(sqlx::Error::Configuration(reason.into()));
+            }
+            Flavor::Cockroach => step.to_owned(),
+            _ => format!("{}SET LOCAL statement_timeout = 0; {step}", self.endpoint.preamble),
+        };
+        let (pool, endpoint) = (self.pool.clone(), Arc::clone(&self.endpoint));
+        tokio::select! {
+            biased;
+            result = self.send_unbounded(format!("{STEP_TAG} {query}")) => result,
+            () = pool.step_is_lost(&endpoint) => self.settle(Err(timed_out())),
+        }
+    }
+
+    /// Begins a transaction.
+    pub(crate) async fn begin(&mut self, begin: &'static str) -> Result<(), sqlx::Error> {
+        self.has_begun = true;
+        match self.endpoint.preamble.as_str() {
+            "" => self.send(begin.to_owned()).await,
+            preamble => self.send(format!("{begin}; {preamble}")).await,
+        }
+    }
+
+    /// Commits. After an error the transaction is over too, or its connection is.
+    pub(crate) async fn commit(&mut self) -> Result<(), sqlx::Error> {
+        self.end("COMMIT").await
+    }
+
+    /// Rolls back, or closes the connection, which has the same effect.
+    pub(crate) async fn roll_back(&mut self) {
+        if self.connection.is_some() && self.end("ROLLBACK").await.is_err() {
+            self.close();
+        }
+    }
+
+    async fn end(&mut self, statement: &'static str) -> Result<(), sqlx::Error> {
+        let result = self.send(statement.to_owned()).await;
+        // An error from the server, such as a serialization failure, ends the transaction too.
+        self.has_begun &= result.as_ref().is_err_and(|error| error.as_database_error().is_none());
+        result
+    }
+
+    /// Sends a simple query, which contains no input from requests.
+    async fn send(&mut self, query: String) -> Result<(), sqlx::Error> {
+        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
+        let response = sqlx::raw_sql(AssertSqlSafe(query)).execute(&mut **connection);
+        let result = self.pool.bounded(self.last_statement, response).await;
+        self.settle(result).map(drop)
+    }
+
+    /// Like [`PooledConnection::send`], for a caller with its own time limit.
+    async fn send_unbounded(&mut self, query: String) -> Result<(), sqlx::Error> {
+        let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
+        let result = sqlx::raw_sql(AssertSqlSafe(query)).execute(&mut **connection).await;
+        self.settle(result).map(drop)
+    }
+
+    /// Closes the connection after an error that makes it useless.
+    fn settle<T>(&mut self, result: Result<T, sqlx::Error>) -> Result<T, sqlx::Error> {
+        if let Err(error) = &result {
+            self.pool.react(&self.endpoint, error);
+            if Failure::of(error).ends_connection() {
+                self.close();
+            }
+        }
+        result
+    }
+
+    /// Closes the socket at once: the server rolls back, or never learns of it.
+    fn close(&mut self) {
+        drop(self.connection.take().map(PoolConnection::detach));
+    }
+}
+
+impl Drop for PooledConnection {
+    fn drop(&mut self) {
+        let Some(mut connection) = self.connection.take() else { return };
+        let has_begun = self.has_begun;
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        runtime.spawn(async move {
+            if has_begun {
+                let rolled_back = timeout(RETURN, sqlx::raw_sql("ROLLBACK").execute(&mut *connection)).await;
+                if !matches!(rolled_back, Ok(Ok(_))) {
+                    return drop(connection.detach());
+                }
+            }
+            // Otherwise the driver would wait indefinitely for the server's response.
+            let mut returned = pin!(connection.return_to_pool());
+            tokio::select! {
+                () = &mut returned => {}
+                () = sleep(RETURN) => {}
+            }
+        });
+    }
+}

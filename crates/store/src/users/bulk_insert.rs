@@ -1,0 +1,104 @@
+//! Inserts many users at once, each with all their rows.
+
+use std::collections::BTreeMap;
+
+use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User};
+
+use super::{
+    COUNT_UP, INSERT, INSERT_ATTRIBUTE, JOIN_GROUP, Names, attributes, bucket, federated_identities, folded,
+    name_changes, row,
+};
+use crate::{
+    Error, Flavor, Sql, Tx, bulk,
+    changes::Kind,
+    consents, credentials, organizations, role_lists,
+    source::{Arg, args},
+};
+
+/// A user to insert, with all their rows.
+#[derive(Clone, Copy, Debug)]
+pub struct NewUser<'a> {
+    /// The user.
+    pub user: &'a User,
+    /// The credentials, preferred ones first.
+    pub credentials: &'a [Credential],
+    /// The directly assigned roles.
+    pub roles: &'a [RoleId],
+    /// The groups of which the user is a direct member.
+    pub groups: &'a [GroupId],
+    /// The consents granted to clients.
+    pub consents: &'a [Consent],
+}
+
+/// Refreshes PostgreSQL's statistics of the user table, unless another transaction holds the lock, such as an import
+/// that takes minutes.
+const ANALYZE: Sql = Sql::new("keyraft_store::users::bulk_insert::ANALYZE", "ANALYZE (SKIP_LOCKED) usr");
+
+/// Refreshes the planner's statistics before this transaction inserts many more users.
+///
+/// PostgreSQL checks each foreign key to a user with a cached plan. After a killed import, the statistics describe an
+/// empty table, in which any index looks equally good; the check may then read all users of the realm for each row.
+/// Analyzing now finds the users already inserted, and the lock keeps others from analyzing again until the transaction
+/// ends.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn refresh_statistics(tx: &Tx) -> Result<(), Error> {
+    if tx.flavor() == Flavor::Postgres {
+        tx.exec(ANALYZE, Vec::new()).await?;
+    }
+    Ok(())
+}
+
+/// Inserts users like [`insert`](super::insert), with all their rows.
+///
+/// # Errors
+/// [`Error::Conflict`] when an id, username or unique email address is taken.
+pub async fn insert_all(
+    tx: &Tx,
+    realm: &RealmId,
+    users: &[NewUser<'_>],
+    unique_email: bool,
+) -> Result<(), Error> {
+    let ver = Tx::first_ver();
+    let mut rows = Vec::with_capacity(users.len());
+    let mut of_attributes = Vec::new();
+    let mut named = Vec::new();
+    let mut counts: BTreeMap<i64, i64> = BTreeMap::new();
+    for new in users {
+        let user = folded(new.user);
+        rows.push(row(realm, &user, unique_email, ver)?);
+        of_attributes.extend(attributes(realm, &user));
+        if let Some(names) = Names::of(&user) {
+            named.push(names);
+            *counts.entry(bucket(&user.id)).or_default() += 1;
+        }
+        tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
+    }
+    bulk::insert(tx, INSERT, rows).await?;
+    bulk::insert(tx, INSERT_ATTRIBUTE, of_attributes).await?;
+    name_changes::record(tx, realm, named).await?;
+    let counts = counts.into_iter().map(|(bucket, count)| args![realm.as_str(), bucket, count]).collect();
+    bulk::insert(tx, COUNT_UP, counts).await?;
+    role_lists::add_to_users(tx, realm, users.iter().map(|new| (&new.user.id, new.roles))).await?;
+    bulk::insert(tx, JOIN_GROUP, memberships(realm, users)).await?;
+    credentials::insert_all(tx, realm, users.iter().map(|new| (&new.user.id, new.credentials))).await?;
+    for new in users {
+        federated_identities::replace(tx, realm, new.user, true).await?;
+        for membership in &new.user.organizations {
+            organizations::join(tx, realm, &new.user.id, membership).await?;
+        }
+        for consent in new.consents {
+            consents::put(tx, realm, &new.user.id, consent).await?;
+        }
+    }
+    Ok(())
+}
+
+fn memberships(realm: &RealmId, users: &[NewUser<'_>]) -> Vec<Vec<Arg>> {
+    let of = |new: &NewUser<'_>| {
+        let id = new.user.id.as_str();
+        new.groups.iter().map(|group| args![realm.as_str(), id, group.as_str()]).collect::<Vec<_>>()
+    };
+    users.iter().flat_map(of).collect()
+}

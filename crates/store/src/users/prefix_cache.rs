@@ -1,0 +1,187 @@
+//! The prefix cache: for each very common name prefix, the first matching users by username. See
+//! `docs/decisions/0035-user-search-prefix-cache.md`.
+//!
+//! No index provides this: the last name index does not have the hundred thousand users starting with "Ma" in page
+//! order. A write to a user leaves the lists alone and records the changed names (`name_changes`). [`refresh`] applies
+//! those and builds missing lists (`rebuild`). A search reads both, so it is correct however late that happens.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyraft_model::RealmId;
+
+use super::{ranges::upper_bound, search::prefixes::has_at_least};
+use crate::{
+    Db, Error, Isolation, Source as _, Sql, doc, leases,
+    source::{Arg, args},
+    sql::statements,
+};
+use name_changes::NameChange;
+
+pub(crate) mod name_changes;
+pub(crate) mod rebuild;
+
+statements! {
+    FIND_FIRST = "SELECT prefix, doc FROM usr_shortlist WHERE realm_id = $1 AND prefix >= $2 AND prefix < $3 \
+                  ORDER BY prefix LIMIT 1";
+    PUT = "INSERT INTO usr_shortlist (realm_id, prefix, doc) SELECT id, CAST($2 AS TEXT), CAST($3 AS TEXT) FROM realm \
+           WHERE id = $1 ON CONFLICT (realm_id, prefix) DO UPDATE SET doc = excluded.doc";
+    DELETE_ONE = "DELETE FROM usr_shortlist WHERE realm_id = $1 AND prefix = $2";
+    DELETE = "DELETE FROM usr_shortlist WHERE realm_id = $1 AND prefix IN \
+              (SELECT prefix FROM usr_shortlist WHERE realm_id = $1 AND prefix >= $2 AND prefix < $3 LIMIT 500)";
+}
+
+/// The number of names that make a prefix common. Fewer are sorted as fast as a list is read.
+pub(crate) const COMMON: u16 = 1_000;
+/// The number of users on a new list.
+pub(crate) const LENGTH: u16 = 256;
+/// The length below which a list is rebuilt: two pages of 100, and one user to show that more follow.
+const MIN_LENGTH: usize = 201;
+/// The maximum length in bytes of a cached prefix. Otherwise a thousand users with one long name would create hundreds
+/// of lists.
+const MAX_PREFIX_BYTES: usize = 48;
+/// The lease for writing lists. A list built by a second writer could miss a name change that is applied in the
+/// meantime.
+const LEASE: &str = "shortlists";
+
+/// Updates the prefix cache of all realms, taking the lease from any other writer. After an import it reads all names
+/// of the realm once.
+///
+/// # Errors
+/// [`Error::Unavailable`]; [`Error::Conflict`] if another writer took the lease. The next call continues the work.
+pub async fn refresh(db: &Db) -> Result<(), Error> {
+    let mut realms = name_changes::realms(db).await?;
+    if realms.is_empty() {
+        return Ok(());
+    }
+    let fence = leases::seize(db, LEASE).await?;
+    let mut outcome = Ok(());
+    // One batch per realm at a time, so that neither a constantly written realm nor a failing one delays the others.
+    loop {
+        let mut is_done = true;
+        for realm in &realms {
+            match (Lists { db, realm, fence }).catch_up().await {
+                Ok(is_all) => is_done &= is_all,
+                Err(error @ Error::Corrupt { .. }) => outcome = Err(error),
+                Err(error) => return Err(error),
+            }
+        }
+        if is_done {
+            return outcome;
+        }
+        realms = name_changes::realms(db).await?;
+    }
+}
+
+/// The lists of a realm, as accessed by the lease holder.
+struct Lists<'a> {
+    db: &'a Db,
+    realm: &'a RealmId,
+    fence: i64,
+}
+
+impl Lists<'_> {
+    /// Applies and deletes one batch of name changes, and returns whether it was the last.
+    async fn catch_up(&self) -> Result<bool, Error> {
+        let rebuild_markers = name_changes::rebuild_markers(self.db, self.realm).await?;
+        if !rebuild_markers.is_empty() {
+            self.rebuild_all("").await?;
+            name_changes::delete(self, &rebuild_markers).await?;
+        }
+        let name_changes = name_changes::batch(self.db, self.realm).await?;
+        let mut open = vec![("", name_changes.iter().collect::<Vec<_>>())];
+        while let Some((prefix, name_changes)) = open.pop() {
+            if self.amend(prefix, &name_changes).await? {
+                open.extend(longer(prefix, &name_changes));
+            }
+        }
+        name_changes::delete(self, &name_changes).await?;
+        Ok(name_changes.len() < name_changes::BATCH.into())
+    }
+
+    /// Applies these name changes to a prefix's list, and returns whether the lists of longer prefixes still need them.
+    async fn amend(&self, prefix: &str, name_changes: &[&NameChange]) -> Result<bool, Error> {
+        match self.db.row(FIND_FIRST, self.range(prefix)).await? {
+            None if !has_at_least(self.db, self.realm, prefix, COMMON.into()).await? => return Ok(false),
+            // The empty prefix is never searched: its list only marks that others may exist.
+            Some(row) if row.text(FIND_FIRST, 0)?.is_empty() => return Ok(true),
+            Some(row) if row.text(FIND_FIRST, 0)? == prefix => {
+                let before = doc::read(FIND_FIRST, &row, 1).unwrap_or_default();
+                let list = amended(&before, prefix, name_changes);
+                if list.len() < MIN_LENGTH {
+                    // The lists of longer prefixes are still correct, and serve in the meantime.
+                    self.write(DELETE_ONE, &[args![self.realm.as_str(), prefix]]).await?;
+                    rebuild::run(self, prefix).await?;
+                } else if list != before {
+                    self.put([(prefix.to_owned(), Vec::from_iter(list))]).await?;
+                }
+                return Ok(true);
+            }
+            // The prefix has become common, or an earlier rebuild was interrupted.
+            _ => {}
+        }
+        self.rebuild_all(prefix).await.map(|()| false)
+    }
+
+    /// Rebuilds the lists of a prefix and of all its extensions.
+    async fn rebuild_all(&self, prefix: &str) -> Result<(), Error> {
+        while self.write(DELETE, &[self.range(prefix)]).await? > 0 {}
+        rebuild::run(self, prefix).await
+    }
+
+    async fn put(&self, lists: impl IntoIterator<Item = (String, Vec<String>)>) -> Result<(), Error> {
+        let row = |(prefix, names)| Ok(args![self.realm.as_str(), prefix, doc::write(&names)?]);
+        let rows: Vec<_> = lists.into_iter().map(row).collect::<Result<_, Error>>()?;
+        self.write(PUT, &rows).await.map(|_| ())
+    }
+
+    /// Runs a statement for each row unless the lease is lost, and returns the number of affected rows.
+    async fn write(&self, sql: Sql, rows: &[Vec<Arg>]) -> Result<u64, Error> {
+        let mut touched = 0;
+        for rows in rows.chunks(name_changes::BATCH.into()) {
+            let written = self.db.write_long(Isolation::ReadCommitted, async |tx| {
+                leases::hold(&tx, LEASE, self.fence).await?;
+                let mut touched = 0;
+                for row in rows {
+                    touched += tx.exec(sql, row.clone()).await?;
+                }
+                Ok::<_, Error>(touched)
+            });
+            touched += written.await?;
+        }
+        Ok(touched)
+    }
+
+    fn range(&self, prefix: &str) -> Vec<Arg> {
+        args![self.realm.as_str(), prefix, upper_bound(prefix)]
+    }
+}
+
+/// Returns the list updated to the users who have the prefix now. No user is added after its end, because the users in
+/// between are unknown.
+fn amended(before: &BTreeSet<String>, prefix: &str, name_changes: &[&NameChange]) -> BTreeSet<String> {
+    let mut list = before.clone();
+    for name_change in name_changes {
+        let username = &name_change.recorded.username;
+        if !name_change.current.iter().any(|name| name.starts_with(prefix)) {
+            list.remove(username);
+        } else if Some(username) < before.last() {
+            list.insert(username.clone());
+        }
+    }
+    list.into_iter().take(LENGTH.into()).collect()
+}
+
+/// Groups name changes by the prefixes of their names that are one character longer.
+fn longer<'a>(prefix: &str, name_changes: &[&'a NameChange]) -> BTreeMap<&'a str, Vec<&'a NameChange>> {
+    let next = |name: &'a String| {
+        let end = prefix.len() + name.strip_prefix(prefix)?.chars().next()?.len_utf8();
+        name.get(..end).filter(|_| end <= MAX_PREFIX_BYTES)
+    };
+    let mut longer: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for name_change in name_changes {
+        for prefix in name_change.recorded.keys.iter().filter_map(next).collect::<BTreeSet<_>>() {
+            longer.entry(prefix).or_default().push(*name_change);
+        }
+    }
+    longer
+}

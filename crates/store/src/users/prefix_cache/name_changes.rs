@@ -1,0 +1,130 @@
+//! Records names that a user gained or lost, in the same transaction, until they are applied to the prefix cache.
+
+use keyraft_model::{RealmId, User};
+
+use super::Lists;
+use crate::{
+    Db, Error, Source as _, Sql, Tx, bulk,
+    source::{Arg, Row, args},
+    sql::statements,
+    users::search::{count_all, key},
+};
+
+statements! {
+    INSERT = "INSERT INTO usr_naming (realm_id, username, id, email_key, first_key, last_key) \
+              VALUES ($1, $2, $3, $4, $5, $6)";
+    REALMS = "SELECT id FROM realm WHERE EXISTS (SELECT 1 FROM usr_naming WHERE realm_id = realm.id) ORDER BY id";
+    REBUILD_MARKERS = "SELECT id FROM usr_naming WHERE realm_id = $1 AND username = ''";
+    FIND_REBUILD_MARKER = "SELECT id FROM usr_naming WHERE realm_id = $1 AND username = '' LIMIT 1";
+    NEXT = "SELECT n.username, n.email_key, n.first_key, n.last_key, n.id, \
+            coalesce(u.email_key, ''), coalesce(u.first_key, ''), coalesce(u.last_key, '') \
+            FROM (SELECT username, id, email_key, first_key, last_key FROM usr_naming \
+                  WHERE realm_id = $1 AND username > '' ORDER BY username LIMIT $2) AS n \
+            LEFT JOIN usr u ON u.realm_id = $1 AND u.username = n.username AND u.service_client_id = ''";
+    DELETE = "DELETE FROM usr_naming WHERE realm_id = $1 AND username = $2 AND id = $3";
+}
+
+/// The username of a marker row that stands for so many changes that all lists must be rebuilt. No list is trusted
+/// until then.
+pub(crate) const REBUILD_MARKER: &str = "";
+/// The number of name changes that are applied together.
+pub(super) const BATCH: u16 = 1_000;
+
+/// The searchable names of a user.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Names {
+    pub(super) username: String,
+    /// The search keys of the email address, first name and last name.
+    pub(super) keys: [String; 3],
+}
+
+impl Names {
+    /// Returns the names of a stored user; `None` for a service account, which prefix searches never find.
+    pub(crate) fn of(user: &User) -> Option<Self> {
+        user.service_account_client.is_none().then(|| Self {
+            username: user.username.clone(),
+            keys: [&user.email, &user.first_name, &user.last_name]
+                .map(|name| key(name.as_deref().unwrap_or_default())),
+        })
+    }
+
+    /// Reads the names from a row of the username, the three keys and the service account's client.
+    pub(crate) fn of_row(sql: Sql, row: &Row) -> Result<Option<Self>, Error> {
+        row.text(sql, 4)?.is_empty().then(|| Self::read(sql, row)).transpose()
+    }
+
+    fn read(sql: Sql, row: &Row) -> Result<Self, Error> {
+        Ok(Self { username: row.text(sql, 0)?, keys: keys(sql, row, 1)? })
+    }
+
+    fn into_row(self, realm: &RealmId) -> Vec<Arg> {
+        let [email, first, last] = self.keys;
+        args![realm.as_str(), self.username, rand::random_range(1..i64::MAX), email, first, last]
+    }
+}
+
+/// A pending name change.
+#[derive(Debug, Default)]
+pub(super) struct NameChange {
+    id: i64,
+    pub(super) recorded: Names,
+    /// The keys of the user who has that username now; empty if there is none.
+    pub(super) current: [String; 3],
+}
+
+/// Records that these names were added or removed.
+pub(crate) async fn record(
+    tx: &Tx,
+    realm: &RealmId,
+    names: impl IntoIterator<Item = Names>,
+) -> Result<(), Error> {
+    let mut rows: Vec<_> = names.into_iter().map(|names| names.into_row(realm)).collect();
+    if rows.len() > BATCH.into() && is_rebuild_cheaper(tx, realm, rows.len()).await? {
+        rows = vec![Names { username: REBUILD_MARKER.into(), ..Names::default() }.into_row(realm)];
+    }
+    bulk::insert(tx, INSERT, rows).await
+}
+
+/// Whether rebuilding all lists is cheaper than applying this many changes: a rebuild is already due, or they exceed a
+/// hundredth of the realm.
+async fn is_rebuild_cheaper(tx: &Tx, realm: &RealmId, name_changes: usize) -> Result<bool, Error> {
+    let is_due = tx.row(FIND_REBUILD_MARKER, args![realm.as_str()]).await?.is_some();
+    Ok(is_due || usize::try_from(count_all(tx, realm).await? / 100).is_ok_and(|share| name_changes > share))
+}
+
+/// Returns the realms that have pending name changes.
+pub(super) async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
+    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
+}
+
+/// Returns all [`REBUILD_MARKER`] rows.
+pub(super) async fn rebuild_markers(db: &Db, realm: &RealmId) -> Result<Vec<NameChange>, Error> {
+    let rows = db.rows(REBUILD_MARKERS, args![realm.as_str()]).await?;
+    rows.iter()
+        .map(|row| Ok(NameChange { id: row.int(REBUILD_MARKERS, 0)?, ..NameChange::default() }))
+        .collect()
+}
+
+/// Returns a batch of the other pending name changes.
+pub(super) async fn batch(db: &Db, realm: &RealmId) -> Result<Vec<NameChange>, Error> {
+    let read = |row| {
+        Ok(NameChange {
+            recorded: Names::read(NEXT, row)?,
+            id: row.int(NEXT, 4)?,
+            current: keys(NEXT, row, 5)?,
+        })
+    };
+    db.rows(NEXT.uncached(), args![realm.as_str(), i64::from(BATCH)]).await?.iter().map(read).collect()
+}
+
+/// Deletes these name changes, but none that were recorded after they were read.
+pub(super) async fn delete(lists: &Lists<'_>, name_changes: &[NameChange]) -> Result<(), Error> {
+    let row = |name_change: &NameChange| {
+        args![lists.realm.as_str(), &name_change.recorded.username, name_change.id]
+    };
+    lists.write(DELETE, &name_changes.iter().map(row).collect::<Vec<_>>()).await.map(|_| ())
+}
+
+fn keys(sql: Sql, row: &Row, from: usize) -> Result<[String; 3], Error> {
+    Ok([row.text(sql, from)?, row.text(sql, from + 1)?, row.text(sql, from + 2)?])
+}

@@ -1,0 +1,126 @@
+//! Builds prefix lists in one scan over the sorted names, in which names with a common prefix are adjacent.
+
+use super::{COMMON, LENGTH, Lists, MAX_PREFIX_BYTES};
+use crate::{Error, Source as _, source::args, sql::statements, users::ranges::upper_bound};
+
+macro_rules! next {
+    ($column:literal, $is_distinct:expr) => {
+        concat!(
+            "SELECT name, username FROM (SELECT ",
+            $column,
+            " AS name, username FROM usr WHERE realm_id = $1 AND service_client_id = ''",
+            $is_distinct,
+            " AND (",
+            $column,
+            ", username) > ($2, $3) AND ",
+            $column,
+            " < $4 ORDER BY ",
+            $column,
+            ", username LIMIT $5) AS by_",
+            $column
+        )
+    };
+}
+
+statements! {
+    FIND_NEXT = concat!(next!("email_key", email_is_distinct!()), " UNION ALL ", next!("first_key", name_is_distinct!("first_key")),
+                   " UNION ALL ", next!("last_key", name_is_distinct!("last_key")), " ORDER BY name, username LIMIT $5");
+}
+
+/// The number of names that are read at once.
+const STRIDE: u16 = 2_000;
+
+/// Writes the lists of a prefix and of all its extensions, longer ones first.
+pub(super) async fn run(lists: &Lists<'_>, prefix: &str) -> Result<(), Error> {
+    let mut scan = Scan::of(prefix);
+    let mut from = args![prefix, ""];
+    loop {
+        let args =
+            [args![lists.realm.as_str()], from, args![upper_bound(prefix), i64::from(STRIDE)]].concat();
+        let rows = lists.db.rows(FIND_NEXT, args).await?;
+        for row in &rows {
+            scan.see(&row.text(FIND_NEXT, 0)?, row.text(FIND_NEXT, 1)?);
+        }
+        let Some(last) = rows.get(usize::from(STRIDE) - 1) else { return lists.put(scan.end()).await };
+        from = args![last.text(FIND_NEXT, 0)?, last.text(FIND_NEXT, 1)?];
+        lists.put(std::mem::take(&mut scan.lists)).await?;
+    }
+}
+
+/// The state of the scan.
+struct Scan {
+    /// The longest open prefix.
+    prefix: String,
+    /// That prefix and each shorter one, shortest first.
+    open: Vec<OpenPrefix>,
+    /// The usernames that may be among the first of an open prefix.
+    usernames: Vec<String>,
+    /// The number of names seen.
+    seen: usize,
+    /// The finished lists, each with its prefix.
+    lists: Vec<(String, Vec<String>)>,
+}
+
+/// A prefix that the next name may also have, with the counts of kept usernames and seen names before its first match.
+#[derive(Clone, Copy, Default)]
+struct OpenPrefix {
+    kept: usize,
+    seen: usize,
+}
+
+impl Scan {
+    fn of(prefix: &str) -> Self {
+        Self {
+            prefix: prefix.to_owned(),
+            open: vec![OpenPrefix::default()],
+            usernames: Vec::new(),
+            seen: 0,
+            lists: Vec::new(),
+        }
+    }
+
+    fn see(&mut self, name: &str, username: String) {
+        while !name.starts_with(&self.prefix) {
+            self.close();
+        }
+        if let Some(&open) = self.open.last().filter(|open| self.usernames.len() - open.kept > COMMON.into())
+        {
+            self.keep_first(open);
+        }
+        for letter in name[self.prefix.len()..].chars() {
+            if self.prefix.len() + letter.len_utf8() > MAX_PREFIX_BYTES {
+                break;
+            }
+            self.prefix.push(letter);
+            self.open.push(OpenPrefix { kept: self.usernames.len(), seen: self.seen });
+        }
+        self.usernames.push(username);
+        self.seen += 1;
+    }
+
+    /// Closes the longest prefix, which no further name has.
+    fn close(&mut self) {
+        if let Some(open) = self.open.pop().filter(|open| self.seen - open.seen >= COMMON.into()) {
+            self.keep_first(open);
+            // For the empty prefix, only the fact that it is common is stored.
+            let first = if self.prefix.is_empty() { &[] } else { &self.usernames[open.kept..] };
+            self.lists.push((self.prefix.clone(), first.to_vec()));
+        }
+        self.prefix.pop();
+    }
+
+    /// Keeps only a prefix's first usernames. The others cannot be among the first of a shorter prefix either.
+    fn keep_first(&mut self, open: OpenPrefix) {
+        let mut first = self.usernames.split_off(open.kept);
+        first.sort_unstable();
+        first.dedup();
+        self.usernames.extend(first.into_iter().take(LENGTH.into()));
+    }
+
+    fn end(mut self) -> Vec<(String, Vec<String>)> {
+        while !self.open.is_empty() {
+            self.close();
+        }
+        self.lists
+    }
+}

@@ -1,0 +1,177 @@
+//! Searches by a prefix of the username, email address, first name or last name.
+//!
+//! The username index returns users in page order. Each name that the username does not imply has its own index, which
+//! includes the username so that a page can be sorted; only the users on the page are read. The `first_pages` take the
+//! same time however many users have such a name. If very many do, a later page is found faster by scanning the realm's
+//! first users, provided that it lies among them: a final index covers all four names of every user, ordered by
+//! username.
+
+use keyraft_model::{RealmId, User};
+
+use super::{UserQuery, conditions, first_pages, number, read};
+use crate::{
+    Error, Source, Versioned,
+    source::{Arg, args},
+    sql::statements,
+    users::ranges::{mailbox, upper_bound},
+};
+
+// The set of all matching usernames.
+macro_rules! found {
+    ($from:literal, $to:literal, $mailbox:literal) => {
+        concat!(
+            range!("username_key", $from, $to),
+            " AND username_key = username UNION ",
+            range!("username_key", $from, $to),
+            " AND username_key <> username UNION ",
+            mailbox!($from, $mailbox),
+            " UNION ",
+            by_distinct_email!($from, $to),
+            " UNION ",
+            by_distinct_name!("first_key", $from, $to),
+            " UNION ",
+            by_distinct_name!("last_key", $from, $to)
+        )
+    };
+}
+
+// The first $6 rows of a range, which is all that a page needs. `coalesce` changes no result, but keeps SQLite from
+// scanning the realm by username to satisfy the order.
+macro_rules! top {
+    ($range:expr, $name:literal) => {
+        concat!("SELECT username FROM (", $range, " ORDER BY coalesce(username, '') LIMIT $6) AS ", $name)
+    };
+}
+
+// The users with the prefix among the realm's first users. One index covers everything except whether a user is a
+// service account. The redundant `service_client_id > ''` keeps SQLite from scanning the realm to find those.
+macro_rules! firsts {
+    ($from:literal, $to:literal, $count:literal) => {
+        concat!(
+            "(SELECT username, username_key, email_key, first_key, last_key FROM usr WHERE realm_id = $1 \
+             ORDER BY username LIMIT ",
+            $count,
+            ") AS firsts WHERE (",
+            has_prefix!("username_key", $from, $to),
+            " OR ",
+            has_prefix!("email_key", $from, $to),
+            " OR ",
+            has_prefix!("first_key", $from, $to),
+            " OR ",
+            has_prefix!("last_key", $from, $to),
+            ") AND username NOT IN (SELECT username FROM usr WHERE realm_id = $1 AND service_client_id <> '' \
+             AND service_client_id > '')"
+        )
+    };
+}
+
+statements! {
+    ENTRIES = concat!("SELECT count(*) FROM ", entries!());
+    PAGE = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM (",
+                   by_username!("$6", "$7"),
+                   " UNION ", top!(by_distinct_email!("$2", "$3"), "by_email"),
+                   " UNION ", top!(by_distinct_name!("first_key", "$2", "$3"), "by_first"),
+                   " UNION ", top!(by_distinct_name!("last_key", "$2", "$3"), "by_last"),
+                   ") AS found ORDER BY username LIMIT $4 OFFSET $5) ORDER BY username");
+    COUNT = concat!("SELECT count(*) FROM (SELECT username FROM (", found!("$2", "$3", "$4"), ") AS found) AS people");
+    FILTERED = concat!("SELECT doc, ver FROM (SELECT username AS name FROM (", found!("$15", "$16", "$17"),
+                       ") AS found ORDER BY username) AS found JOIN usr ON username = name WHERE ", conditions!(),
+                       " ORDER BY name LIMIT $18 OFFSET $19");
+    FILTERED_COUNT = concat!("SELECT count(*) FROM (SELECT username AS name FROM (", found!("$15", "$16", "$17"),
+                             ") AS found) AS found JOIN usr ON username = name WHERE ", conditions!());
+    NEAR = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM ",
+                   firsts!("$2", "$3", "$6"), " ORDER BY username LIMIT $4 OFFSET $5) \
+                    ORDER BY username");
+    NEAR_FILTERED = concat!("SELECT doc, ver FROM (SELECT username AS name FROM ", firsts!("$15", "$16", "$17"),
+                            ") AS near JOIN usr ON username = name WHERE ", conditions!(),
+                            " ORDER BY name LIMIT $18 OFFSET $19");
+}
+
+/// Returns a page of the matching users, ordered by username.
+pub(super) async fn page(
+    on: &impl Source,
+    realm: &RealmId,
+    query: &UserQuery,
+    prefix: &str,
+    (first, max): (i64, i64),
+) -> Result<Vec<Versioned<User>>, Error> {
+    if let Some(page) = first_pages::page(on, realm, query, prefix, (first, max)).await? {
+        return Ok(page);
+    }
+    let end = first.saturating_add(max);
+    let scan_limit = scan_limit(on, realm, prefix, end).await?;
+    if query.is_search() {
+        let args = |last: i64| args![realm.as_str(), prefix, upper_bound(prefix), max, first, last];
+        if let Some(users) = scan_limit {
+            let page = read(on, NEAR.uncached(), args(users)).await?;
+            if is_full(&page, max) {
+                return Ok(page);
+            }
+        }
+        let mut args = args(end);
+        args.push(Arg::Text(mailbox(prefix).into()));
+        return read(on, PAGE.uncached(), args).await;
+    }
+    let args = |last: Arg| [filters(realm, query, prefix), vec![last], args![max, first]].concat();
+    if let Some(users) = scan_limit {
+        let page = read(on, NEAR_FILTERED.uncached(), args(Arg::Int(users))).await?;
+        if is_full(&page, max) {
+            return Ok(page);
+        }
+    }
+    read(on, FILTERED.uncached(), args(Arg::Text(mailbox(prefix).into()))).await
+}
+
+pub(super) fn is_full(page: &[Versioned<User>], max: i64) -> bool {
+    i64::try_from(page.len()) == Ok(max)
+}
+
+/// Returns how many of the realm's first users to scan for a page that ends at `end`; `None` if reading all users with
+/// the prefix is cheaper.
+///
+/// If `n` of `total` users have the prefix, the indexes cost `n` entries, and a scan costs `total / n · end` users.
+/// Both are equal when `n` is the square root of `total · end`. An index entry costs slightly more than a user, and
+/// matches are not evenly distributed.
+async fn scan_limit(on: &impl Source, realm: &RealmId, prefix: &str, end: i64) -> Result<Option<i64>, Error> {
+    let total = super::count_all(on, realm).await?;
+    let even = total.saturating_mul(end).isqrt();
+    if even.saturating_mul(3) >= total {
+        return Ok(None);
+    }
+    let many = even - even / 6;
+    Ok(has_at_least(on, realm, prefix, many).await?.then_some(even * 3))
+}
+
+/// Whether at least `many` names that no username implies have the prefix.
+pub(crate) async fn has_at_least(
+    on: &impl Source,
+    realm: &RealmId,
+    prefix: &str,
+    many: i64,
+) -> Result<bool, Error> {
+    Ok(number(on, ENTRIES, args![realm.as_str(), prefix, upper_bound(prefix), many]).await? == many)
+}
+
+/// Returns the number of matching users.
+pub(super) async fn count(
+    on: &impl Source,
+    realm: &RealmId,
+    query: &UserQuery,
+    prefix: &str,
+) -> Result<i64, Error> {
+    let (sql, mut args) = if query.is_search() {
+        (COUNT, args![realm.as_str(), prefix, upper_bound(prefix)])
+    } else {
+        (FILTERED_COUNT, filters(realm, query, prefix))
+    };
+    args.push(Arg::Text(mailbox(prefix).into()));
+    number(on, sql.uncached(), args).await
+}
+
+/// Returns the arguments of the other conditions and the prefix range. The range expresses the whole `search`;
+/// repeating it as a pattern would mislead the planner.
+fn filters(realm: &RealmId, query: &UserQuery, prefix: &str) -> Vec<Arg> {
+    let mut args = conditions(realm, &UserQuery { search: None, ..query.clone() });
+    args.extend(args![prefix, upper_bound(prefix)]);
+    args
+}

@@ -1,0 +1,150 @@
+//! Anonymous requests leave no state in memory or on disk.
+
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result};
+use futures::future::try_join_all;
+use keyraft_harness::{Keyraft, skip};
+use serde_json::json;
+
+use crate::{commands::Counted, shop::Shop};
+
+/// The number of concurrent browsers.
+const BROWSERS: usize = 8;
+/// The allowed memory growth after warm-up, in KiB.
+const MAX_RISE: u64 = 8 * 1024;
+
+/// Opens the login page repeatedly, each time as a new browser.
+async fn walk(keyraft: &Keyraft, url: &str, times: usize) -> Result<()> {
+    let walks = (0..BROWSERS).map(async |_| {
+        for _ in 0..times / BROWSERS {
+            let answer = keyraft.http().get(url).send().await?;
+            anyhow::ensure!(answer.status() == 200, "{}", answer.status());
+            anyhow::ensure!(answer.text().await?.contains("<form"), "no form");
+        }
+        Ok::<_, anyhow::Error>(())
+    });
+    try_join_all(walks).await?;
+    Ok(())
+}
+
+/// Returns a process's resident memory in KiB.
+fn resident(process: u32) -> Result<u64> {
+    memory(process, "VmRSS:")
+}
+
+fn memory(process: u32, kind: &str) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
+    let line = status.lines().find(|line| line.starts_with(kind)).context("no such memory")?;
+    Ok(line.split_whitespace().nth(1).context("no number")?.parse()?)
+}
+
+/// Names and sizes of all files below a folder.
+fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let (path, meta) = (entry.path(), entry.metadata()?);
+        if meta.is_dir() {
+            found.extend(files(&path)?);
+        } else {
+            found.push((path.display().to_string(), meta.len()));
+        }
+    }
+    found.sort();
+    Ok(found)
+}
+
+/// Waits for the job that adds new usernames to the prefix cache, which writes some seconds later.
+async fn settle(server: &Counted) -> Result<()> {
+    const ROUNDS: &[&str] = &[r#"keyraft_job_rounds_total{job="shortlists",outcome="done"}"#];
+    // The next round may have begun already.
+    let (enough, began) = (server.sum(ROUNDS).await? + 2, Instant::now());
+    while server.sum(ROUNDS).await? < enough {
+        anyhow::ensure!(began.elapsed() < Duration::from_mins(1), "the job does not run");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
+}
+
+async fn leave_no_trace(times: usize) -> Result<()> {
+    let server = Counted::start().await?;
+    let keyraft = &server.keyraft;
+    let (process, data) = keyraft.inside().context("a server of the test's own")?;
+    if !Path::new("/proc/self/status").exists() {
+        skip("no /proc here");
+        return Ok(());
+    }
+    let realm = keyraft.realm("walks", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let url = shop.authorize(&[])?;
+    tokio::try_join!(settle(&server), walk(keyraft, &url, 1_000))?;
+    let (memory, disk) = (resident(process)?, files(&data)?);
+
+    walk(keyraft, &url, times).await?;
+
+    let after = resident(process)?;
+    eprintln!("{times} walks: {memory} KiB of memory before them, {after} KiB after");
+    let rise = after.saturating_sub(memory);
+    assert!(rise < MAX_RISE, "{rise} KiB more after {times} walks");
+    assert_eq!(files(&data)?, disk);
+    let sessions = keyraft.read(&realm.path("/client-session-stats")).await?;
+    assert_eq!(sessions, json!([]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn three_thousand_login_page_views_leave_no_state() -> Result<()> {
+    leave_no_trace(3_000).await
+}
+
+#[tokio::test]
+async fn hundred_thousand_login_page_views_leave_no_state() -> Result<()> {
+    if std::env::var_os("KEYRAFT_LONG").is_none() {
+        skip("KEYRAFT_LONG is not set");
+        return Ok(());
+    }
+    leave_no_trace(100_000).await
+}
+
+#[tokio::test]
+async fn guesses_at_unknown_usernames_leave_nothing_on_disk() -> Result<()> {
+    let server = Counted::start().await?;
+    let keyraft = &server.keyraft;
+    let (_, data) = keyraft.inside().context("a server of the test's own")?;
+    let realm = keyraft.realm("nobody", json!({ "bruteForceProtected": true, "failureFactor": 3 })).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let guess = async |number: usize| {
+        let name = format!("nobody-{number}");
+        shop.token(&[("grant_type", "password"), ("username", &name), ("password", "guess")]).await
+    };
+    guess(0).await?;
+    settle(&server).await?;
+    let disk = files(&data)?;
+
+    for number in 1..40 {
+        assert_eq!(guess(number).await?.refusal(), (400, "invalid_grant"));
+    }
+
+    assert_eq!(files(&data)?, disk);
+    Ok(())
+}
+
+#[tokio::test]
+async fn new_server_uses_little_anonymous_memory() -> Result<()> {
+    let keyraft =
+        keyraft_harness::Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
+    let (process, _) = keyraft.inside().context("a server of the test's own")?;
+
+    // The memory of the first password hash is returned to the kernel after a while.
+    for _ in 0..120 {
+        if memory(process, "RssAnon:")? < 24 * 1_024 {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    anyhow::bail!("{} KiB", memory(process, "RssAnon:")?)
+}
