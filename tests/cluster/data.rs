@@ -25,7 +25,7 @@ pub(crate) fn row(nodes: &Nodes, sid: &str, offline: bool) -> Result<Option<(boo
     Ok(Some((ended == "t", expires.parse()?)))
 }
 
-/// Waits until the row of a session says that it is alive, or that it ended.
+/// Waits until a session's row marks it as active, or as ended.
 pub(crate) async fn followed(nodes: &Nodes, sid: &str, offline: bool, ended: bool) -> Result<()> {
     let began = Instant::now();
     loop {

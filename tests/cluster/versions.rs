@@ -7,7 +7,7 @@ use keyraft_harness::{Nodes, Setup};
 
 use super::{all_stay_signed_in, is_healthy, ran, sign_in_everywhere, skipped, until_logged};
 
-/// How many releases a build takes itself to be ahead.
+/// The number of releases by which a build pretends to be ahead.
 const AHEAD: &str = "KEYRAFT_TEST_AHEAD";
 
 /// Stops a node and starts it as a build so many releases ahead.

@@ -41,7 +41,7 @@ async fn a_code_is_redeemed_once() -> Result<()> {
     assert_eq!(first.status, 200, "{first:?}");
     assert_eq!(again.refusal(), (400, "invalid_grant"));
     assert_eq!(again.text("error_description")?, "Code not valid");
-    // A replay cannot be told from theft, so the tokens of the first use are revoked too (RFC 6749 §4.1.2).
+    // A replay is indistinguishable from theft, so the tokens of the first use are revoked too (RFC 6749 §4.1.2).
     assert!(!shop.is_active(first.text("access_token")?).await?);
     Ok(())
 }

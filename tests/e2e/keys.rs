@@ -30,7 +30,7 @@ async fn active(realm: &Realm<'_>) -> Result<Vec<String>> {
     Ok(keys["active"].as_object().context("no keys")?.keys().cloned().collect())
 }
 
-/// The key that a token says it was signed with.
+/// The signing key that a token names.
 fn kid(token: &str) -> Result<Value> {
     let header = token.split('.').next().unwrap_or_default();
     let header: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(header)?)?;

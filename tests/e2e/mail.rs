@@ -21,7 +21,7 @@ async fn realm_with<'a>(keyraft: &'a Keyraft, name: &str, mailbox: &Mailbox) -> 
     keyraft.realm(name, settings).await
 }
 
-/// Asks for a new password for `name`; returns the page that says so.
+/// Requests a password reset for `name`, and returns the confirmation page.
 async fn forget(agent: &mut Agent, shop: &Shop<'_>, name: &str) -> Result<Answer> {
     let page = agent.open(&shop.authorize(&[])?).await?;
     let page = agent.open(&page.link("reset-credentials")?).await?;

@@ -1,4 +1,4 @@
-//! The outbound guard tells an administrator's URLs from those of dynamic registration and of requests.
+//! The outbound guard distinguishes an administrator's URLs from those of dynamic registration and of requests.
 //!
 //! Loopback stands in for a private network: `start-dev` allows it for administrators, and for other sources only if
 //! `outbound.allowed_networks` lists it.

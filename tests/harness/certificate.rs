@@ -32,7 +32,7 @@ impl Certificate {
         Ok(Self { authority: authority.pem(), chain: vec![leaf.der().clone()], key: key.serialize_der() })
     }
 
-    /// Writes the authority's certificate, as PEM, into `folder`.
+    /// Writes the CA certificate, as PEM, into `folder`.
     ///
     /// # Errors
     /// It cannot be written.

@@ -22,7 +22,7 @@ use node::Node;
 
 /// The public URL of all nodes.
 const PUBLIC: &str = "http://localhost:8080";
-/// The file that says how far a node's clock is off.
+/// The file that holds a node's clock offset.
 const CLOCK: &str = "clock";
 /// Waiting longer than this means that something is wrong, however busy the machine.
 const LATEST: Duration = Duration::from_mins(3);
@@ -236,7 +236,7 @@ impl Nodes {
         self.count
     }
 
-    /// Waits until a node says that it is ready.
+    /// Waits until a node reports that it is ready.
     ///
     /// # Errors
     /// It is not ready in time; the error carries its log.
@@ -387,7 +387,7 @@ impl Nodes {
         if child.has_ended()? { Ok(()) } else { child.kill() }
     }
 
-    /// Waits until a node answers at its health port, whatever it says.
+    /// Waits until a node responds on its health port, with any status.
     ///
     /// # Errors
     /// It does not in time.
@@ -402,7 +402,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Whether a node says that it is ready.
+    /// Whether a node reports that it is ready.
     pub async fn is_ready(&self, place: usize) -> bool {
         let asked = self.http.get(&self.members[place].health).send().await;
         asked.is_ok_and(|answer| answer.status().is_success())

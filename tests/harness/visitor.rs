@@ -24,7 +24,7 @@ impl ClusterClient {
         self.urls.len()
     }
 
-    /// Whether a node says that it is ready.
+    /// Whether a node reports that it is ready.
     pub async fn is_ready(&self, place: usize) -> bool {
         let asked = self.http.get(&self.healths[place]).send().await;
         asked.is_ok_and(|answer| answer.status().is_success())

@@ -82,7 +82,7 @@ fn ask(replay: &mut Replay, realm: &str, name: &str, expected: &Value) -> Result
     if let Some((_, path)) = PLAIN.iter().find(|(n, _)| *n == name) {
         let answer = replay.admin("GET", &format!("{base}{path}"), None)?;
         let body = serde_json::from_slice(&answer.body).unwrap_or_else(|_| json!(answer.text()));
-        // Where the recording met an error it kept the status too.
+        // For an error, the recording includes the status too.
         let refused = expected.as_array().is_some_and(|e| e.len() == 2 && e[0].is_number());
         ensure!(refused || answer.status == 200, "{} {}", answer.status, answer.text());
         return Ok(if refused { json!([answer.status, body]) } else { body });

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 #[derive(Clone)]
 pub(crate) struct Listener {
     calls: Arc<Mutex<Vec<(String, String, String)>>>,
-    /// Where it listens.
+    /// The address that it listens on.
     pub(crate) port: u16,
 }
 

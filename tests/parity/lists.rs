@@ -146,7 +146,7 @@ impl List {
         rules.find(|rule| rule.covers(subject, difference))
     }
 
-    /// How many exchanges each reason covered.
+    /// The number of exchanges that each reason covered.
     pub(crate) fn counts(&self) -> BTreeMap<&str, usize> {
         let mut counts = BTreeMap::new();
         for rule in &self.rule {

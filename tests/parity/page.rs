@@ -89,7 +89,7 @@ fn first<'a>(root: ElementRef<'a>, selector: &str) -> Option<ElementRef<'a>> {
     all(root, selector).next()
 }
 
-/// The text a person reads, spaces collapsed; scripts, styles and templates left out.
+/// The visible text, spaces collapsed; scripts, styles and templates left out.
 fn words(element: ElementRef<'_>) -> String {
     let mut text = String::new();
     collect(element, &mut text);

@@ -97,7 +97,7 @@ pub(crate) fn run(
     Ok(())
 }
 
-/// Sends what an entry says and follows redirects as far as the recording went.
+/// Sends an entry's request and follows redirects as far as the recording went.
 fn go(replay: &mut Replay, walk: &Walk, forms: &mut Forms, recorded: Option<&Value>) -> Result<Vec<Read>> {
     let mut request = first(walk, forms)?;
     if let Some(accept) = &walk.accept {

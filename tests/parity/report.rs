@@ -16,7 +16,7 @@ pub(crate) enum Verdict {
     Failed,
 }
 
-/// One judged item.
+/// One compared item.
 pub(crate) struct Item {
     pub(crate) subject: Subject,
     pub(crate) verdict: Verdict,

@@ -182,7 +182,7 @@ fn prepare(replay: &mut Replay, script: &Script) -> Result<()> {
     Ok(())
 }
 
-/// Sends what an entry says and brings the answer into the form of a line.
+/// Sends an entry's request and converts the response to a line.
 fn make(
     replay: &mut Replay,
     listener: &Listener,

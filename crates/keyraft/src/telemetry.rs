@@ -1,4 +1,4 @@
-//! What this node says about itself: log lines, metrics and traces.
+//! This node's telemetry: logs, metrics and traces.
 
 mod http_metrics;
 mod http_spans;

@@ -122,7 +122,7 @@ impl AuthContext {
             self.auth_session.attempted.clone_from(&user.user.username);
             return Box::pin(self.next_with_notice(Notice::SignInToContinue)).await;
         }
-        // A browser flow without levels cannot step up. It ends at level 1, and `acr` says so.
+        // A browser flow without levels cannot step up. It ends at level 1, and `acr` reports that.
         if self.completion.is_below(required) {
             return Ok(self.refuse(&FlowFailure::LevelNotReached).await);
         }

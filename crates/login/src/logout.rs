@@ -25,12 +25,12 @@ const MAX_IN_FLIGHT: usize = 256;
 const MAX_REQUESTS: usize = 8;
 /// The longest wait of new notifications while only slow ones are being delivered.
 const REFILL_DELAY: Duration = Duration::from_millis(100);
-/// The time for which a taken notification belongs to the node that took it.
+/// The duration of a node's lease on a notification that it has claimed.
 const LEASE: DurationMs = DurationMs::from_secs(60);
 /// The pause after the first failure, in milliseconds. It doubles with each failure, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: i64 = 1_000;
 const LONGEST_PAUSE: i64 = 3_600_000;
-/// The number of attempts after which a client is given up, about 12 hours after the session ended.
+/// The number of attempts after which delivery to a client stops, about 12 hours after the session ended.
 const MAX_ATTEMPTS: u32 = 24;
 
 /// The job that delivers logout notifications.
@@ -124,7 +124,7 @@ fn retry(notification: &LogoutNotification, clients: Vec<ClientUuid>) -> Settled
     Settled::Retry { clients, after: pause(notification.attempts) }
 }
 
-/// The pause after that many attempts.
+/// Returns the backoff after that many attempts.
 fn pause(attempts: u32) -> DurationMs {
     DurationMs(FIRST_PAUSE.checked_shl(attempts.min(30)).unwrap_or(LONGEST_PAUSE).min(LONGEST_PAUSE))
 }

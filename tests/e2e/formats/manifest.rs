@@ -47,7 +47,7 @@ pub(super) struct RegisteredClient {
 /// One of each kind of replicated state.
 #[derive(Deserialize)]
 pub(super) struct State {
-    /// Where it is on disk: `snapshot` or `log`.
+    /// Its location on disk: `snapshot` or `log`.
     pub(super) name: String,
     pub(super) browser: BrowserSession,
     pub(super) live_grants: Vec<Grant>,

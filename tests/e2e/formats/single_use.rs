@@ -17,7 +17,7 @@ use crate::{
     shop::{Reply, SECRET, Shop, reply},
 };
 
-/// How far in the future the server accepts an `iat`.
+/// The clock skew that the server allows for an `iat` in the future.
 const SKEW_SECS: u64 = 15;
 const ASSERTION_SECRET: &str = "a secret that is long enough for HMAC-SHA256";
 const OTP_SECRET: &str = "it is twenty chars..";

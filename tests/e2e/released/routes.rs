@@ -102,7 +102,7 @@ fn unknown_sibling(route: &str) -> String {
     segments.join("/")
 }
 
-/// Tells the routes of one port from unknown ones.
+/// Distinguishes the routes of one port from unknown ones.
 struct Prober<'a> {
     keyraft: &'a Keyraft,
     base: String,

@@ -94,7 +94,7 @@ impl Proxy {
     }
 }
 
-/// Makes the server post to a client's admin URL, and tells whether that succeeded.
+/// Makes the server post to a client's admin URL, and returns whether that succeeded.
 async fn can_post(realm: &Realm<'_>, url: &str) -> Result<bool> {
     let id = realm.client(&url.replace(['/', ':'], "-"), json!({ "adminUrl": url })).await?;
     let path = realm.path(&format!("/clients/{id}/push-revocation"));
@@ -102,7 +102,7 @@ async fn can_post(realm: &Realm<'_>, url: &str) -> Result<bool> {
     Ok(result["successRequests"][0] == url)
 }
 
-/// Makes the server send a test message with `ssl` or `starttls`, and tells whether that succeeded.
+/// Makes the server send a test message with `ssl` or `starttls`, and returns whether that succeeded.
 async fn can_mail(keyraft: &Keyraft, mailbox: &Mailbox, host: &str, security: &str) -> Result<bool> {
     let admins = keyraft.read("/admin/realms/master/users?username=admin").await?;
     let admin = format!("/admin/realms/master/users/{}", admins[0]["id"].as_str().context("no id")?);

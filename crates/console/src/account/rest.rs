@@ -122,7 +122,7 @@ pub(super) async fn serve(oidc: &Oidc, request: ApiRequest) -> Response {
         Ok(cx) => route(&cx).await.map_or_else(error_response, respond),
         // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
         Err(api_error @ ApiError::Plain(StatusCode::UNAUTHORIZED, _)) => error_response(api_error),
-        // Otherwise only a valid token says which origins may read the response.
+        // Otherwise only a valid token determines which origins may read the response.
         Err(api_error) => return error_response(api_error),
     };
     if let Some(origin) = origin {

@@ -56,7 +56,7 @@ impl Core {
 
     /// Views of the realms on a page whose settings the actor may view, without those deleted since they were listed.
     ///
-    /// A view is only sure to have the realm's settings, default role and default groups. None is cached.
+    /// A view is only guaranteed to have the realm's settings, default role and default groups. None is cached.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

@@ -129,7 +129,7 @@ impl Core {
         Ok(role)
     }
 
-    /// The roles that an input names in `composites`, if it says that it is `composite`.
+    /// The roles that an input names in `composites`, if `composite` is set.
     async fn named_composites(&self, realm: &RealmView, input: &RoleInput) -> Result<Vec<RoleId>, Error> {
         let (Some(true), Some(named)) = (input.composite, &input.composites) else { return Ok(vec![]) };
         let mut found = Vec::new();

@@ -8,7 +8,7 @@
 pub enum Support {
     /// It has the effect that it has in Keycloak.
     Run,
-    /// It has no effect, and ignoring it grants no additional access. The text says why.
+    /// It has no effect, and ignoring it grants no additional access. The string gives the reason.
     Harmless(&'static str),
     /// It is not built. A request that depends on it is refused, and the error names it.
     Refuses,

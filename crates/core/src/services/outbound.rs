@@ -128,7 +128,7 @@ impl Outbound {
     /// A client without operator settings, for tests. `loopback` allows loopback addresses for every source.
     ///
     /// # Errors
-    /// When TLS cannot be initialised.
+    /// Fails if TLS cannot be initialised.
     pub fn new(loopback: bool) -> Result<Self, reqwest::Error> {
         let guard = Guard::new(move |ip| loopback && ip.is_loopback());
         Self::with(guard, RecaptchaUrls::default(), Egress::default())
@@ -137,7 +137,7 @@ impl Outbound {
     /// A client with the operator's settings.
     ///
     /// # Errors
-    /// When TLS cannot be initialised.
+    /// Fails if TLS cannot be initialised.
     #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
     pub fn with(guard: Guard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
         let roots =

@@ -112,7 +112,7 @@ impl Collector {
     /// Creates the client that the settings describe.
     ///
     /// # Errors
-    /// When TLS cannot be initialised or the endpoint is no valid URI.
+    /// Fails if TLS cannot be initialised or the endpoint is not a valid URI.
     pub(super) fn new(config: &Config) -> anyhow::Result<Self> {
         let Config { tracing, telemetry, .. } = config;
         let endpoint = tracing.endpoint.as_ref().unwrap_or(&telemetry.endpoint);

@@ -45,7 +45,7 @@ impl Traces {
     /// Starts the export if the settings ask for it. No connection is opened yet.
     ///
     /// # Errors
-    /// When no thread can be started or TLS cannot be initialised.
+    /// Fails if no thread can be started or TLS cannot be initialised.
     pub(crate) fn start(config: &Config) -> anyhow::Result<Option<Self>> {
         let Config { tracing, telemetry, .. } = config;
         if !tracing.enabled {

@@ -47,7 +47,7 @@ impl AuthContext {
 
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
-        // After the action the level stays for a user who stepped up to it; a first device is no reason to step up.
+        // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.
         let counts = self.auth_session.action_status.is_none()
             || self.auth_session.passed.values().any(|kind| kind == credential_type::OTP);
         if self.request.action.as_deref() != Some(Action::ConfigureTotp.alias()) || !counts {

@@ -86,7 +86,7 @@ impl AuthContext {
         }
     }
 
-    /// Applies the rules that the flow has left for the authenticated user.
+    /// Runs the checks that the flow deferred until the user is authenticated.
     async fn check_user(&self) -> Result<Option<FlowFailure>, Error> {
         let Some(user) = &self.user else { return Ok(Some(FlowFailure::NoAlternativeSucceeded)) };
         if let Err(reason) = eligibility::check(&self.browser.realm, &self.browser.client, user) {

@@ -110,7 +110,7 @@ impl LimitedLogin<'_> {
         Ok(sessions)
     }
 
-    /// The ids of the sessions that leave no room for this login.
+    /// The ids of the oldest sessions that must end for this login to stay within the limits.
     fn excess(&self, limits: &SessionLimits, others: &[Arc<UserSession>]) -> Vec<String> {
         let has_client = |session: &UserSession| session.clients.get(self.client).is_some();
         let oldest = |mut sids: Vec<String>, limit: Option<usize>| {

@@ -81,7 +81,7 @@ impl AuthContext {
         }
     }
 
-    /// Ends the sessions that `user-session-limits` gives up for the session `sid`.
+    /// Ends the sessions that `user-session-limits` evicts in favour of the session `sid`.
     async fn end_displaced_sessions(&self, user: &UserRecord, sid: &str) -> Result<(), Error> {
         let login = self.limited(user);
         let displaced = login.displaced(self.core(), sid).await?;

@@ -202,7 +202,7 @@ fn check_request_uri(req: &RealmRequest, client: &Client, address: &str) -> Resu
 }
 
 /// Returns the object's claims. Unsigned objects are accepted unless the client requires a signature, because they
-/// carry no more authority than parameters.
+/// are trusted no more than parameters.
 async fn read(
     oidc: &Oidc,
     req: &RealmRequest,

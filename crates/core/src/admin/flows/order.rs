@@ -37,7 +37,7 @@ fn position(flow: &Flow) -> u64 {
     flow.extra.get(POSITION).and_then(Value::as_u64).unwrap_or(0)
 }
 
-/// Marks a new flow as younger than the others.
+/// Marks a new flow as newer than the others.
 pub(super) fn mark_newest(flow: &mut Flow, others: &[Flow]) {
     let last = others.iter().map(position).max().unwrap_or(0);
     flow.extra.insert(POSITION.to_owned(), last.saturating_add(1).into());
@@ -46,7 +46,7 @@ pub(super) fn mark_newest(flow: &mut Flow, others: &[Flow]) {
 
 /// Sorts the executions by priority, and those of equal priority by age.
 ///
-/// Executions whose age is not recorded yet count as the youngest, in their present order.
+/// Executions whose age is not recorded yet count as the newest, in their present order.
 pub(super) fn sort_executions(flow: &mut Flow) {
     let recorded = flow.extra.get(CREATED).and_then(Value::as_array).into_iter().flatten();
     let recorded = recorded.filter_map(Value::as_str).map(FlowId::from);

@@ -78,7 +78,7 @@ impl Core {
         for mapper in mappers.iter().filter(|mapper| mapper.protocol_mapper == KIND) {
             let list = mapper.config(SECTOR);
             let root = client.root_url.as_deref().filter(|root| !root.is_empty() && !root.contains("${"));
-            // Where the server itself is the root, its name does not matter here.
+            // If the root URL is the server's own, its host name does not matter here.
             let found = sector(list, client, root.unwrap_or("http://localhost"));
             found.map_err(|error| invalid(SECTOR, error.to_string()))?;
             if let Some(list) = list {

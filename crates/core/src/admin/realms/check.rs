@@ -50,7 +50,7 @@ pub(super) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     fits("displayName", realm.display_name.as_deref().unwrap_or_default(), MAX_NAME)
 }
 
-/// Refuses a name with a character that means something in URLs.
+/// Refuses a name with a reserved URL character.
 pub(super) fn no_reserved(field: &str, name: &str) -> Result<(), Error> {
     none_of(RESERVED, field, name)
 }

@@ -20,7 +20,7 @@ use crate::{
     services::mail,
 };
 
-/// The compatible authenticator apps. They are derived from the OTP policy, whatever the request says.
+/// The compatible authenticator apps. They are derived from the OTP policy, regardless of the request.
 const APPS: &str = "otpSupportedApplications";
 
 /// The fields that are not merged: they are separate rows, are handled separately, or cannot be updated.

@@ -1,8 +1,8 @@
 //! Limits failed logins per client IP address.
 //!
 //! A successful login must not cost a Raft command, so nothing is reserved before a credential is checked. Instead the
-//! result is disclosed only if the counter still has room afterwards: a burst of parallel guesses learns no more than
-//! the limit allows, even though more of them were checked.
+//! result is disclosed only if the counter is still below its limit afterwards: a burst of parallel guesses learns no more
+//! than the limit allows, even though more of them were checked.
 
 use std::hash::{BuildHasher as _, RandomState};
 

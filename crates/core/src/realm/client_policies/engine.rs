@@ -21,7 +21,7 @@ use super::{
 /// The enabled client policies of a realm.
 #[derive(Debug)]
 pub struct ClientPolicies {
-    /// The error says why the stored policies do not parse.
+    /// The error explains why the stored policies do not parse.
     policies: Result<Vec<Policy>, String>,
     fingerprint: [u8; 8],
 }

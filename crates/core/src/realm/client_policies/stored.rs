@@ -42,13 +42,13 @@ impl Mode {
     }
 }
 
-/// A realm's policies. The error says why they cannot be run.
+/// A realm's policies. The error explains why they cannot be run.
 pub(super) fn policies(realm: &Realm) -> Result<Vec<ClientPolicy>, String> {
     let conditions = |policy: &ClientPolicy| policy.conditions.as_ref().map_or(0, Vec::len);
     within_limits(realm.client_policies()?, "policies", conditions)
 }
 
-/// A realm's own profiles. The error says why they cannot be run.
+/// A realm's own profiles. The error explains why they cannot be run.
 pub(super) fn profiles(realm: &Realm) -> Result<Vec<ClientProfile>, String> {
     let executors = |profile: &ClientProfile| profile.executors.as_ref().map_or(0, Vec::len);
     within_limits(realm.client_profiles()?, "profiles", executors)

@@ -1,7 +1,8 @@
 //! Keycloak's protocol mappers.
 //!
-//! Those of SAML and Docker refuse because their protocols do. An OpenID Connect mapper that is not listed refuses the
-//! tokens that it would apply to: it could remove roles or hide a user's identity.
+//! Those of SAML and Docker refuse because their protocols do. A mapper that is not listed is skipped, as Keycloak
+//! skips one whose provider is not deployed. An OpenID Connect mapper blocks tokens only if it cannot run and would have
+//! renamed a role or hidden a user's identity; see [`crate::admin::mappers::blocks_tokens`].
 
 use super::Provider;
 use crate::realm::support::{Keys, Support::Run};

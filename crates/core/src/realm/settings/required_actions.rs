@@ -1,7 +1,7 @@
 //! Keycloak's required actions.
 //!
-//! One that refuses does so when a login is due to run it. One that is not listed refuses every login while it is
-//! enabled, because its provider could make itself due for any user.
+//! One that refuses does so when a login is due to run it. An enabled one that is not listed refuses only the users who
+//! have it, and is never triggered for others; see [`crate::realm::required_actions::unknown_providers`].
 
 use keyraft_model::action_id;
 

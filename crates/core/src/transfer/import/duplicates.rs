@@ -21,7 +21,7 @@ pub(super) struct Duplicates {
 }
 
 impl Duplicates {
-    /// Makes room for `count` more users than those who are `written`.
+    /// Creates a filter that holds the `written` users and has capacity for `count` more.
     pub(super) fn new(written: &[UserData], count: usize) -> Self {
         let words = vec![0; (written.len() + count).saturating_mul(4).clamp(1, MAX_WORDS)];
         let mut duplicates = Self { words, hasher: RandomState::new() };

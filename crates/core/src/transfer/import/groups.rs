@@ -53,7 +53,7 @@ pub(super) fn tree(
             }
             None => format!("/{name}"),
         };
-        // Where a file escapes the slashes in a group's name, its members do so too.
+        // If a file escapes the slashes in a group's name, its members do so too.
         let known_as = said.filter(|said| said.replace("~/", "/") == place).unwrap_or_else(|| place.clone());
         if of.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
             return Err(invalid_at(&path, &format!("the group {place:?} stands here twice")));

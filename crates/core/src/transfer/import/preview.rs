@@ -1,6 +1,6 @@
 //! Validates a realm's representation without a database, for `keyraft apply`.
 //!
-//! A preview runs the checks of an import. It then tells whether the admin API, which is stricter than an import in a
+//! A preview runs the checks of an import. It then reports whether the admin API, which is stricter than an import in a
 //! few places, would accept a request for that realm.
 
 use keyraft_crypto::{Secret, password::Hasher};

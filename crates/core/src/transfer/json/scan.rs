@@ -13,7 +13,7 @@ use super::{
 /// The maximum nesting of objects and arrays in a request body.
 const MAX_DEPTH: usize = 100;
 
-/// The same in a file, which has room for the deepest tree of groups.
+/// The maximum nesting in a file, which allows for the deepest group tree.
 const MAX_FILE_DEPTH: usize = 140;
 
 /// Reads one document from bytes.

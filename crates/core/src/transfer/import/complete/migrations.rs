@@ -25,7 +25,7 @@ struct Migration {
     change: &'static str,
     /// Makes the change, and returns whether anything differs afterwards.
     run: fn(&mut Representation) -> bool,
-    /// Whether a stored realm needs it, if its contents can tell.
+    /// Whether a stored realm needs it, if that can be inferred from its contents.
     is_pending: Option<fn(&Representation) -> bool>,
 }
 

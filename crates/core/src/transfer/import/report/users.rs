@@ -10,7 +10,7 @@ use crate::{
     transfer::realm_data::{RealmData, UserData},
 };
 
-/// The number of distinct keys of one kind that are told apart.
+/// The most distinct keys of one kind that are counted separately.
 const MAX_KEYS: usize = 1_000;
 
 /// A number of users, and the names of the first few.
