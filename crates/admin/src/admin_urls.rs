@@ -47,16 +47,16 @@ impl AdminAction {
         let algorithm = realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
         let key = realm.keys.active(algorithm);
         let key = key.ok_or_else(|| CoreError::Internal(format!("no active key for {algorithm}")))?;
-        let mut said = json!({
+        let mut claims = json!({
             "id": format!("{}-{}", random::uuid(), now.0),
             "expiration": now.secs() + LIFETIME,
             "resource": client.client_id,
             "action": self.action().1,
         });
         if let Self::NotBefore(at) | Self::Logout(at) = self {
-            said["notBefore"] = at.into();
+            claims["notBefore"] = at.into();
         }
-        jose::sign(key, HeaderFields::typ("JWT"), &said)
+        jose::sign(key, HeaderFields::typ("JWT"), &claims)
             .map_err(|error| CoreError::Internal(error.to_string()))
     }
 }
@@ -83,9 +83,9 @@ pub(crate) async fn notify_clients(
     }
     for (first, some) in due.chunks(MAX_CONCURRENT).enumerate() {
         let mut deliveries = JoinSet::new();
-        for (index, (url, source, said)) in some.iter().cloned().enumerate() {
+        for (index, (url, source, payload)) in some.iter().cloned().enumerate() {
             let core = cx.core.clone();
-            let post = async move { (index, core.outbound.post_text(&url, source, said).await.is_ok()) };
+            let post = async move { (index, core.outbound.post_text(&url, source, payload).await.is_ok()) };
             deliveries.spawn(keyraft_core::services::spans::in_current_trace(post));
         }
         while let Some(done) = deliveries.join_next().await {

@@ -8,12 +8,12 @@ mod members;
 pub(crate) use groups::{
     add as add_group, add_child as add_group_child, by_path as group_by_path, children as group_children,
     group, join as join_group, leave as leave_group, list as list_groups, list_members as group_members,
-    of_broker as broker_groups, of_member as member_groups, read as read_group, remove as remove_group,
+    of_member as member_groups, of_provider as provider_groups, read as read_group, remove as remove_group,
     update as update_group,
 };
 use http::StatusCode;
 pub(crate) use identity_providers::{
-    add as add_broker, list as list_brokers, read as read_broker, remove as remove_broker,
+    add as add_provider, list as list_providers, read as read_provider, remove as remove_provider,
 };
 pub(crate) use invitations::{
     invite, invite_user, list as list_invitations, read as read_invitation, remove as remove_invitation,

@@ -62,15 +62,15 @@ fn used_by(cx: &Context, flow: &Flow, clients: &[Client]) -> Option<Value> {
     if cx.realm.bound_flows().contains(&flow.alias.as_str()) {
         return Some(json!({"type": "DEFAULT", "values": [flow.alias]}));
     }
-    let brokers = brokers_of(cx, flow);
-    if !brokers.is_empty() {
-        return Some(json!({"type": "SPECIFIC_PROVIDERS", "values": brokers}));
+    let aliases = identity_providers_of(cx, flow);
+    if !aliases.is_empty() {
+        return Some(json!({"type": "SPECIFIC_PROVIDERS", "values": aliases}));
     }
     let named = clients_of(flow, clients);
     (!named.is_empty()).then(|| json!({"type": "SPECIFIC_CLIENTS", "values": named}))
 }
 
-fn brokers_of(cx: &Context, flow: &Flow) -> Vec<String> {
+fn identity_providers_of(cx: &Context, flow: &Flow) -> Vec<String> {
     let all = keyraft_core::admin::identity_providers::all(&cx.realm.settings).into_iter();
     all.filter(|identity_provider| identity_provider.uses_flow(&flow.alias))
         .map(|identity_provider| identity_provider.alias)
@@ -92,7 +92,7 @@ pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
     let clients = cx.core.list_clients(&cx.realm, None, 0, None).await?;
     let names = match cx.parameter("type") {
         "clients" => clients_of(flow, &clients).into_iter().map(str::to_owned).collect(),
-        "idp" => brokers_of(&cx, flow),
+        "idp" => identity_providers_of(&cx, flow),
         _ => return Err(Error::malformed()),
     };
     let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();

@@ -251,11 +251,11 @@ pub(crate) async fn confirm(
     verified_link: &VerifiedLink,
     what: Confirmation<'_>,
 ) -> Result<Response, Error> {
-    let asked = verified_link.token.asid.clone().unwrap_or_default();
+    let original_asid = verified_link.token.asid.clone().unwrap_or_default();
     let own = ActionToken {
         iat: cx.now.secs(),
         asid: Some(cx.asid()),
-        oasid: Some(asked),
+        oasid: Some(original_asid),
         ..verified_link.token.clone()
     };
     let href = mailing::link_url(cx, &own, None).await?;

@@ -135,12 +135,12 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
         names.insert(action_id::UPDATE_PASSWORD.into());
     }
     // A link that signs nobody in runs only its own actions, whichever request it is combined with.
-    if let Some(asked) = &cx.request.action
+    if let Some(requested) = &cx.request.action
         && cx.auth_session.link.as_ref().is_none_or(|link| !link.ends_here)
         && cx.auth_session.action_status.is_none()
-        && Action::parse(asked).is_none_or(Action::is_application_initiated)
+        && Action::parse(requested).is_none_or(Action::is_application_initiated)
     {
-        names.insert(asked.clone());
+        names.insert(requested.clone());
     }
     if user.user.email.as_deref().unwrap_or_default().is_empty() {
         // As in Keycloak, a user without an email address is not locked out.
@@ -193,8 +193,8 @@ async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Re
 
 /// Whether the action may be cancelled: the client requested it and the account does not require it.
 pub(crate) fn is_cancellable(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
-    let is_asked = cx.request.action.as_deref() == Some(action.alias());
-    is_asked && !user.user.required_actions.iter().any(|due| due == action.alias())
+    let is_requested = cx.request.action.as_deref() == Some(action.alias());
+    is_requested && !user.user.required_actions.iter().any(|due| due == action.alias())
 }
 
 /// Returns the validation errors of the user's profile.

@@ -25,17 +25,17 @@ pub(crate) async fn is_due(cx: &AuthContext, user: &UserRecord) -> Result<bool, 
     if !cx.browser.client.client.consent_required && !demands {
         return Ok(false);
     }
-    let asked = asked_for(cx, user);
-    if asked.is_empty() || cx.request.force_consent {
-        return Ok(!asked.is_empty() || demands && cx.request.force_consent);
+    let items = consent_items(cx, user);
+    if items.is_empty() || cx.request.force_consent {
+        return Ok(!items.is_empty() || demands && cx.request.force_consent);
     }
     let realm = &cx.browser.realm.id;
     let stored_consent = cx.core().consent(realm, &user.user.id, &cx.browser.client.client.id).await?;
-    Ok(consent_screen::is_missing(&asked, stored_consent.as_ref()))
+    Ok(consent_screen::is_missing(&items, stored_consent.as_ref()))
 }
 
 /// Returns the items that the consent page lists.
-pub(crate) fn asked_for<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<ConsentItem<'a>> {
+pub(crate) fn consent_items<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<ConsentItem<'a>> {
     let (realm, client) = (&cx.browser.realm, &cx.browser.client.client);
     consent_screen::asked_for(realm, client, user, realm.scopes_of(&cx.request.scopes))
 }
@@ -44,7 +44,7 @@ pub(crate) fn asked_for<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<Conse
 pub(crate) fn page(cx: &mut AuthContext, user: &UserRecord) -> Response {
     cx.auth_session.action_shown_at = Some(cx.now);
     cx.save_auth_session();
-    view::consent(cx, user, asked_for(cx, user))
+    view::consent(cx, user, consent_items(cx, user))
 }
 
 /// `POST /login-actions/consent`: handles the user's decision.
@@ -67,7 +67,7 @@ async fn handle_form(cx: &mut AuthContext, form: &Fields) -> Result<Option<Respo
         return Ok(Some(cx.abort(AbortReason::AccessDenied).await));
     }
     if form.has("accept") {
-        let scopes: Vec<ScopeId> = asked_for(cx, &user).into_iter().map(|asked| asked.id.into()).collect();
+        let scopes: Vec<ScopeId> = consent_items(cx, &user).into_iter().map(|item| item.id.into()).collect();
         let client = cx.browser.client.client.id.clone();
         let realm = cx.browser.realm.id.clone();
         cx.core().grant_consent(&realm, &user.user.id, &client, &scopes, cx.now).await?;

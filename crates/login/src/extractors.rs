@@ -42,8 +42,9 @@ impl FromRequestParts<Login> for BrowserRequest {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
-        type Asked = (Path<String>, Query, RequestOrigin, HeaderMap);
-        let (Path(name), Query(query), origin, headers) = Asked::from_request_parts(parts, login).await?;
+        type Extractors = (Path<String>, Query, RequestOrigin, HeaderMap);
+        let (Path(name), Query(query), origin, headers) =
+            Extractors::from_request_parts(parts, login).await?;
         match login.services().core.realm(&name).await {
             Ok(Some(realm)) => {
                 let query = query.without_html_escapes();
@@ -135,10 +136,10 @@ impl BrowserRequest {
     /// A browser that lost its cookies cannot continue. It restarts the same request if `client_data` still identifies
     /// one.
     async fn resume(&self, login: &Login) -> Result<AuthContext, Box<Response>> {
-        let asked = self.login_request(login).await?;
+        let restored = self.login_request(login).await?;
         let browser_id = self.cookies().get(BROWSER).map(str::to_owned);
         let tab_id = self.query.filled("tab_id").filter(|id| is_tab_id(id));
-        let (Some((client, request)), Some(browser_id), Some(tab_id)) = (asked, browser_id, tab_id) else {
+        let (Some((client, request)), Some(browser_id), Some(tab_id)) = (restored, browser_id, tab_id) else {
             return Err(Box::new(view::cookies_missing(self, login).await));
         };
         AuthContext::new(login.clone(), self.browser(client), request, browser_id, tab_id.to_owned())

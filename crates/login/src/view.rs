@@ -114,9 +114,9 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
     let frame = frame(cx, &t, &client);
     let scopes: Vec<_> = scopes
         .into_iter()
-        .map(|asked| ConsentScope {
-            text: t.resolve(asked.text).into_owned(),
-            detail: disclosed_data(asked.text, &user.user, &t),
+        .map(|item| ConsentScope {
+            text: t.resolve(item.text).into_owned(),
+            detail: disclosed_data(item.text, &user.user, &t),
         })
         .collect();
     // Earlier releases imported these URLs unchecked, so a stored one may be a script.

@@ -114,9 +114,9 @@ async fn authenticate(
             | Inactive::NoSession),
         ) => return Err(rejected(&cause)),
     };
-    if let Some(asked_from) = foreign_origin(origin, headers) {
+    if let Some(request_origin) = foreign_origin(origin, headers) {
         let allowed = web_origins(&live.client, origin.realm_base(&realm.settings));
-        if !allowed.iter().any(|one| *one == "*" || one.as_bytes() == asked_from.as_bytes()) {
+        if !allowed.iter().any(|one| *one == "*" || one.as_bytes() == request_origin.as_bytes()) {
             return Err(BearerError::ForeignOrigin);
         }
     }
@@ -132,12 +132,12 @@ fn rejected(cause: &dyn std::fmt::Debug) -> BearerError {
 
 /// Returns the `Origin` of a cross-origin request.
 pub fn foreign_origin<'a>(own: &RequestOrigin, headers: &'a HeaderMap) -> Option<&'a HeaderValue> {
-    let asked_from = headers.get(header::ORIGIN)?;
+    let request_origin = headers.get(header::ORIGIN)?;
     let is_own = |base: &str| {
         keyraft_wire::oauth::redirect_uri::origin(base)
-            .is_some_and(|own| own.as_bytes() == asked_from.as_bytes())
+            .is_some_and(|own| own.as_bytes() == request_origin.as_bytes())
     };
-    (!is_own(&own.base) && !is_own(own.admin())).then_some(asked_from)
+    (!is_own(&own.base) && !is_own(own.admin())).then_some(request_origin)
 }
 
 /// Returns the token of the `Authorization` header if it has the expected scheme; `None` if the header is repeated.

@@ -82,7 +82,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `GET organizations/{org-id}/identity-providers/{alias}/groups`: the groups that the provider's users may join, which
 /// is all of them.
-pub(crate) async fn of_broker(cx: Context) -> Result<Reply, Error> {
+pub(crate) async fn of_provider(cx: Context) -> Result<Reply, Error> {
     identity_providers::find_linked(&cx, identity_providers::NOT_ASSOCIATED)?;
     list(cx).await
 }

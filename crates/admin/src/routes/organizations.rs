@@ -33,12 +33,12 @@ routes! {
     DELETE "~/organizations/{org-id}/groups/{group-id}/role-mappings/realm" ManageMembers => role_mappings::remove_realm;
     GET "~/organizations/{org-id}/groups/{group-id}/role-mappings/realm/available" ViewOrganizations => role_mappings::realm_available;
     GET "~/organizations/{org-id}/groups/{group-id}/role-mappings/realm/composite" ViewOrganizations => role_mappings::realm_composite;
-    GET "~/organizations/{org-id}/identity-providers" ViewOrganizationIdentityProviders => organizations::list_brokers;
-    POST "~/organizations/{org-id}/identity-providers" ManageOrganizationIdentityProviders => organizations::add_broker;
-    GET "~/organizations/{org-id}/identity-providers/{alias}" ViewOrganizationIdentityProviders => organizations::read_broker;
+    GET "~/organizations/{org-id}/identity-providers" ViewOrganizationIdentityProviders => organizations::list_providers;
+    POST "~/organizations/{org-id}/identity-providers" ManageOrganizationIdentityProviders => organizations::add_provider;
+    GET "~/organizations/{org-id}/identity-providers/{alias}" ViewOrganizationIdentityProviders => organizations::read_provider;
     PUT "~/organizations/{org-id}/identity-providers/{alias}" ManageOrganizationIdentityProviders => later::refuse;
-    DELETE "~/organizations/{org-id}/identity-providers/{alias}" ManageOrganizationIdentityProviders => organizations::remove_broker;
-    GET "~/organizations/{org-id}/identity-providers/{alias}/groups" ViewOrganizationIdentityProviders => organizations::broker_groups;
+    DELETE "~/organizations/{org-id}/identity-providers/{alias}" ManageOrganizationIdentityProviders => organizations::remove_provider;
+    GET "~/organizations/{org-id}/identity-providers/{alias}/groups" ViewOrganizationIdentityProviders => organizations::provider_groups;
     GET "~/organizations/{org-id}/invitations" ManageOrganizations => organizations::list_invitations;
     GET "~/organizations/{org-id}/invitations/{id}" ManageOrganizations => organizations::read_invitation;
     DELETE "~/organizations/{org-id}/invitations/{id}" ManageOrganizations => organizations::remove_invitation;

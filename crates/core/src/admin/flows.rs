@@ -315,7 +315,7 @@ async fn rebind(tx: &Tx, id: &RealmId, was: &str, is: &str) -> Result<(), FlowEr
     {
         return Ok(());
     }
-    for door in [
+    for binding in [
         &mut realm.browser_flow,
         &mut realm.registration_flow,
         &mut realm.direct_grant_flow,
@@ -324,8 +324,8 @@ async fn rebind(tx: &Tx, id: &RealmId, was: &str, is: &str) -> Result<(), FlowEr
         &mut realm.docker_authentication_flow,
         &mut realm.first_broker_login_flow,
     ] {
-        if door == was {
-            is.clone_into(door);
+        if binding == was {
+            is.clone_into(binding);
         }
     }
     realms::update(tx, &realm, found.ver).await?;

@@ -185,8 +185,8 @@ impl Core {
     ) -> Result<std::collections::HashMap<ClientUuid, String>, Error> {
         let mut names = std::collections::HashMap::new();
         let ids: HashSet<_> = ids.into_iter().collect();
-        let asked: Vec<_> = ids.iter().collect();
-        self.preload_clients(&realm.id, &asked).await;
+        let to_load: Vec<_> = ids.iter().collect();
+        self.preload_clients(&realm.id, &to_load).await;
         for id in ids {
             if let Some(client) = self.client_by_id(realm, &id).await? {
                 names.insert(id, client.client.client_id.clone());

@@ -118,8 +118,8 @@ impl Core {
         let default_role = std::slice::from_ref(&realm.default_role);
         let written = self
             .write_audited(audit, async |tx| {
-                if let Some(asked) = invitation
-                    && !invitations::delete(&tx, of, &asked.organization, &asked.id).await?
+                if let Some(accepted) = invitation
+                    && !invitations::delete(&tx, of, &accepted.organization, &accepted.id).await?
                 {
                     return Ok(false);
                 }

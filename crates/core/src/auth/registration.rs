@@ -122,14 +122,14 @@ impl Core {
             created_timestamp: now.0,
             required_actions: defaults.map(|action| action.alias.clone()).collect(),
             organizations: invitation
-                .map(|asked| Membership { id: asked.organization.clone(), managed: true })
+                .map(|accepted| Membership { id: accepted.organization.clone(), managed: true })
                 .into_iter()
                 .collect(),
             ..User::default()
         };
         user_profile::set_values(&mut user, values);
-        if let Some(asked) = invitation
-            && user.email.as_deref().is_none_or(|email| text::lower(email) != asked.email)
+        if let Some(accepted) = invitation
+            && user.email.as_deref().is_none_or(|email| text::lower(email) != accepted.email)
         {
             return Err(Error::NotFound("invitation"));
         }

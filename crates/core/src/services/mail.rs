@@ -35,10 +35,10 @@ const SECRET_DESTINATION: [&str; 7] = ["host", "port", "user", "ssl", "starttls"
 /// Whether two `smtpServer` settings have the same server and user, so that the secrets of one may be used with the
 /// other.
 pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
-    let said = |of: &Attributes, name: &str| {
+    let setting = |of: &Attributes, name: &str| {
         of.get(name).filter(|text| !text.is_empty() && *text != "false").cloned().unwrap_or_default()
     };
-    SECRET_DESTINATION.iter().all(|name| said(one, name) == said(other, name))
+    SECRET_DESTINATION.iter().all(|name| setting(one, name) == setting(other, name))
 }
 
 /// An email with a plain text and an HTML body.

@@ -38,7 +38,7 @@ fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Respons
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
     let url = cx.url("required-action", Some(Action::VerifyEmail.alias()), true);
-    let said = match notice {
+    let banner = match notice {
         Notice::Wait(secs) => Some(layout::Notice::new(
             layout::Tone::Warning,
             t.with("emailVerifyWait", &[&secs.to_string()]).into_owned(),
@@ -50,7 +50,7 @@ fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Respons
         frame: &frame,
         action: &url,
         email: user.user.email.as_deref().unwrap_or_default(),
-        notice: said,
+        notice: banner,
         sent: cx.auth_session.sent_email.as_ref().map(|sent_email| sent_email.at),
         may_cancel: actions::is_cancellable(cx, Action::VerifyEmail, user),
     };
@@ -71,10 +71,10 @@ fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Respo
     let frame = frame(cx, &t, &client);
     let url = cx.url("required-action", Some(Action::ConfigureTotp.alias()), true);
     let may_cancel = actions::is_cancellable(cx, Action::ConfigureTotp, user);
-    let said = match notice {
+    let banner = match notice {
         Notice::Field(_, key, _) => {
-            let said = layout::Notice::new(layout::Tone::Error, t.get(key).into_owned());
-            Some(said.id("input-error-otp-code"))
+            let banner = layout::Notice::new(layout::Tone::Error, t.get(key).into_owned());
+            Some(banner.id("input-error-otp-code"))
         }
         _ if may_cancel => None,
         _ => Some(layout::Notice::new(layout::Tone::Warning, t.get("configureTotpMessage"))),
@@ -83,7 +83,7 @@ fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Respo
         t: &t,
         frame: &frame,
         action: &url,
-        notice: said,
+        notice: banner,
         picture,
         secret: otp.secret_value(),
         key: &grouped(otp.secret_base32().trim_end_matches('=')),
@@ -116,7 +116,7 @@ fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Resp
     let (rules, min_length) = password_rules(&t, policy);
     let username = user.user.username.as_str();
     let may_cancel = actions::is_cancellable(cx, Action::UpdatePassword, user);
-    let said = match notice {
+    let banner = match notice {
         Notice::Field(field, key, arguments) => {
             let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
             let text = t.with(key, &arguments).into_owned();
@@ -136,7 +136,7 @@ fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Resp
         frame: &frame,
         action: &url,
         username,
-        notice: said,
+        notice: banner,
         rules: &rules,
         min_length,
         logout_others: false,
@@ -152,8 +152,8 @@ fn update_profile(cx: &AuthContext, action: Action, user: &UserRecord, notice: &
     let url = cx.url("required-action", Some(action.alias()), true);
     let is_name_fixed = !cx.browser.realm.edit_username_allowed;
     let values = keyraft_core::realm::user_profile::values_of(&user.user);
-    let mut fields = if let Notice::Profile(given, faults) = notice {
-        profile_fields(cx, &t, given, faults, is_name_fixed)
+    let mut fields = if let Notice::Profile(submitted, faults) = notice {
+        profile_fields(cx, &t, submitted, faults, is_name_fixed)
     } else {
         let faults = actions::profile_faults(cx, user);
         profile_fields(cx, &t, &values, &faults, is_name_fixed)
@@ -176,7 +176,7 @@ fn update_profile(cx: &AuthContext, action: Action, user: &UserRecord, notice: &
 pub(crate) fn profile_fields(
     cx: &AuthContext,
     t: &Messages,
-    given: &MultiAttributes,
+    submitted: &MultiAttributes,
     faults: &[Fault],
     is_name_fixed: bool,
 ) -> Vec<ProfileField> {
@@ -194,7 +194,8 @@ pub(crate) fn profile_fields(
         }
         let fault = faults.iter().find(|fault| fault.field == attribute.name);
         let label = attribute.display_name.as_deref().unwrap_or(&attribute.name);
-        let value = given.get(&attribute.name).and_then(|values| values.first()).map_or("", String::as_str);
+        let value =
+            submitted.get(&attribute.name).and_then(|values| values.first()).map_or("", String::as_str);
         let mut field = ProfileField::text(&attribute.name, &t.resolve(label), value);
         field.required = attribute.is_required(Editor::User, &scopes);
         field.read_only = !attribute.may_edit(Editor::User);

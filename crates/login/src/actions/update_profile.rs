@@ -19,7 +19,7 @@ pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
 fn check(
     cx: &AuthContext,
     user: &UserRecord,
-    given: &MultiAttributes,
+    values: &MultiAttributes,
 ) -> Result<MultiAttributes, Vec<Fault>> {
     let realm = &cx.browser.realm;
     let scopes = cx.scope_names();
@@ -27,7 +27,7 @@ fn check(
     realm.profile().check(&Change {
         editor: Editor::User,
         stored: Some(&stored),
-        submitted: given,
+        submitted: values,
         username_editable: realm.edit_username_allowed,
         email_as_username: realm.registration_email_as_username,
         scopes: &scopes,
@@ -40,8 +40,8 @@ pub(super) async fn submit(
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
     let realm = cx.browser.realm.clone();
-    let given = |stored: &MultiAttributes| form_attributes(realm.profile(), stored, form);
-    let shown = given(&user_profile::values_of(&user.user));
+    let apply_form = |stored: &MultiAttributes| form_attributes(realm.profile(), stored, form);
+    let shown = apply_form(&user_profile::values_of(&user.user));
     if let Err(faults) = check(cx, user, &shown) {
         return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
     }
@@ -50,7 +50,8 @@ pub(super) async fn submit(
     }
     let scopes = cx.scope_names();
     let owner = keyraft_core::admin::actor::Actor::user(&realm.id, &user.user.id);
-    let faults = match cx.core().update_own_profile(&owner, &realm, &user.user.id, &scopes, given).await {
+    let faults = match cx.core().update_own_profile(&owner, &realm, &user.user.id, &scopes, apply_form).await
+    {
         Ok(()) => {
             let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
             let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
@@ -70,7 +71,7 @@ const ACTION: &str = "UPDATE_PROFILE";
 
 /// Merges the form into the stored attributes. Omitted attributes are kept, and fields outside the profile are ignored.
 fn form_attributes(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
-    let mut given = stored.clone();
+    let mut merged = stored.clone();
     for attribute in profile.attributes().filter(|attribute| attribute.may_edit(Editor::User)) {
         let values: Vec<String> = form
             .all(&attribute.name)
@@ -78,10 +79,10 @@ fn form_attributes(profile: &UserProfile, stored: &MultiAttributes, form: &Field
             .filter(|value| !value.is_empty())
             .collect();
         if form.has(&attribute.name) {
-            given.insert(attribute.name.clone(), values);
+            merged.insert(attribute.name.clone(), values);
         }
     }
-    given
+    merged
 }
 
 fn taken(field: &str, key: &str) -> Fault {

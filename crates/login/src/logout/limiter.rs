@@ -33,7 +33,7 @@ pub(super) struct Silent;
 
 #[derive(Debug)]
 struct Lane {
-    room: Semaphore,
+    permits: Semaphore,
     /// The start of the first request since the last successful one.
     silent_since: Mutex<Option<Instant>>,
 }
@@ -45,7 +45,7 @@ impl Lanes {
         client: &ClientUuid,
         post: impl Future<Output = Result<(), E>>,
     ) -> Result<Result<(), E>, Silent> {
-        let new = || Arc::new(Lane { room: Semaphore::new(WIDTH), silent_since: Mutex::new(None) });
+        let new = || Arc::new(Lane { permits: Semaphore::new(WIDTH), silent_since: Mutex::new(None) });
         let lane = Arc::clone(locked(&self.0).entry(client.clone()).or_insert_with(new));
         let _turn = lane.enter().await?;
         locked(&lane.silent_since).get_or_insert_with(Instant::now);
@@ -59,7 +59,7 @@ impl Lanes {
 
 impl Lane {
     async fn enter(&self) -> Result<SemaphorePermit<'_>, Silent> {
-        let mut turn = pin!(self.room.acquire());
+        let mut turn = pin!(self.permits.acquire());
         loop {
             if let Ok(turn) = timeout_at(self.patient_until(), &mut turn).await {
                 return Ok(turn.expect("the semaphore is never closed"));

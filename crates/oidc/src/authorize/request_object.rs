@@ -259,7 +259,7 @@ fn merge(
     claims: &Map<String, Value>,
 ) -> Result<Unpacked, RequestObjectError> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    if claims.get("client_id").is_some_and(|said| text(said) != client.client_id) {
+    if claims.get("client_id").is_some_and(|claimed| text(claimed) != client.client_id) {
         return Err(RequestObjectError::OtherClient);
     }
     if claims.contains_key("request_uri") {
@@ -274,11 +274,11 @@ fn merge(
     let counts = |name: &str| !must_sign(client) || OUTER.contains(&name);
     let kept = params.iter().filter(|(name, _)| !claims.contains_key(*name) && counts(name));
     let kept = kept.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let said: Vec<_> = claims.iter().map(|(name, value)| (name.clone(), text(value))).collect();
+    let claimed: Vec<_> = claims.iter().map(|(name, value)| (name.clone(), text(value))).collect();
     Ok(Unpacked {
         contradicts: kind.is_some_and(|(within, around)| text(within) != around),
-        params: Params::new(kept.chain(said.iter().cloned()).collect()),
-        object: Params::new(said),
+        params: Params::new(kept.chain(claimed.iter().cloned()).collect()),
+        object: Params::new(claimed),
     })
 }
 

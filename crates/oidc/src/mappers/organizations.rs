@@ -73,8 +73,9 @@ pub(crate) fn roles<'a>(
     user: &UserRecord,
     mappers: &[Mapper],
 ) -> Vec<(&'a Organization, Vec<&'a Role>)> {
-    let is_told = |mapper: &Mapper| matches!(mapper.source, Source::OrganizationGroups { roles: true });
-    if !mappers.iter().any(is_told) {
+    let maps_group_roles =
+        |mapper: &Mapper| matches!(mapper.source, Source::OrganizationGroups { roles: true });
+    if !mappers.iter().any(maps_group_roles) {
         return Vec::new();
     }
     let roles = |one| groups(realm, user, one).into_iter().flat_map(|group| &group.roles);

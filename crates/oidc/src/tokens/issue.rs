@@ -412,8 +412,8 @@ fn restrict(claims: &mut Claims<'_>, audience: &[String]) -> Result<(), IssueErr
     if !missing.is_empty() {
         return Err(IssueError::Audience(missing.join(", ")));
     }
-    let is_asked = |client: &str| audience.iter().any(|requested| requested == client);
-    claims.aud.retain(|client| is_asked(client));
-    claims.client_roles.retain(|(client, _)| is_asked(client));
+    let is_requested = |client: &str| audience.iter().any(|requested| requested == client);
+    claims.aud.retain(|client| is_requested(client));
+    claims.client_roles.retain(|(client, _)| is_requested(client));
     Ok(())
 }

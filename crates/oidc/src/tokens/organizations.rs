@@ -25,10 +25,10 @@ pub(super) fn are_known<'w>(realm: &RealmView, words: impl Iterator<Item = &'w s
     if !organizations::are_enabled(realm) {
         return true;
     }
-    let is_asked = |of: &ClientScope, word: &str| {
+    let is_requested = |of: &ClientScope, word: &str| {
         (word == of.name && is_organization_scope(of)) || is_selector_of(of, word)
     };
-    let mut requested = words.filter(|word| realm.scopes.values().any(|of| is_asked(of, word)));
+    let mut requested = words.filter(|word| realm.scopes.values().any(|of| is_requested(of, word)));
     let mut first = None;
     requested.all(|word| {
         let kind = match value(word) {
@@ -47,12 +47,12 @@ pub(super) fn are_known<'w>(realm: &RealmView, words: impl Iterator<Item = &'w s
 pub(super) fn of_user<'a>(realm: &'a RealmView, user: &User, words: &[String]) -> Vec<&'a Organization> {
     let mut memberships = realm.organizations.of_user(user);
     memberships.retain(|one| one.enabled);
-    let is_asked = |one: &Organization| {
+    let is_requested = |one: &Organization| {
         words.iter().filter_map(|word| value(word)).any(|value| value == "*" || value == one.alias)
     };
     let asks_for_the_one = words.is_empty() || words.iter().any(|word| value(word) == Some(""));
     let is_the_one = asks_for_the_one && memberships.len() == 1;
-    memberships.retain(|one| is_the_one || is_asked(one));
+    memberships.retain(|one| is_the_one || is_requested(one));
     memberships
 }
 

@@ -91,8 +91,8 @@ impl<'a> GrantedScopes<'a> {
 
     /// Returns the organizations that tokens with these scopes include, sorted by name.
     pub fn organizations<'r>(&self, realm: &'r RealmView, user: &UserRecord) -> Vec<&'r Organization> {
-        let is_asked = self.scopes.iter().any(|scope| is_organization_scope(scope));
-        if is_asked { organizations::of_user(realm, &user.user, &self.organizations) } else { Vec::new() }
+        let is_requested = self.scopes.iter().any(|scope| is_organization_scope(scope));
+        if is_requested { organizations::of_user(realm, &user.user, &self.organizations) } else { Vec::new() }
     }
 
     /// Narrows the optional scopes to those that `requested` names. Default scopes and `offline_access` stay.

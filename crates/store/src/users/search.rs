@@ -281,7 +281,9 @@ fn conditions(realm: &RealmId, query: &UserQuery) -> Vec<Arg> {
         query.created_after.unwrap_or(i64::MIN),
         query.created_before.unwrap_or(i64::MAX),
     ];
-    args.extend((0..SLOTS).map(|slot| Arg::Text(words.get(slot).map(Word::pattern).unwrap_or_default())));
+    args.extend(
+        (0..SLOTS).map(|slot| Arg::Text(words.get(slot).map(SearchTerm::pattern).unwrap_or_default())),
+    );
     args
 }
 
@@ -303,14 +305,14 @@ fn attributes(query: &UserQuery, args: &mut Vec<Arg>) -> (Sql, Sql) {
 
 /// A word of `search`.
 #[derive(Debug, PartialEq)]
-enum Word {
+enum SearchTerm {
     /// An exact match.
     Exact(String),
     /// A prefix match, with `*` as a wildcard.
     Prefix(String),
 }
 
-impl Word {
+impl SearchTerm {
     fn pattern(&self) -> String {
         match self {
             // No name is empty, and an empty pattern would disable the condition.
@@ -333,16 +335,16 @@ impl Word {
     }
 }
 
-fn words(search: &str) -> Vec<Word> {
+fn words(search: &str) -> Vec<SearchTerm> {
     let mut words = Vec::new();
     let mut rest = search.trim_start();
     while !rest.is_empty() {
         let quoted = rest.strip_prefix('"').and_then(|inside| inside.split_once('"'));
         let (word, after) = if let Some((inside, after)) = quoted {
-            (Word::Exact(key(inside)), after)
+            (SearchTerm::Exact(key(inside)), after)
         } else {
             let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-            (Word::Prefix(key(word)), after)
+            (SearchTerm::Prefix(key(word)), after)
         };
         words.push(word);
         rest = after.trim_start();
@@ -409,19 +411,19 @@ mod tests {
 
     #[test]
     fn search_words_become_prefix_exact_and_wildcard_patterns() {
-        let found: Vec<_> = words(" Ali  *lic* \"Bob\" f*o 50%").iter().map(Word::pattern).collect();
+        let found: Vec<_> = words(" Ali  *lic* \"Bob\" f*o 50%").iter().map(SearchTerm::pattern).collect();
 
         assert_eq!(found, ["ali%", "%lic%", "bob", "f%o%", "50!%%"]);
     }
 
     #[test]
     fn empty_names_never_match() {
-        assert_eq!(words("\"\"").iter().map(Word::pattern).collect::<Vec<_>>(), [NOTHING]);
+        assert_eq!(words("\"\"").iter().map(SearchTerm::pattern).collect::<Vec<_>>(), [NOTHING]);
     }
 
     #[test]
     fn only_a_plain_prefix_is_searched_by_range() {
-        let prefix = |text: &str| words(text).first().and_then(Word::prefix).map(str::to_owned);
+        let prefix = |text: &str| words(text).first().and_then(SearchTerm::prefix).map(str::to_owned);
 
         assert_eq!(prefix("Foo"), Some("foo".into()));
         assert_eq!(prefix("foo*"), Some("foo".into()));

@@ -134,12 +134,12 @@ pub(super) async fn remove(cx: &ApiContext, id: &str) -> Result<Reply, ApiError>
         return Err(ApiError::Plain(StatusCode::FORBIDDEN, message));
     }
     cx.core.delete_credential(&cx.actor, &cx.bearer.realm, &cx.bearer.user.user.id, &found.id).await?;
-    let mut told = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
-    told.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
+    let mut details = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
+    details.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
     if found.kind == credential_type::OTP {
-        cx.event(EventType::RemoveTotp, &told);
+        cx.event(EventType::RemoveTotp, &details);
     }
-    cx.event(EventType::RemoveCredential, &told);
+    cx.event(EventType::RemoveCredential, &details);
     Ok(Reply::NoContent)
 }
 

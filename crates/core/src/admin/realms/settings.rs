@@ -180,10 +180,11 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
         realm.attributes = attributes.to_attributes();
     }
     for (name, first) in DEFAULT_ATTRIBUTES {
-        let said = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());
+        let submitted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());
         // The device settings are set only through the fields below.
-        let said = said.filter(|said| !said.is_empty() && !name.starts_with("oauth2Device"));
-        realm.attributes.insert(name.to_owned(), said.unwrap_or(first).to_owned());
+        let submitted =
+            submitted.filter(|submitted| !submitted.is_empty() && !name.starts_with("oauth2Device"));
+        realm.attributes.insert(name.to_owned(), submitted.unwrap_or(first).to_owned());
     }
     let members = [
         (
@@ -217,9 +218,9 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
             &mut realm.client_offline_session_max_lifespan,
         ),
     ];
-    for (name, said, value) in members {
-        if let Some(said) = said {
-            realm.attributes.insert(name.to_owned(), said.to_string());
+    for (name, submitted, value) in members {
+        if let Some(submitted) = submitted {
+            realm.attributes.insert(name.to_owned(), submitted.to_string());
         }
         *value = match realm.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty()) {
             Some(text) => text.parse().map_err(|_| invalid(name, format!("{name} is not a whole number")))?,
@@ -228,8 +229,8 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
             None => 0,
         };
     }
-    if let Some(said) = input.scim_api_enabled {
-        realm.attributes.insert(realm_attribute::SCIM_API_ENABLED.to_owned(), said.to_string());
+    if let Some(submitted) = input.scim_api_enabled {
+        realm.attributes.insert(realm_attribute::SCIM_API_ENABLED.to_owned(), submitted.to_string());
     }
     Ok(())
 }
@@ -323,8 +324,8 @@ mod tests {
         let representation =
             json!({"attributes": {"oauth2DeviceCodeLifespan": "7", "parRequestUriLifespan": ""}});
         let realm = updated(&realm, &representation);
-        let said = (realm.oauth2_device_code_lifespan, &*realm.attributes["parRequestUriLifespan"]);
-        assert_eq!(said, (600, "60"));
+        let lifespans = (realm.oauth2_device_code_lifespan, &*realm.attributes["parRequestUriLifespan"]);
+        assert_eq!(lifespans, (600, "60"));
     }
 
     #[test]

@@ -98,17 +98,17 @@ async fn signing_key_is_rotated_once_by_two_nodes_and_deleted_after_another_peri
 
 #[test]
 fn rotation_period_is_a_whole_number_of_days() {
-    let asked = |text: &str| {
+    let period_for = |text: &str| {
         let mut realm = Realm::default();
         realm.attributes.insert(DAYS.to_owned(), text.to_owned());
         period(&realm)
     };
 
     assert_eq!(period(&Realm::default()).expect("reads"), None);
-    assert_eq!(asked("90").expect("reads"), Some(DurationMs(90 * DAY.0)));
-    assert_eq!(asked("").expect("reads"), None);
+    assert_eq!(period_for("90").expect("reads"), Some(DurationMs(90 * DAY.0)));
+    assert_eq!(period_for("").expect("reads"), None);
     for text in ["0", "-1", "soon", "1.5", "4000"] {
-        assert!(matches!(asked(text), Err(Error::Invalid { field, .. }) if field == DAYS), "{text}");
+        assert!(matches!(period_for(text), Err(Error::Invalid { field, .. }) if field == DAYS), "{text}");
     }
 }
 

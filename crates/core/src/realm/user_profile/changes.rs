@@ -7,13 +7,13 @@ pub fn changes(before: &MultiAttributes, after: &MultiAttributes) -> Vec<(String
     let first = |values: &MultiAttributes, name: &str| {
         values.get(name).and_then(|values| values.first()).cloned().unwrap_or_default()
     };
-    let mut told = Vec::new();
+    let mut details = Vec::new();
     for (name, called) in [("email", "email"), ("firstName", "first_name"), ("lastName", "last_name")] {
         let (before, after) = (first(before, name), first(after, name));
         if before != after {
-            told.push((format!("previous_{called}"), before));
-            told.push((format!("updated_{called}"), after));
+            details.push((format!("previous_{called}"), before));
+            details.push((format!("updated_{called}"), after));
         }
     }
-    told
+    details
 }

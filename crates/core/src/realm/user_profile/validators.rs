@@ -192,11 +192,11 @@ fn integer(rules: &JsonObject, value: &str) -> Option<Broken> {
 }
 
 fn double(rules: &JsonObject, value: &str) -> Option<Broken> {
-    let Some(number_given) = value.parse::<f64>().ok().filter(|number| number.is_finite()) else {
+    let Some(parsed) = value.parse::<f64>().ok().filter(|number| number.is_finite()) else {
         return Some(("error-invalid-number".to_owned(), vec![]));
     };
     let bounds = (number(rules, "min"), number(rules, "max"));
-    (!within(bounds, number_given)).then(|| out_of_range(bounds, RANGE, Value::from))
+    (!within(bounds, parsed)).then(|| out_of_range(bounds, RANGE, Value::from))
 }
 
 fn uri(rules: &JsonObject, value: &str) -> Option<Broken> {

@@ -97,12 +97,12 @@ fn settings(mut representation: Representation) -> Result<Realm, Error> {
     }
     for attribute in [realm_attribute::DEVICE_CODE_LIFESPAN, realm_attribute::DEVICE_POLLING_INTERVAL] {
         // Exports have these both as a field and as an attribute. Keycloak reads the attribute.
-        let said: Option<i64> = representation
+        let configured: Option<i64> = representation
             .get("attributes")
             .and_then(|map| map[attribute].as_str())
             .and_then(|text| text.parse().ok());
-        if let Some(said) = said {
-            representation.insert(attribute.into(), json!(said));
+        if let Some(configured) = configured {
+            representation.insert(attribute.into(), json!(configured));
         }
     }
     let mut realm: Realm = entity(representation, "$")?;

@@ -82,7 +82,7 @@ fn client(
     let template = representation.remove("_template").and_then(|name| name.as_str().map(str::to_owned));
     fill(&mut representation);
     resolve_flow_overrides(&mut representation, path, names);
-    let given_scopes = representation.get("defaultClientScopes").is_some_and(Value::is_array)
+    let has_scope_lists = representation.get("defaultClientScopes").is_some_and(Value::is_array)
         || representation.get("optionalClientScopes").is_some_and(Value::is_array);
     let defaults = take_named(&mut representation, "defaultClientScopes", path, names)?;
     let optionals = take_named(&mut representation, "optionalClientScopes", path, names)?;
@@ -95,7 +95,7 @@ fn client(
     let protocol = client.protocol.as_deref().unwrap_or("openid-connect");
     let of = |list: &[ScopeId]| list.iter().filter(|id| (realm.is_for)(id, protocol)).cloned().collect();
     (client.default_client_scopes, client.optional_client_scopes) =
-        if given_scopes { (defaults, optionals) } else { (of(realm.defaults), of(realm.optionals)) };
+        if has_scope_lists { (defaults, optionals) } else { (of(realm.defaults), of(realm.optionals)) };
     if let Some(id) = template.as_ref().and_then(|name| names.scopes.get(name)) {
         client.default_client_scopes.push(id.clone());
     }

@@ -40,7 +40,7 @@ pub(super) fn tree(
         let children = take_list(&mut representation, "subGroups", &path)?;
         let roles = take_role_mappings(&mut representation, names, &path)?;
         let name = text(&representation, "name", &path)?.to_owned();
-        let said = representation.get("path").and_then(Value::as_str).map(str::to_owned);
+        let declared_path = representation.get("path").and_then(Value::as_str).map(str::to_owned);
         assign_id(&mut representation);
         coerce_to_lists(&mut representation, "attributes");
         representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
@@ -54,7 +54,9 @@ pub(super) fn tree(
             None => format!("/{name}"),
         };
         // If a file escapes the slashes in a group's name, its members do so too.
-        let known_as = said.filter(|said| said.replace("~/", "/") == place).unwrap_or_else(|| place.clone());
+        let known_as = declared_path
+            .filter(|declared_path| declared_path.replace("~/", "/") == place)
+            .unwrap_or_else(|| place.clone());
         if of.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
             return Err(invalid_at(&path, &format!("the group {place:?} stands here twice")));
         }

@@ -24,7 +24,7 @@ pub(super) fn build(
         let path = format!("$.organizations[{place}]");
         let mut one = members(value, &path)?;
         let of_users = take_list(&mut one, "members", &path)?;
-        let of_brokers = take_list(&mut one, "identityProviders", &path)?;
+        let linked_providers = take_list(&mut one, "identityProviders", &path)?;
         let top = take_list(&mut one, "groups", &path)?;
         let name = text(&one, "name", &path)?.to_owned();
         one.entry("alias").or_insert_with(|| name.clone().into());
@@ -43,7 +43,7 @@ pub(super) fn build(
         for member in of_users.iter().filter_map(Value::as_object) {
             all_members.add(place, member, &mut names.findings);
         }
-        for alias in of_brokers.iter().filter_map(|idp| idp["alias"].as_str()) {
+        for alias in linked_providers.iter().filter_map(|idp| idp["alias"].as_str()) {
             if !link(representation, alias, &organization) {
                 names.findings.dropped.push(format!("{path}.identityProviders: {alias:?}"));
             }

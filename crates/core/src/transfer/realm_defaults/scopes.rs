@@ -26,9 +26,9 @@ const LISTS: [(&str, &str); 2] = [
 /// Adds all built-in client scopes to a representation without any, and `offline_access` to every other.
 pub(super) fn complete(representation: &mut Representation) {
     let attributes = representation.get_mut("attributes").and_then(Value::as_object_mut);
-    let asked = attributes.and_then(|attributes| attributes.shift_remove(WITH_BUILT_IN_SCOPES));
+    let requested = attributes.and_then(|attributes| attributes.shift_remove(WITH_BUILT_IN_SCOPES));
     let wants_all =
-        edit::is_true(asked.as_ref()) || !representation.get("clientScopes").is_some_and(Value::is_array);
+        edit::is_true(requested.as_ref()) || !representation.get("clientScopes").is_some_and(Value::is_array);
     let mut added = Vec::new();
     for scope in CLIENT_SCOPES.as_array().into_iter().flatten() {
         let name = &scope["name"];

@@ -21,11 +21,11 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
     let realm = &cx.browser.realm.settings;
     let invited = cx.invited.as_ref();
     let nothing = (invited.map(Invited::values).unwrap_or_default(), Vec::new());
-    let (given, faults) = match notice {
-        ViewNotice::Profile(given, faults) => (given, faults),
+    let (submitted, faults) = match notice {
+        ViewNotice::Profile(submitted, faults) => (submitted, faults),
         _ => (&nothing.0, &nothing.1),
     };
-    let mut fields = profile_fields(cx, &t, given, faults, realm.registration_email_as_username);
+    let mut fields = profile_fields(cx, &t, submitted, faults, realm.registration_email_as_username);
     for field in fields.iter_mut().filter(|field| field.name == "username") {
         (field.required, field.read_only) = (true, false);
     }
@@ -37,7 +37,7 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
         }
     }
     let parts = Parts::of(&cx.browser.realm, execution);
-    let said = |wanted: &str| {
+    let error_of = |wanted: &str| {
         let fault = faults.iter().find(|fault| fault.field == wanted)?;
         let arguments: Vec<String> = fault.params.iter().map(plain).collect();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
@@ -47,13 +47,13 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
     let password = (parts.password == Password::OnForm).then(|| NewPassword {
         rules: &rules,
         min_length,
-        error: said("password"),
-        confirm_error: said("password-confirm"),
+        error: error_of("password"),
+        confirm_error: error_of("password-confirm"),
     });
     // The summary shows the first error; each field shows its own.
     let first = faults.first().and_then(|fault| {
         let of_field = fields.iter().find(|field| field.name == fault.field);
-        of_field.and_then(|field| field.error.clone()).or_else(|| said(&fault.field))
+        of_field.and_then(|field| field.error.clone()).or_else(|| error_of(&fault.field))
     });
     let is_misconfigured = parts.recaptchas.iter().any(Option::is_none);
     let first = first.or_else(|| is_misconfigured.then(|| t.get("recaptchaNotConfigured").into_owned()));
@@ -69,7 +69,7 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
         fields: &fields,
         password,
         asks_terms: parts.asks_terms,
-        terms_error: said("termsAccepted"),
+        terms_error: error_of("termsAccepted"),
         recaptcha: recaptcha.map(|recaptcha| recaptcha.widget(t.lang())),
         back: &cx.url("authenticate", None, false),
     };

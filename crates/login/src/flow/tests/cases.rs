@@ -4,11 +4,11 @@ use super::*;
 
 /// Returns the executions that prompt a user who always answers correctly, and the flow's result.
 fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
-    let mut asked = Vec::new();
+    let mut prompted = Vec::new();
     let end = loop {
         match login.step() {
             Ok(Step::Ask(prompt)) => {
-                asked.push(prompt.execution.to_string());
+                prompted.push(prompt.execution.to_string());
                 login.answer(&prompt);
             }
             Ok(Step::Done(completion)) => break Ok(completion),
@@ -16,7 +16,7 @@ fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
             Err(failure) => break Err(failure),
         }
     };
-    (asked.join(" "), end)
+    (prompted.join(" "), end)
 }
 
 #[test]
@@ -64,9 +64,9 @@ fn flow_failures_name_their_cause() {
         ),
     ];
     for (tree, user, pages, failure) in cases {
-        let (asked, end) = walk(Login::new(&realm(tree), user));
+        let (prompted, end) = walk(Login::new(&realm(tree), user));
 
-        assert_eq!((asked.as_str(), end.err()), (pages, failure), "{tree}, as {user}");
+        assert_eq!((prompted.as_str(), end.err()), (pages, failure), "{tree}, as {user}");
     }
 }
 
@@ -113,9 +113,9 @@ fn step_up_asks_again_for_the_levels_that_have_expired() {
     for (level, ages, pages, reached) in cases {
         let session = Some(Session { level_ages: ages.iter().copied().collect(), ..Session::default() });
 
-        let (asked, end) = walk(Login { level, session, ..Login::new(&realm, "otp") });
+        let (prompted, end) = walk(Login { level, session, ..Login::new(&realm, "otp") });
 
-        assert_eq!((asked.as_str(), end.unwrap().level), (pages, Some(reached)), "{level:?} {ages:?}");
+        assert_eq!((prompted.as_str(), end.unwrap().level), (pages, Some(reached)), "{level:?} {ages:?}");
     }
 }
 
@@ -123,9 +123,9 @@ fn step_up_asks_again_for_the_levels_that_have_expired() {
 fn step_up_gives_no_level_for_an_alternative_that_was_abandoned() {
     let realm = realm("A { C { R loa2, R up, R { A otp } } }, A { R up }");
 
-    let (asked, end) = walk(Login { level: Some(2), ..Login::new(&realm, "plain") });
+    let (prompted, end) = walk(Login { level: Some(2), ..Login::new(&realm, "plain") });
 
-    assert_eq!((asked.as_str(), end.unwrap().level), ("3 7", Some(1)));
+    assert_eq!((prompted.as_str(), end.unwrap().level), ("3 7", Some(1)));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use keyraft_model::{RealmId, User, text, text::is_like};
 
-use super::{LinkQuery, UserQuery, Word, escape, exact_key, key, substring_pattern, words};
+use super::{LinkQuery, SearchTerm, UserQuery, escape, exact_key, key, substring_pattern, words};
 use crate::{Error, Source, Versioned, source::args, sql::statements};
 
 statements! {
@@ -85,7 +85,7 @@ pub fn matches(query: &UserQuery, user: &User) -> bool {
         searched.is_empty()
             || is_like(stored, &if is_exact { escape(&searched, true) } else { substring_pattern(&searched) })
     });
-    let by_word = |word: &Word| stored.iter().any(|stored| is_like(stored, &word.pattern()));
+    let by_word = |word: &SearchTerm| stored.iter().any(|stored| is_like(stored, &word.pattern()));
     let is = |wanted: Option<bool>, stored: bool| wanted.is_none_or(|wanted| wanted == stored);
     let created = user.created_timestamp;
     by_field
