@@ -1,4 +1,6 @@
 //! Administrative operations. Each takes an [`actor::Actor`], checks its permission and writes its admin event.
+//!
+//! A few lookups and steps of a login take no actor; `tests/integration/permissions/coverage.rs` lists them.
 
 pub mod actor;
 pub(crate) mod audit;

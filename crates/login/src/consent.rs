@@ -37,7 +37,7 @@ pub(crate) async fn is_due(cx: &AuthContext, user: &UserRecord) -> Result<bool, 
 /// Returns the items that the consent page lists.
 pub(crate) fn consent_items<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<ConsentItem<'a>> {
     let (realm, client) = (&cx.browser.realm, &cx.browser.client.client);
-    consent_screen::asked_for(realm, client, user, realm.scopes_of(&cx.request.scopes))
+    consent_screen::items(realm, client, user, realm.scopes_of(&cx.request.scopes))
 }
 
 /// Shows the consent page, which expires like the page of a required action.

@@ -128,7 +128,7 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
     let is_named =
         |name: &str| words.clone().any(|word| word == name || word.split(':').next() == Some(name));
     let granted = scopes.iter().filter(|scope| !scope.is_in_token_scope() || is_named(&scope.name));
-    let items = consent_screen::asked_for(realm, &client.client, user, granted);
+    let items = consent_screen::items(realm, &client.client, user, granted);
     (stored_consent.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&items, stored_consent)
 }
 

@@ -1,7 +1,7 @@
 //! Identifies the caller of an administrative operation and checks its permissions.
 //!
 //! Every administrative operation of [`Core`] takes an [`Actor`], calls [`Actor::require`] first, and writes its own
-//! [admin event](crate::admin::audit). The admin API and the consoles may reject a request earlier, but are never the only check.
+//! admin event. The admin API and the consoles may reject a request earlier, but are never the only check.
 //!
 //! An administrator's permissions are their roles as stored now, within the scope of their client; claims in the token
 //! are ignored. In a realm they come from the roles of its client `realm-management`, and in `master` from the roles of
@@ -57,7 +57,7 @@ enum Kind {
     User(UserId),
     /// A caller of the client registration endpoint, with the token that it presented.
     Registrant(Option<crate::admin::initial_access::RegistrationToken>),
-    /// The server itself or its operator: start-up, import, jobs and the command line.
+    /// The server itself or its operator.
     System,
 }
 

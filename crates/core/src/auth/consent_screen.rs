@@ -15,7 +15,7 @@ pub struct ConsentItem<'a> {
 
 /// Returns the client's scopes that the user may have and that are displayed on the consent screen. As in Keycloak, a
 /// client that is itself displayed counts as one more scope.
-pub fn asked_for<'a>(
+pub fn items<'a>(
     realm: &RealmView,
     client: &'a Client,
     user: &UserRecord,
@@ -63,7 +63,7 @@ mod tests {
         let (quiet, loud) = (scope("quiet", "false"), scope("loud", "true"));
         let mut client = Client { id: "shop".into(), ..Client::default() };
         let ids = |client: &Client, scopes: &[&ClientScope]| -> Vec<String> {
-            let items = asked_for(&realm, client, &UserRecord::default(), scopes.iter().copied());
+            let items = super::items(&realm, client, &UserRecord::default(), scopes.iter().copied());
             items.iter().map(|items| items.id.to_owned()).collect()
         };
 

@@ -280,7 +280,7 @@ async fn check_consent(cx: &GrantContext<'_>, user: &UserRecord, scope: &str) ->
         return Ok(());
     }
     let granted = GrantedScopes::of(realm, cx.client, Some(scope));
-    let items = consent_screen::asked_for(realm, client, user, granted.iter());
+    let items = consent_screen::items(realm, client, user, granted.iter());
     let stored_consent = cx.oidc.core.consent(&realm.id, &user.user.id, &client.id).await?;
     if stored_consent.is_none() || consent_screen::is_missing(&items, stored_consent.as_ref()) {
         return Err(ExchangeError::Consent(client.client_id.clone()).into());

@@ -28,7 +28,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Denied`]; [`Error::Invalid`] with the field `fromUrl` if the request fails, or as [`parse`].
-    pub async fn discover_broker_config(
+    pub async fn discover_provider_config(
         &self,
         actor: &Actor,
         realm: &RealmView,

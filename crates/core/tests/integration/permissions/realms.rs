@@ -77,7 +77,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write create_identity_provider(realm, &provider);
         write update_identity_provider(realm, "up", &provider);
         write delete_identity_provider(realm, "up");
-        write discover_broker_config(realm, "oidc", "not a URL");
+        write discover_provider_config(realm, "oidc", "not a URL");
         write add_identity_provider_mapper(realm, &mapper);
         write update_identity_provider_mapper(realm, "id", &mapper);
         write remove_identity_provider_mapper(realm, "id");
