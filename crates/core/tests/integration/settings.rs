@@ -25,10 +25,10 @@ const KEYCLOAK_SETTINGS: &str = include_str!("../../../../tests/fixtures/keycloa
 
 /// Each registry with its name in the fixture and the source that runs it, below `crates/`.
 const PROVIDERS: [(&str, &[Provider], &[&str]); 4] = [
-    ("validators", VALIDATORS, &["core/src/user_profile"]),
+    ("validators", VALIDATORS, &["core/src/realm/user_profile"]),
     ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/admin/mappers/pairwise.rs"]),
     ("requiredActions", ACTIONS, &["core/src/realm/required_actions.rs", "login/src"]),
-    ("clientRegistrationPolicies", POLICIES, &["admin/src/registration"]),
+    ("clientRegistrationPolicies", POLICIES, &["core/src/admin/client_registration"]),
 ];
 const SETTINGS: [(&str, &[Settings]); 3] = [
     ("realmFields", realm::FIELDS),
@@ -39,7 +39,7 @@ const SETTINGS: [(&str, &[Settings]); 3] = [
 /// Prefixes of names that the code assembles, and the text that does it.
 const ASSEMBLED: [(&str, &str); 4] = [
     ("exclude.", ".from.auth.response"),
-    ("actionTokenGeneratedByUserLifespan.", "actionTokenGeneratedByUserLifespan.{"),
+    ("actionTokenGeneratedByUserLifespan.", "\"actionTokenGeneratedByUserLifespan.\""),
     ("user.attribute.", "user.attribute.{"),
     ("usermodel.", "RoleMapping."),
 ];
@@ -91,7 +91,11 @@ fn source(path: &Path) -> String {
     let name = path.to_string_lossy().into_owned();
     let name = name.rsplit("/../").next().unwrap_or_default();
     let is_registry = name.starts_with("core/src/realm/settings/") && !name.ends_with("aliases.rs");
-    if is_registry || ["tests", "fixture", "import/report"].iter().any(|part| name.contains(part)) {
+    let is_name_list = NAME_LISTS.iter().any(|module| name == format!("model/src/{module}.rs"));
+    if is_registry
+        || is_name_list
+        || ["tests", "fixture", "import/report"].iter().any(|part| name.contains(part))
+    {
         return String::new();
     }
     if path.is_dir() {
@@ -106,9 +110,26 @@ fn source(path: &Path) -> String {
     code.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("//")).collect()
 }
 
+/// The modules of `model` that only define constants for names.
+const NAME_LISTS: [&str; 5] =
+    ["action_id", "client_attribute", "realm_attribute", "scope_attribute", "user_attribute"];
+
+/// The code at these paths, followed by the value of each constant of [`NAME_LISTS`] that it uses.
+#[expect(clippy::disallowed_methods, reason = "a synchronous test has no runtime to block")]
 fn sources(paths: &[&str]) -> String {
     let crates = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..");
-    paths.iter().map(|path| source(&crates.join(path))).collect()
+    let code: String = paths.iter().map(|path| source(&crates.join(path))).collect();
+    let words: std::collections::HashSet<_> =
+        code.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+    let mut values = String::new();
+    for module in NAME_LISTS {
+        let list = fs::read_to_string(crates.join(format!("model/src/{module}.rs"))).expect("readable");
+        for (constant, value) in list.lines().filter_map(|line| line.split_once(" = ")) {
+            let constant = constant.trim().trim_start_matches("pub const ").trim_end_matches(": &str");
+            values.extend(words.contains(constant).then_some(value));
+        }
+    }
+    code + &values
 }
 
 /// Whether the code has the name as a string, or reads a field of that name.
@@ -135,7 +156,7 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
                 .extend(keys.map(|(key, _)| *key).chain([provider.id]).filter(|name| !is_read(&code, name)));
         }
     }
-    let code = sources(&["core/src", "oidc/src", "login/src", "web/src", "model/src", "admin/src/audit.rs"]);
+    let code = sources(&["core/src", "oidc/src", "login/src", "web/src", "model/src"]);
     let running =
         SETTINGS.iter().flat_map(|(_, registry)| *registry).filter(|group| group.support == Support::Run);
     missing.extend(running.flat_map(|group| group.names).filter(|name| !is_read(&code, name)));

@@ -150,13 +150,19 @@ async fn limited_administrators_cannot_read_or_take_over_users() {
     let lab = Lab::with(json!({"enabled": true, "groups": groups})).await;
     let (core, realm) = (&lab.core, &*lab.realm);
     let (helpdesk, query) = (lab.user_in_group("helpdesk").await, lab.user_in_group("query").await);
-    let (viewer, principal) = (lab.record("viewer").await, principal(core, &lab.realm, "bob").await);
+    let viewer = lab.record("viewer").await;
+    let caller = core.find_user(realm, "helpdesk").await.expect("reads").expect("exists");
+    let other = principal(core, &lab.realm, "bob").await;
+    let principal = principal(core, &lab.realm, caller.user.id.as_str()).await;
 
     let deleted = core.delete_credential(&helpdesk, realm, &viewer.user.id, &"any".into()).await;
     assert!(matches!(deleted, Err(Error::Denied(_))), "{deleted:?}");
     let impersonated = core.impersonate(&helpdesk, realm, &viewer, &principal, None).await;
     assert!(matches!(impersonated, Err(Error::Denied(_))), "{impersonated:?}");
-    core.impersonate(&helpdesk, realm, &*lab.record("alice").await, &principal, None).await.expect("starts");
+    let alice = lab.record("alice").await;
+    let misattributed = core.impersonate(&helpdesk, realm, &alice, &other, None).await;
+    assert!(matches!(misattributed, Err(Error::Denied(_))), "{misattributed:?}");
+    core.impersonate(&helpdesk, realm, &alice, &principal, None).await.expect("starts");
 
     let all = UserQuery::default();
     assert_eq!(core.count_users(&helpdesk, realm, &all).await.expect("counts"), 5);
