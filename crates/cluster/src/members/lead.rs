@@ -185,6 +185,8 @@ impl Members {
                 (ChangeMembers::RemoveNodes(gone), description)
             }
         };
+        // The next round plans the change again.
+        let Ok(_changing) = self.changing.try_lock() else { return };
         tracing::info!("changing the membership: {description}");
         let changed = raft.change_membership_if(change, true, guard);
         match tokio::time::timeout(CHANGE_TIMEOUT, changed).await {
@@ -220,6 +222,9 @@ impl Members {
         let guard = [Precondition::LastMembershipLogId {
             last_membership_log_id: *metrics.membership_config.log_id(),
         }];
+        let Ok(_changing) = self.changing.try_lock() else {
+            return MembershipResponse::Rejected(format!("{CHANGING}: another change is in progress"));
+        };
         tracing::info!(node = %claim.member, id = claim.id, "adding a node as a learner");
         let nodes = BTreeMap::from([(claim.id, claim.member)]);
         let added = raft.change_membership_if(ChangeMembers::AddNodes(nodes), true, guard);

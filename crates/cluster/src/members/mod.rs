@@ -75,6 +75,8 @@ pub(crate) struct Members {
     identity: Mutex<DiskIdentity>,
     /// Held while the identity is being saved, even if the requesting task is aborted.
     saving: Arc<AsyncMutex<()>>,
+    /// Held while this node changes the membership. openraft refuses a second change, and logs that as an error.
+    changing: AsyncMutex<()>,
     finder: Finder,
     peer_table: Mutex<PeerTable>,
     /// The reason this node is fenced and serves nothing. Never reset.
@@ -120,6 +122,7 @@ impl Members {
             start: rand::random(),
             identity: Mutex::new(identity),
             saving: Arc::default(),
+            changing: AsyncMutex::default(),
             peer_table: Mutex::default(),
             fence: channel::Sender::new(None),
             waiting: Mutex::new(Some("starting".to_owned())),
