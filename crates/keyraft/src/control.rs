@@ -205,7 +205,7 @@ mod tests {
     async fn control_folder_permissions_are_reset_and_foreign_files_replaced() {
         let data = folder("open");
         fs::create_dir_all(data.join("control")).expect("a folder");
-        fs::write(socket_path(&data), "somebody else's").expect("a file");
+        fs::write(socket_path(&data), "not a socket").expect("a file");
         fs::set_permissions(data.join("control"), Permissions::from_mode(0o2770)).expect("a mode");
 
         listen(&data, OperatorHandle::default()).await.expect("listens");

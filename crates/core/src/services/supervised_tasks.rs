@@ -102,7 +102,7 @@ mod tests {
             let (begun, done) = (Arc::clone(&counted), done.clone());
             async move {
                 assert!(begun.fetch_add(1, Ordering::Relaxed) == 2, "not yet");
-                done.send(()).await.expect("somebody waits");
+                done.send(()).await.expect("the receiver is open");
             }
         });
 

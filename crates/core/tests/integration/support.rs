@@ -265,7 +265,7 @@ impl Postgres {
     }
 
     fn run(&self, program: &str, arguments: &[&str]) {
-        let [first, rest @ ..] = &self.run_as[..] else { panic!("somebody runs it") };
+        let [first, rest @ ..] = &self.run_as[..] else { panic!("the command is not empty") };
         let status = Command::new(first)
             .args(rest)
             .arg(self.programs.join(program))

@@ -237,8 +237,8 @@ fn notification_is_retried_until_settled_or_a_day_old() {
     notification(&mut machine);
 
     let first = taken(&mut machine, SECOND);
-    assert_eq!(taken(&mut machine, 2 * SECOND), [], "somebody tries");
-    assert_eq!(taken(&mut machine, SECOND + MINUTE)[0].attempts, 2, "whoever tried is silent");
+    assert_eq!(taken(&mut machine, 2 * SECOND), [], "a delivery is in progress");
+    assert_eq!(taken(&mut machine, SECOND + MINUTE)[0].attempts, 2, "the lease has expired");
     let retry = Settled::Retry { clients: vec![blog()], after: DurationMs(HOUR) };
     settle(&mut machine, 2 * MINUTE, first[0].id, retry);
     assert_eq!(taken(&mut machine, HOUR), []);

@@ -63,7 +63,7 @@ impl<'a> TestRealm<'a> {
 
     /// Changes or deletes the user at that position.
     async fn change(&mut self, position: usize, change: impl Fn(User) -> Option<User>) {
-        let before = self.people.values().nth(position).expect("somebody").clone();
+        let before = self.people.values().nth(position).expect("a user").clone();
         let after = change(before.clone());
         let written = self.db.write(async |tx| {
             let ver = users::find(&tx, &self.realm, &before.id).await?.expect("is there").ver;

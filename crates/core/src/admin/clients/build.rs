@@ -1,0 +1,203 @@
+//! Builds a new or changed client from an input, without I/O.
+
+use keyraft_crypto::random;
+use keyraft_model::{Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute};
+
+use super::{
+    ClientInput, SECRET_LENGTH, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, levels, rules, session_limits,
+};
+use crate::{
+    Error, RealmView,
+    admin::{
+        input::{Input, List},
+        mappers::{initial_mappers_of, mappers_of},
+        merge::{fits, invalid, merge},
+        realms::MASKED,
+    },
+};
+
+/// Returns the client that an empty representation would create.
+pub(super) fn default_client(client_id: &str, id: ClientUuid) -> Client {
+    Client {
+        id,
+        client_id: client_id.to_owned(),
+        enabled: true,
+        client_authenticator_type: "client-secret".to_owned(),
+        standard_flow_enabled: true,
+        protocol: Some("openid-connect".to_owned()),
+        full_scope_allowed: true,
+        node_re_registration_timeout: -1,
+        ..Client::default()
+    }
+}
+
+pub(super) fn new_client(
+    realm: &RealmView,
+    representation: &ClientInput,
+    now: UnixMs,
+) -> Result<Client, Error> {
+    let id = representation
+        .id
+        .as_deref()
+        .filter(|id| !id.is_empty())
+        .map_or_else(ClientUuid::random, ClientUuid::from);
+    fits("id", id.as_str(), 36)?;
+    let client_id = representation.client_id.as_deref().unwrap_or(id.as_str()).to_owned();
+    let mut client = default_client(&client_id, id);
+    client.full_scope_allowed = !representation.consent_required.unwrap_or(false);
+    client.frontchannel_logout = representation.protocol.as_deref() == Some("saml");
+    let mut client: Client = merge(&client, &normalize(representation), &UNMERGED_FIELDS)?;
+    if let Some(only) = representation.direct_grants_only {
+        (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
+    }
+    client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), "false".to_owned());
+    client.authorization_services_enabled.take_if(|enabled| !*enabled);
+    if let Some(attributes) = &representation.attributes {
+        attributes.merge_dropping_empty(&mut client.attributes);
+    }
+    if !client.public_client && client.secret.is_none() {
+        client.secret = Some(random::alphanumeric(SECRET_LENGTH));
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
+    }
+    derive_web_origins(&mut client, representation);
+    set_flow_overrides(realm, &mut client, representation)?;
+    client.protocol_mappers =
+        initial_mappers_of(representation.protocol_mappers.as_deref().unwrap_or_default())?;
+    set_scopes(realm, &mut client, representation);
+    Ok(client)
+}
+
+/// Sets a client's flow binding overrides by flow id. An empty id removes an override.
+///
+/// # Errors
+/// [`Error::Invalid`] for an unknown flow, which would make every login fail.
+fn set_flow_overrides(
+    realm: &RealmView,
+    client: &mut Client,
+    representation: &ClientInput,
+) -> Result<(), Error> {
+    let member = "authenticationFlowBindingOverrides";
+    for (binding, flow) in
+        representation.authentication_flow_binding_overrides.iter().flat_map(|flows| &flows.0)
+    {
+        match flow.as_deref().filter(|id| !id.is_empty()) {
+            None => drop(client.authentication_flow_binding_overrides.shift_remove(binding)),
+            Some(id) if realm.flows.iter().any(|flow| flow.id.as_str() == id) => {
+                client.authentication_flow_binding_overrides.insert(binding.clone(), id.to_owned());
+            }
+            Some(id) => {
+                return Err(invalid(
+                    member,
+                    format!("Unable to resolve auth flow binding override for: {binding}: no flow {id}"),
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Derives web origins from the redirect URIs if neither the client nor the representation has any.
+fn derive_web_origins(client: &mut Client, representation: &ClientInput) {
+    if client.web_origins.is_empty() && representation.web_origins.is_none() {
+        client.web_origins = unique(client.redirect_uris.iter().filter_map(|uri| origin(uri)));
+    }
+}
+
+/// Returns the origin of an HTTP or HTTPS URL, without normalizing it.
+pub(super) fn origin(uri: &str) -> Option<String> {
+    let scheme = ["https://", "http://"].into_iter().find(|scheme| uri.starts_with(scheme))?;
+    let end = uri[scheme.len()..].find(['/', '?', '#']).map_or(uri.len(), |at| scheme.len() + at);
+    Some(uri[..end].to_owned()).filter(|origin| origin.len() > scheme.len())
+}
+
+/// Sets a new client's scopes: those that it names, or else the realm's defaults for its protocol.
+fn set_scopes(realm: &RealmView, client: &mut Client, representation: &ClientInput) {
+    let protocol = client.protocol.clone();
+    let fits = |id: &ScopeId| realm.scopes.get(id).is_some_and(|scope| scope.protocol == protocol);
+    let named = |names: &Option<List<String>>| {
+        let names = names.as_ref()?;
+        let scopes = names.iter().filter_map(|name| realm.scope_by_name(name)).map(|scope| scope.id.clone());
+        Some(scopes.collect::<Vec<_>>())
+    };
+    let (defaults, optionals) =
+        match (named(&representation.default_client_scopes), named(&representation.optional_client_scopes)) {
+            (None, None) => (realm.default_scopes.clone(), realm.optional_scopes.clone()),
+            (defaults, optionals) => (defaults.unwrap_or_default(), optionals.unwrap_or_default()),
+        };
+    client.default_client_scopes = unique(defaults.into_iter().filter(fits));
+    let defaults = &client.default_client_scopes;
+    client.optional_client_scopes =
+        unique(optionals.into_iter().filter(fits).filter(|id| !defaults.contains(id)));
+    if client.service_accounts_enabled {
+        add_service_scope(realm, client);
+    }
+}
+
+fn unique<T: Eq + std::hash::Hash>(items: impl Iterator<Item = T>) -> Vec<T> {
+    items.collect::<indexmap::IndexSet<_>>().into_iter().collect()
+}
+
+fn add_service_scope(realm: &RealmView, client: &mut Client) {
+    let scope = realm.scope_by_name(SERVICE_ACCOUNT_SCOPE).filter(|scope| scope.protocol == client.protocol);
+    if let Some(scope) = scope.filter(|scope| !client.default_client_scopes.contains(&scope.id)) {
+        client.default_client_scopes.push(scope.id.clone());
+    }
+}
+
+/// Merges a representation into a stored client.
+pub(super) fn changed_client(
+    realm: &RealmView,
+    current: &Client,
+    representation: &ClientInput,
+    now: UnixMs,
+) -> Result<Client, Error> {
+    let mut client: Client = merge(current, &normalize(representation), &UNMERGED_FIELDS)?;
+    if let Some(attributes) = &representation.attributes {
+        let mut attributes = attributes.clone();
+        // A masked value keeps the stored secret.
+        attributes
+            .0
+            .retain(|name, value| !(Client::is_secret_attribute(name) && value.as_deref() == Some(MASKED)));
+        attributes.merge_dropping_empty(&mut client.attributes);
+    }
+    if representation.redirect_uris.is_some() {
+        derive_web_origins(&mut client, representation);
+    }
+    // An update cannot change whether this is a realm management client.
+    let is_of_realm = current.attributes.get(client_attribute::REALM_CLIENT).map_or("false", String::as_str);
+    client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), is_of_realm.to_owned());
+    client.authorization_services_enabled.take_if(|enabled| !*enabled);
+    set_flow_overrides(realm, &mut client, representation)?;
+    if let Some(mappers) = &representation.protocol_mappers {
+        client.protocol_mappers = mappers_of(mappers)?;
+    }
+    if !client.public_client && client.secret.is_none() {
+        client.secret = Some(random::alphanumeric(SECRET_LENGTH));
+        client.attributes.insert(client_attribute::SECRET_CREATION_TIME.to_owned(), now.secs().to_string());
+    }
+    client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME);
+    if client.service_accounts_enabled && !current.service_accounts_enabled {
+        add_service_scope(realm, &mut client);
+    }
+    if !client.service_accounts_enabled && current.service_accounts_enabled {
+        let scope = realm.scope_by_name(SERVICE_ACCOUNT_SCOPE).map(|scope| &scope.id);
+        client.default_client_scopes.retain(|id| Some(id) != scope);
+    }
+    Ok(client)
+}
+
+/// The fields of an input, without the empty and duplicate URIs that Keycloak ignores.
+fn normalize(representation: &ClientInput) -> JsonObject {
+    let mut representation = representation.clone();
+    for uris in [&mut representation.redirect_uris, &mut representation.web_origins].into_iter().flatten() {
+        uris.0 = unique(uris.0.drain(..).filter(|uri| !uri.is_empty()));
+    }
+    representation.to_object()
+}
+
+/// Validates a client, including the rules that depend on its realm.
+pub(super) fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
+    let mut results = levels::validate(realm, client);
+    results.extend(session_limits::validate(&realm.settings, client));
+    rules::check(client, results)
+}
