@@ -141,7 +141,7 @@ pub(crate) async fn stop(core: Core) {
     core.store.close().await;
 }
 
-/// Creates the realm `lab` with the client `shop` and the user alice.
+/// Creates the realm `lab` with the client `shop` and the user alice. Call it before any node starts.
 pub(crate) async fn fill(store: &Db) {
     let realm = Realm {
         id: "lab".into(),
@@ -156,6 +156,11 @@ pub(crate) async fn fill(store: &Db) {
     store.write(async |tx| clients::insert(&tx, &realm.id, &shop).await).await.expect("inserts");
     let alice = User { id: "alice".into(), username: "alice".into(), enabled: true, ..User::default() };
     store.write(async |tx| users::insert(&tx, &realm.id, &alice, true).await).await.expect("inserts");
+    // A node would publish these change rows within a second of its start, and drop its caches in the middle of a test.
+    let cursor = keyraft_store::changes::Cursor::default();
+    let (rows, _) = keyraft_store::changes::list(store, &cursor, 100).await.expect("reads");
+    let unpublished: Vec<_> = rows.into_iter().map(|row| row.change).collect();
+    keyraft_store::changes::delete(store, &unpublished).await.expect("deletes");
 }
 
 /// The user with that id, signed in through a client with full scope.
