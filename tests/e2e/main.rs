@@ -24,6 +24,7 @@ mod commands;
 mod conditions;
 mod connection_timeouts;
 mod consent;
+mod console;
 mod crash;
 mod database_settings;
 mod device;

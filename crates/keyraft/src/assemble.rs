@@ -303,6 +303,7 @@ fn router(config: &Config, core: &Core) -> Router {
         .merge(keyraft_oidc::router(oidc.clone()))
         .merge(keyraft_login::router(login))
         .merge(keyraft_admin::router(oidc.clone()))
+        .merge(keyraft_console::admin::router(oidc.clone()))
         .merge(keyraft_console::account::router(oidc))
         .merge(keyraft_console::welcome::router(core.clone(), config.mode == Mode::Dev))
         .merge(assets::router());

@@ -30,6 +30,7 @@ pub mod impersonation;
 mod introspection;
 mod jwks;
 mod live;
+pub mod local_client;
 mod logout;
 pub mod mappers;
 mod notes;

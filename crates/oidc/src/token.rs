@@ -3,7 +3,7 @@
 //! The phases are fixed: find the grant type, authenticate the client, check the origin, validate the request, redeem,
 //! issue. A grant implements only `redeem`.
 
-mod event;
+pub(crate) mod event;
 mod policies;
 
 use std::sync::OnceLock;
@@ -138,7 +138,7 @@ pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form
 }
 
 /// Runs the checks that precede client authentication.
-fn begin(req: &RealmRequest, params: &Params) -> Result<GrantType, TokenError> {
+pub(crate) fn begin(req: &RealmRequest, params: &Params) -> Result<GrantType, TokenError> {
     if !req.is_secure_enough() {
         return Err(TokenError::HttpsRequired);
     }
@@ -148,7 +148,8 @@ fn begin(req: &RealmRequest, params: &Params) -> Result<GrantType, TokenError> {
     Ok(token_request::grant_type(params)?)
 }
 
-async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Result<TokenSet, TokenError> {
+/// Runs the checks that follow client authentication, redeems the grant and issues the tokens.
+pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Result<TokenSet, TokenError> {
     let grants::GrantContext { oidc, req, client, about, .. } = cx;
     if client.client.bearer_only {
         return Err(TokenError::BearerOnly);

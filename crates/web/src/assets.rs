@@ -29,7 +29,7 @@ use crate::accept;
 pub enum Asset {
     /// The styles of the login and logout pages.
     SignInStyle,
-    /// The styles of the console and the account pages.
+    /// The styles of the account pages.
     ConsoleStyle,
     /// The script for showing the password, the Caps Lock hint, the busy label and copying.
     SignInScript,
@@ -41,6 +41,12 @@ pub enum Asset {
     RecaptchaScript,
     /// The logo, used as the favicon.
     Mark,
+    /// The styles of the admin console.
+    AdminStyle,
+    /// The script of the admin console.
+    AdminScript,
+    /// htmx, which the admin console uses to update parts of a page.
+    Htmx,
 }
 
 struct File {
@@ -60,6 +66,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let js = "text/javascript; charset=utf-8";
     let sign_in = [TOKENS, CONTROLS, include_str!("../../../web/styles/signin.css")].concat();
     let console = [TOKENS, CONTROLS, include_str!("../../../web/styles/console.css")].concat();
+    let admin = [&console, include_str!("../../../web/styles/admin.css")].concat();
     vec![
         file("sign-in.css", css, sign_in),
         file("console.css", css, console),
@@ -68,6 +75,9 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
         file("sign-out.js", js, include_str!("../../../web/scripts/signout.js").into()),
         file("recaptcha.js", js, include_str!("../../../web/scripts/recaptcha.js").into()),
         file("mark.svg", "image/svg+xml", include_str!("../../../web/icons/mark.svg").into()),
+        file("admin.css", css, admin),
+        file("admin.js", js, include_str!("../../../web/scripts/admin.js").into()),
+        file("htmx.js", js, include_str!("../../../web/scripts/vendor/htmx.min.js").into()),
     ]
 });
 
@@ -174,6 +184,9 @@ mod tests {
             (Asset::SignOutScript, "sign-out.js", 1_024),
             (Asset::RecaptchaScript, "recaptcha.js", 512),
             (Asset::Mark, "mark.svg", 512),
+            (Asset::AdminStyle, "admin.css", 20_480),
+            (Asset::AdminScript, "admin.js", 25_000),
+            (Asset::Htmx, "htmx.js", 56_000),
         ];
         assert_eq!(budgets.len(), FILES.len());
         for (asset, name, budget) in budgets {

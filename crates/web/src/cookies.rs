@@ -74,6 +74,12 @@ impl CookieJar {
         }
     }
 
+    /// Reads the cookies of a request to that realm's admin console, which may have a host of its own.
+    pub fn for_console(headers: &HeaderMap, origin: &RequestOrigin, realm: &Realm) -> Self {
+        let secure = origin.admin.as_ref().map_or(origin.https, |admin| admin.starts_with("https:"));
+        Self { secure, path: origin.console_path(realm), ..Self::read(headers, origin, realm) }
+    }
+
     /// Returns the value of a cookie; `None` if it is absent or repeated.
     pub fn get(&self, cookie: Cookie) -> Option<&str> {
         self.only(&self.name(cookie, ""))

@@ -16,8 +16,10 @@ pub enum ContentPolicy {
     /// redirect after a POST.
     #[default]
     Page,
-    /// A page whose forms stay on this server: the account pages and the console.
+    /// A page whose forms stay on this server: the account pages.
     SameOriginForms,
+    /// A page of the admin console, whose forms and script requests stay on this server.
+    Console,
     /// A page that loads frames of these origins, such as front-channel logout.
     Frames(Vec<String>),
     /// A page with a reCAPTCHA from this origin. Only the paths that Google documents are allowed.
@@ -123,6 +125,7 @@ impl BrowserHeaders {
                 )
             }
             ContentPolicy::SameOriginForms => " form-action 'self';".to_owned(),
+            ContentPolicy::Console => " connect-src 'self'; form-action 'self';".to_owned(),
             ContentPolicy::Frames(origins) => format!(" frame-src 'self' {};", origins.join(" ")),
             ContentPolicy::Page | ContentPolicy::SessionFrame => String::new(),
         };

@@ -19,18 +19,18 @@ use crate::tokens::issue::{Issued, TokenSet};
 
 /// Emits the events of one token request.
 #[derive(Clone, Copy)]
-pub(super) struct GrantEvents<'a> {
-    pub(super) oidc: &'a Oidc,
-    pub(super) req: &'a RealmRequest,
-    pub(super) grant: GrantType,
-    pub(super) params: &'a Params,
+pub(crate) struct GrantEvents<'a> {
+    pub(crate) oidc: &'a Oidc,
+    pub(crate) req: &'a RealmRequest,
+    pub(crate) grant: GrantType,
+    pub(crate) params: &'a Params,
     /// The user, once known.
-    pub(super) about: &'a OnceLock<UserId>,
+    pub(crate) about: &'a OnceLock<UserId>,
 }
 
 impl GrantEvents<'_> {
     /// Emits the event for issued tokens.
-    pub(super) fn issued(&self, client: &ClientView, tokens: &TokenSet) {
+    pub(crate) fn issued(&self, client: &ClientView, tokens: &TokenSet) {
         let event = || self.of_tokens(client, tokens);
         self.oidc.core.events.passed(&self.req.realm.settings, self.kind(), event);
     }
@@ -71,7 +71,7 @@ impl GrantEvents<'_> {
     }
 
     /// Emits the error event.
-    pub(super) fn emit_error(&self, client: Option<&ClientView>, error: &TokenError) {
+    pub(crate) fn emit_error(&self, client: Option<&ClientView>, error: &TokenError) {
         // Keycloak emits no event for a bearer-only client.
         if matches!(error, TokenError::BearerOnly) {
             return;

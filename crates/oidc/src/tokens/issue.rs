@@ -135,7 +135,7 @@ pub struct TokenSet {
 
 impl TokenSet {
     /// The session's id.
-    pub(crate) fn sid(&self) -> Option<&str> {
+    pub fn sid(&self) -> Option<&str> {
         self.session_state.as_deref()
     }
 

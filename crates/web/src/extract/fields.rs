@@ -27,17 +27,22 @@ pub struct Query(pub Fields);
 impl Fields {
     /// Parses `application/x-www-form-urlencoded` text; `None` if it has more than 100 fields.
     pub fn read(text: &[u8]) -> Option<Self> {
-        Self::read_with(text, decoded)
+        Self::read_up_to(text, MAX_FIELDS)
     }
 
-    fn read_with(text: &[u8], decoded: impl Fn(&[u8]) -> String) -> Option<Self> {
+    /// Like [`Self::read`], with another maximum number of fields.
+    pub fn read_up_to(text: &[u8], max: usize) -> Option<Self> {
+        Self::read_with(text, max, decoded)
+    }
+
+    fn read_with(text: &[u8], max: usize, decoded: impl Fn(&[u8]) -> String) -> Option<Self> {
         let pairs = text.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty());
-        let fields = pairs.take(MAX_FIELDS + 1).map(|pair| {
+        let fields = pairs.take(max + 1).map(|pair| {
             let end = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
             (decoded(&pair[..end]), decoded(pair.get(end + 1..).unwrap_or_default()))
         });
         let fields: Vec<_> = fields.collect();
-        (fields.len() <= MAX_FIELDS).then_some(Self(fields))
+        (fields.len() <= max).then_some(Self(fields))
     }
 
     /// Repairs the names in a URL that a script copied from HTML with its `&amp;` left in, which Keycloak accepts.
@@ -146,7 +151,7 @@ impl<S: Send + Sync> FromRequest<S> for Form {
             return Ok(Self::default());
         }
         let decoded = if is_latin_1 { decoded_latin_1 } else { decoded };
-        Fields::read_with(&body, decoded).map(Self).ok_or_else(too_large)
+        Fields::read_with(&body, MAX_FIELDS, decoded).map(Self).ok_or_else(too_large)
     }
 }
 

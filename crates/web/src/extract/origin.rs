@@ -93,6 +93,22 @@ impl OriginInfo {
         self.admin.as_deref().unwrap_or(&self.base)
     }
 
+    /// Returns the path of [`Self::admin`]: usually empty.
+    pub fn admin_root(&self) -> &str {
+        let Some(admin) = &self.admin else { return &self.root };
+        admin.match_indices('/').nth(2).map_or("", |(at, _)| &admin[at..])
+    }
+
+    /// Returns the URL of a realm's admin console, with a trailing slash.
+    pub fn console_url(&self, realm: &Realm) -> String {
+        format!("{}/admin/{}/console/", self.admin(), segment(&realm.name))
+    }
+
+    /// Returns the path of [`Self::console_url`].
+    pub fn console_path(&self, realm: &Realm) -> String {
+        format!("{}/admin/{}/console/", self.admin_root(), segment(&realm.name))
+    }
+
     /// Returns a realm's base URL for browsers: its `frontendUrl`, or else the server's.
     pub fn realm_base<'a>(&'a self, realm: &'a Realm) -> &'a str {
         realm.frontend_url().map_or(&self.base, |url| url.trim_end_matches('/'))

@@ -1,0 +1,55 @@
+//! The admin console.
+//!
+//! A page's URL is `/admin/{home}/console/{realm}/{path}`: the administrator signed in to `home` and administers
+//! `realm`. `dispatch` authenticates a request, finds its row in the table of `route`, checks that row's permission and
+//! calls its handler in `pages`. A handler describes its page with the components of `ui`, and changes data only
+//! through a `form`, by calling `core` with the administrator's `Actor`.
+
+mod context;
+mod dispatch;
+mod error;
+mod form;
+mod history;
+mod layout;
+mod navigation;
+mod pages;
+mod reply;
+mod route;
+mod session;
+mod sign_in;
+mod ui;
+
+use axum::{Router, routing::get};
+use keyraft_oidc::Oidc;
+
+pub use route::{Route, routes};
+
+/// Returns the routes of the console.
+pub fn router(oidc: Oidc) -> Router {
+    Router::new()
+        .route("/admin", get(sign_in::to_master))
+        .route("/admin/", get(sign_in::to_master))
+        .route("/admin/{realm}/console", get(sign_in::enter))
+        .route("/admin/{realm}/console/", get(sign_in::enter))
+        .route("/admin/{realm}/console/sign-in", get(sign_in::start))
+        .route("/admin/{realm}/console/{*rest}", get(dispatch::serve).post(dispatch::serve))
+        .with_state(oidc)
+}
+
+/// The names that most page handlers use.
+mod prelude {
+    pub(super) use keyraft_core::{Error, admin::actor::Permission};
+    pub(super) use serde_json::{Value, json};
+
+    pub(super) use super::{
+        context::{Context, path},
+        error::invalid,
+        form::{ApiCall, Choice, Field, Form, Submission},
+        reply::Reply,
+        route::Route,
+        ui::{
+            Code, Column, Columns, Empty, Facts, Filters, Link, Notice, Page, Paging, Paragraph, Row, Rows,
+            Section, State, Table, Text, count,
+        },
+    };
+}

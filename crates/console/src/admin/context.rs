@@ -1,0 +1,172 @@
+//! The context of a console request: the administrator, the realm, the parameters, and links to other pages.
+
+use std::{ops::Deref, sync::Arc};
+
+use http::HeaderMap;
+use keyraft_core::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    admin::actor::{Actor, Permission, Principal, RequestInfo},
+};
+use keyraft_model::{ClientUuid, UnixMs, UserId};
+use keyraft_oidc::Oidc;
+use keyraft_web::{Fields, RequestId, RequestOrigin, extract::query_value};
+
+use super::{
+    form::Posted,
+    reply::Reply,
+    route::{self, Parameters, Route},
+    session::Session,
+    ui::Link,
+};
+
+/// Formats a path or query like `format!`, and percent-encodes every argument.
+macro_rules! encoded_path {
+    ($pattern:literal $(, $argument:expr)+ $(,)?) => {
+        format!($pattern $(, keyraft_web::extract::query_value(&$argument.to_string()))+)
+    };
+}
+pub(super) use encoded_path as path;
+
+/// An authenticated and authorized request. It is cheap to clone.
+#[derive(Clone)]
+pub(super) struct Context(pub(super) Arc<Request>);
+
+/// See [`Context`].
+pub(super) struct Request {
+    pub(super) core: Core,
+    pub(super) oidc: Oidc,
+    /// The administrator's console session.
+    pub(super) session: Session,
+    /// The administered realm.
+    pub(super) realm: Arc<RealmView>,
+    /// The administrator, with their permissions in that realm.
+    pub(super) actor: Actor,
+    pub(super) route: &'static Route,
+    pub(super) parameters: Parameters,
+    /// The request's path below the realm, percent-encoded.
+    pub(super) path: String,
+    pub(super) query: Fields,
+    pub(super) headers: HeaderMap,
+    pub(super) origin: RequestOrigin,
+    pub(super) id: RequestId,
+    /// The body of a `POST`. Only a form can read it.
+    pub(super) posted: Option<Posted>,
+}
+
+impl Deref for Context {
+    type Target = Request;
+
+    fn deref(&self) -> &Request {
+        &self.0
+    }
+}
+
+/// Returns the actor for an administrator in a realm.
+pub(super) async fn actor(
+    core: &Core,
+    origin: &RequestOrigin,
+    principal: &Principal,
+    realm: &RealmView,
+) -> Result<Actor, Error> {
+    let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.settings)));
+    let request = RequestInfo { ip, issuer, ..RequestInfo::default() };
+    Ok(core.administrator(principal, realm).await?.with_request(request))
+}
+
+impl Context {
+    /// The signed-in user, with their own realm.
+    pub(super) fn principal(&self) -> &Principal {
+        &self.session.principal
+    }
+
+    /// The cluster's time at the start of the request.
+    pub(super) fn now(&self) -> UnixMs {
+        self.session.now
+    }
+
+    /// Returns a path parameter, or an empty string if the route does not declare it.
+    pub(super) fn parameter(&self, name: &str) -> &str {
+        self.parameters.get(name).map_or("", String::as_str)
+    }
+
+    /// Returns the trimmed query parameter `q`, unless it is empty.
+    pub(super) fn search(&self) -> Option<&str> {
+        self.query.get("q").map(str::trim).filter(|text| !text.is_empty())
+    }
+
+    /// Whether the administrator has a permission in the realm.
+    pub(super) fn has(&self, permission: Permission) -> bool {
+        self.actor.has(permission)
+    }
+
+    /// Rejects an administrator without a permission.
+    pub(super) fn require(&self, permission: Permission) -> Result<(), Error> {
+        if self.has(permission) {
+            Ok(())
+        } else {
+            Err(Error::Denied("the caller lacks the required permission"))
+        }
+    }
+
+    /// Returns the administrator's actor in another realm.
+    pub(super) async fn actor_in(&self, realm: &RealmView) -> Result<Actor, Error> {
+        actor(&self.core, &self.origin, self.principal(), realm).await
+    }
+
+    /// Returns the user in the path parameter `user-id`.
+    pub(super) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
+        let id = UserId::from(self.parameter("user-id"));
+        self.core.user(&self.realm, &id).await?.ok_or(Error::NotFound("user"))
+    }
+
+    /// Returns the client in the path parameter `client-uuid`, with its secrets.
+    pub(super) async fn client(&self) -> Result<Arc<ClientView>, Error> {
+        let id = ClientUuid::from(self.parameter("client-uuid"));
+        self.core.client_by_id(&self.realm, &id).await?.ok_or(Error::NotFound("client"))
+    }
+
+    /// Returns the URL of a path below the realm, without the host.
+    pub(super) fn url(&self, path: &str) -> String {
+        self.url_in(&self.realm.name, path)
+    }
+
+    /// Like [`Self::url`], for another realm.
+    pub(super) fn url_in(&self, realm: &str, path: &str) -> String {
+        format!("{}{}/{path}", self.origin.console_path(&self.principal().realm.settings), query_value(realm))
+    }
+
+    /// Returns this page's path and query, with some parameters replaced. An empty value removes one.
+    pub(super) fn here_with(&self, changes: &[(&str, &str)]) -> String {
+        let kept = self.query.iter().filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
+        let pairs = kept.chain(changes.iter().copied()).filter(|(_, value)| !value.is_empty());
+        let query: Vec<_> = pairs.map(|(name, value)| path!("{}={}", name, value)).collect();
+        if query.is_empty() { self.path.clone() } else { format!("{}?{}", self.path, query.join("&")) }
+    }
+
+    /// Returns a link to a path below the realm.
+    ///
+    /// If the administrator may not open it, a plain link is rendered as text, and a tab or button is left out.
+    pub(super) fn link(&self, text: impl Into<String>, path: &str) -> Link {
+        let page = path.split(['?', '#']).next().unwrap_or(path);
+        let segments: Vec<_> = page.split('/').collect();
+        let is_allowed = route::find(&segments).is_none_or(|route| self.has(route.view));
+        Link::to(text, self.url(path)).only_if(is_allowed).current(page == self.path)
+    }
+
+    /// Returns the URL at which the administrator signs in again, and then returns to `path`.
+    pub(super) fn fresh_sign_in_url(&self, path: &str) -> String {
+        let console = self.origin.console_path(&self.principal().realm.settings);
+        let next = format!("{}/{path}", query_value(&self.realm.name));
+        console + &path!("sign-in?fresh=true&next={}", next)
+    }
+
+    /// Redirects to a path below the realm, which shows `message` once.
+    pub(super) fn done(&self, path: &str, message: impl Into<String>) -> Reply {
+        Reply::Done { url: self.url(path), message: message.into() }
+    }
+
+    /// Redirects to this page after its form was saved.
+    pub(super) fn saved(&self) -> Reply {
+        self.done(&self.here_with(&[("revert", "")]), "Your changes are saved.")
+    }
+}

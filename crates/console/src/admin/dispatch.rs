@@ -1,0 +1,197 @@
+//! Dispatches a console request: authenticates, routes, authorizes, checks the CSRF token and calls the handler.
+//!
+//! The permission is checked before the body is read. A request that htmx sends never changes data and does not
+//! postpone the session's idle timeout, so that a page that refreshes itself keeps nobody signed in.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
+use keyraft_core::{
+    Error, RealmView,
+    admin::actor::{Actor, Permission},
+};
+use keyraft_model::DurationMs;
+use keyraft_oidc::{Oidc, realm_request::RealmRequest};
+use keyraft_web::{
+    CookieJar, Query, RequestId,
+    cookies::{Cookie, Lifetime},
+    csrf, page,
+};
+use percent_encoding::percent_decode_str;
+
+use super::{
+    context::{self, Context},
+    form::Posted,
+    layout,
+    reply::Reply,
+    route::{self, Route},
+    session::{self, Sealer, Session},
+    sign_in,
+};
+
+/// The cookie that carries the message of a redirect to the next page.
+const MESSAGE: Cookie = session::cookie("keyraft-console-message");
+
+/// The lifetime of that cookie.
+const MESSAGE_FOR: DurationMs = DurationMs::from_secs(30);
+
+/// The maximum length of such a message, in characters.
+const MAX_MESSAGE: usize = 400;
+
+const NO_PERMISSION: Error = Error::Denied("your roles do not include the permission for this page");
+
+/// Whether htmx sent the request.
+pub(super) fn is_htmx(headers: &HeaderMap) -> bool {
+    headers.contains_key("hx-request")
+}
+
+/// Handles a request for a page.
+pub(super) async fn serve(
+    State(oidc): State<Oidc>,
+    req: RealmRequest,
+    query: Query,
+    request: Request,
+) -> Response {
+    let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
+    let response = dispatch(oidc, &req, query, request, &mut cookies).await;
+    (cookies, response.unwrap_or_else(|error| layout::failure(&req, &error))).into_response()
+}
+
+async fn dispatch(
+    oidc: Oidc,
+    req: &RealmRequest,
+    Query(query): Query,
+    request: Request,
+    cookies: &mut CookieJar,
+) -> Result<Response, Error> {
+    if !req.is_secure_enough() {
+        return Err(Error::Denied("this realm requires HTTPS"));
+    }
+    let (is_post, uri) = (request.method() == Method::POST, request.uri().clone());
+    let Some(session) = Session::find(&oidc, &req.realm, cookies, !is_htmx(&req.headers)).await? else {
+        return Ok(unauthenticated(req, &uri, is_post));
+    };
+    let (name, path) = below_console(&uri).split_once('/').unwrap_or((below_console(&uri), "home"));
+    let path = Some(path.trim_end_matches('/')).filter(|path| !path.is_empty()).unwrap_or("home");
+    let (realm, actor) = administered(&oidc, req, &session, &decoded(name)).await?;
+    let segments: Vec<_> = path.split('/').map(decoded).collect();
+    let route = route::find(&segments).ok_or(Error::NotFound("page"))?;
+    let is_allowed = actor.has(route.view) && (!is_post || route.write.is_some_and(|write| actor.has(write)));
+    let posted =
+        if is_post && is_allowed { Some(read_body(req, &session, route, request).await?) } else { None };
+    let cx = Context(Arc::new(context::Request {
+        core: oidc.core.clone(),
+        oidc,
+        session,
+        realm,
+        actor,
+        route,
+        parameters: route.parameters(&segments),
+        path: path.to_owned(),
+        query,
+        headers: req.headers.clone(),
+        origin: req.origin.clone(),
+        id: req.id.unwrap_or_else(RequestId::current),
+        posted,
+    }));
+    if is_allowed
+        && !is_post
+        && route.needs_fresh_sign_in
+        && route.has_one_permission()
+        && !cx.session.is_fresh()
+    {
+        return Ok(navigate(&req.headers, &cx.fresh_sign_in_url(&cx.here_with(&[]))));
+    }
+    let reply = if is_allowed { (route.handler)(cx.clone()).await } else { Err(NO_PERMISSION) };
+    Ok(respond(&cx, reply, cookies))
+}
+
+/// The part of a path after `/admin/{home}/console/`.
+fn below_console(uri: &Uri) -> &str {
+    uri.path().splitn(5, '/').nth(4).unwrap_or_default()
+}
+
+fn decoded(segment: &str) -> String {
+    percent_decode_str(segment).decode_utf8_lossy().into_owned()
+}
+
+/// Starts a sign-in. A form is not redirected, because the page's `form-action` forbids another host.
+fn unauthenticated(req: &RealmRequest, uri: &Uri, is_post: bool) -> Response {
+    if is_post || is_htmx(&req.headers) {
+        return layout::signed_out(
+            req,
+            StatusCode::UNAUTHORIZED,
+            "Your session has ended. Nothing was changed.",
+        );
+    }
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    page::redirect(StatusCode::FOUND, &sign_in::start_url(req, &format!("{}{query}", below_console(uri))))
+}
+
+/// Sends the whole window to a URL.
+fn navigate(headers: &HeaderMap, url: &str) -> Response {
+    match HeaderValue::try_from(url) {
+        Ok(url) if is_htmx(headers) => (StatusCode::NO_CONTENT, [("hx-redirect", url)]).into_response(),
+        _ => page::redirect(StatusCode::FOUND, url),
+    }
+}
+
+/// Returns the named realm and the user's actor in it.
+///
+/// A user of `master` who administers only other realms may open the pages of `master` that require no permission.
+async fn administered(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    session: &Session,
+    name: &str,
+) -> Result<(Arc<RealmView>, Actor), Error> {
+    let realm = oidc.core.realm(name).await?.ok_or(Error::NotFound("realm"))?;
+    let actor = context::actor(&oidc.core, &req.origin, &session.principal, &realm).await?;
+    let is_admin_elsewhere =
+        || actor.may_create_realms() || actor.privileges().allows_anywhere(Permission::AnyAdmin);
+    if actor.has(Permission::AnyAdmin) || realm.id == req.realm.id && is_admin_elsewhere() {
+        Ok((realm, actor))
+    } else {
+        Err(Error::Denied("you are not an administrator of this realm"))
+    }
+}
+
+/// Reads the body of a `POST` and checks that it comes from a page of this session.
+async fn read_body(
+    req: &RealmRequest,
+    session: &Session,
+    route: &Route,
+    request: Request,
+) -> Result<Posted, Error> {
+    const FOREIGN: Error = Error::Denied("the form comes from another site or from an earlier session");
+    if csrf::is_cross_site(&req.headers) {
+        return Err(FOREIGN);
+    }
+    let posted = Posted::read(request, route.max_body).await?;
+    if posted.has_csrf_token(&session.ticket.csrf) { Ok(posted) } else { Err(FOREIGN) }
+}
+
+fn respond(cx: &Context, reply: Result<Reply, Error>, cookies: &mut CookieJar) -> Response {
+    let sealer = Sealer::new(&cx.core, &cx.principal().realm);
+    match reply.unwrap_or_else(|error| layout::error_page(cx, &error).into()) {
+        Reply::Page(page) => {
+            let message = sealer.get::<String>(cookies, MESSAGE, "").filter(|_| !is_htmx(&cx.headers));
+            if message.is_some() {
+                cookies.clear(MESSAGE);
+            }
+            layout::render(cx, &page, message)
+        }
+        Reply::Done { url, message } => {
+            if !message.is_empty() {
+                let message: String = message.chars().take(MAX_MESSAGE).collect();
+                sealer.set(cookies, (MESSAGE, ""), &message, Lifetime::For(MESSAGE_FOR));
+            }
+            page::redirect(StatusCode::SEE_OTHER, &url)
+        }
+        Reply::Response(response) => response,
+    }
+}

@@ -1,0 +1,81 @@
+//! Describes the errors of `core` to an administrator.
+
+use http::StatusCode;
+use keyraft_core::{Error, realm::user_profile::Fault};
+use keyraft_web::{Messages, RequestId};
+
+/// An error at the form field with that key.
+pub(super) fn invalid(field: &str, message: impl Into<String>) -> Error {
+    Error::Invalid { field: field.to_owned(), rule: message.into() }
+}
+
+/// One thing that is wrong with a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Problem {
+    /// The key of the field, or its last part; empty if the problem concerns no field.
+    pub(super) field: String,
+    pub(super) message: String,
+}
+
+impl Problem {
+    pub(super) fn at(field: &str, message: impl Into<String>) -> Self {
+        Self { field: field.to_owned(), message: message.into() }
+    }
+}
+
+/// Returns the status and the public description of an error. The cause of a server error is only logged.
+pub(super) fn describe(error: &Error, id: RequestId) -> (StatusCode, Vec<Problem>) {
+    let (status, field, message) = match error {
+        Error::NotFound(what) => {
+            (StatusCode::NOT_FOUND, "", format!("This {what} does not exist. It may have been deleted."))
+        }
+        Error::Conflict { what: "row", .. } => {
+            (StatusCode::CONFLICT, "", "This conflicts with stored data, or with another change.".to_owned())
+        }
+        Error::Conflict { what, name } => (StatusCode::CONFLICT, *what, conflict(what, name)),
+        Error::Denied(reason) => (StatusCode::FORBIDDEN, "", format!("You may not do this: {reason}.")),
+        Error::Invalid { field, rule } => (StatusCode::BAD_REQUEST, field.as_str(), rule.clone()),
+        Error::Password(violation) => (StatusCode::BAD_REQUEST, "password", violation.sentence()),
+        Error::Profile(faults) => return (StatusCode::BAD_REQUEST, faults.iter().map(profile).collect()),
+        Error::ClientPolicy(violation) => {
+            (StatusCode::BAD_REQUEST, "", format!("A client policy refuses this: {}", violation.description))
+        }
+        Error::RateLimited => {
+            (StatusCode::TOO_MANY_REQUESTS, "", "Too many requests. Try again in a minute.".to_owned())
+        }
+        Error::Busy | Error::Unavailable(_) => {
+            tracing::error!(?error, "failed to serve a console request");
+            let message = "The database or the cluster did not answer. Try again in a moment.";
+            (StatusCode::SERVICE_UNAVAILABLE, "", message.to_owned())
+        }
+        Error::CodeUsed | Error::Internal(_) => {
+            tracing::error!(%error, "failed to serve a console request");
+            let message = format!("The request failed. The server's log has the cause under the id {id}.");
+            (StatusCode::INTERNAL_SERVER_ERROR, "", message)
+        }
+    };
+    (status, vec![Problem::at(field, message)])
+}
+
+fn conflict(what: &str, name: &str) -> String {
+    let what = match what {
+        "top group" | "sibling group" => "group",
+        "new realm" => "realm",
+        other => other,
+    };
+    if name.is_empty() {
+        format!("This {what} exists already.")
+    } else {
+        format!("The {what} {name} exists already.")
+    }
+}
+
+fn profile(fault: &Fault) -> Problem {
+    let parameters: Vec<String> = fault
+        .params
+        .iter()
+        .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        .collect();
+    let arguments: Vec<&str> = std::iter::once(&fault.field).chain(&parameters).map(String::as_str).collect();
+    Problem::at(&fault.field, Messages::of_tag("en").with(&fault.message, &arguments))
+}

@@ -1,0 +1,189 @@
+//! Forms: the only way in which the console changes data.
+//!
+//! A handler describes a [`Form`] as fields over a Keycloak representation, and passes [`Form::serve`] the call of
+//! `core` that saves it. Rendering, parsing, errors at their fields, the preview of changes, the detection of
+//! concurrent edits and "Show as API call" are the same for every form.
+
+mod api;
+mod baseline;
+mod draft;
+pub(super) mod duration;
+mod field;
+mod posted;
+pub(super) mod provider;
+mod serve;
+mod value;
+mod view;
+
+use axum::body::Bytes;
+use keyraft_core::{Error, admin::input::Input};
+use serde_json::Value;
+
+pub(super) use self::{
+    api::ApiCall,
+    field::{Choice, Field},
+    posted::Posted,
+};
+use super::ui::{Link, Text};
+
+type MapBody<'a> = Box<dyn Fn(Value) -> Result<Value, Error> + Send + Sync + 'a>;
+type ApiCalls<'a> = Box<dyn Fn(&Value) -> Vec<ApiCall> + Send + Sync + 'a>;
+
+/// The description of a form.
+pub(super) struct Form<'a> {
+    kind: Kind,
+    /// The stored representation, or the initial values of a new one.
+    current: Value,
+    groups: Vec<Group>,
+    /// The label of the submit button.
+    submit: String,
+    consequences: Vec<Text>,
+    cancel: Option<Link>,
+    /// If only changed fields are sent: the top-level fields that are sent whole when a part of them changes.
+    partial: Option<&'static [&'static str]>,
+    map_body: Option<MapBody<'a>>,
+    api_calls: Option<ApiCalls<'a>>,
+    is_read_only: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Edit,
+    Action,
+    /// An action that cannot be undone.
+    Destructive,
+    /// An action that changes nothing.
+    Query,
+}
+
+/// Fields under a heading, which is empty for the first group.
+#[derive(Default)]
+struct Group {
+    heading: String,
+    fields: Vec<Field>,
+}
+
+impl<'a> Form<'a> {
+    /// A form that edits a stored representation. The submission is that representation with the changes applied.
+    pub(super) fn edit(current: impl Into<Value>) -> Self {
+        Self { kind: Kind::Edit, current: current.into(), ..Self::action("Save changes") }
+    }
+
+    /// A form that creates or runs something. The submission has every field that is not empty.
+    pub(super) fn action(submit: impl Into<String>) -> Self {
+        Self {
+            kind: Kind::Action,
+            current: Value::Object(serde_json::Map::new()),
+            groups: vec![Group::default()],
+            submit: submit.into(),
+            consequences: Vec::new(),
+            cancel: None,
+            partial: None,
+            map_body: None,
+            api_calls: None,
+            is_read_only: false,
+        }
+    }
+
+    /// Like [`Self::action`], for an act that cannot be undone.
+    pub(super) fn destructive(submit: impl Into<String>) -> Self {
+        Self { kind: Kind::Destructive, ..Self::action(submit) }
+    }
+
+    /// Like [`Self::action`], for a test or an export. It changes nothing, so the history does not record it.
+    pub(super) fn query(submit: impl Into<String>) -> Self {
+        Self { kind: Kind::Query, ..Self::action(submit) }
+    }
+
+    /// Sets the initial values of an action. Those without a field are submitted as they are.
+    pub(super) fn initial(self, values: Value) -> Self {
+        Self { current: values, ..self }
+    }
+
+    /// Submits only the changed fields of an edit. A top-level field in `whole` is sent whole if a part of it changes.
+    pub(super) fn partial(self, whole: &'static [&'static str]) -> Self {
+        Self { partial: Some(whole), ..self }
+    }
+
+    /// Starts a group of fields.
+    pub(super) fn heading(mut self, heading: impl Into<String>) -> Self {
+        self.groups.push(Group { heading: heading.into(), fields: Vec::new() });
+        self
+    }
+
+    pub(super) fn field(self, field: Field) -> Self {
+        self.fields([field])
+    }
+
+    pub(super) fn fields(mut self, fields: impl IntoIterator<Item = Field>) -> Self {
+        if let Some(group) = self.groups.last_mut() {
+            group.fields.extend(fields);
+        }
+        self
+    }
+
+    /// Adds a sentence to the list of what submitting does.
+    pub(super) fn consequence(mut self, text: impl Into<Text>) -> Self {
+        self.consequences.push(text.into());
+        self
+    }
+
+    /// Sets the button that leaves the form.
+    pub(super) fn cancel(self, link: Link) -> Self {
+        Self { cancel: Some(link.button()), ..self }
+    }
+
+    /// Makes the form read-only, even for an administrator with the route's permission.
+    pub(super) fn read_only(self, is_read_only: bool) -> Self {
+        Self { is_read_only, ..self }
+    }
+
+    /// Validates or converts the submitted body before it is saved or shown as an API call.
+    pub(super) fn map_body(self, map: impl Fn(Value) -> Result<Value, Error> + Send + Sync + 'a) -> Self {
+        Self { map_body: Some(Box::new(map)), ..self }
+    }
+
+    /// Replaces the API call that is derived from the route by these calls for a body.
+    pub(super) fn api_calls(self, calls: impl Fn(&Value) -> Vec<ApiCall> + Send + Sync + 'a) -> Self {
+        Self { api_calls: Some(Box::new(calls)), ..self }
+    }
+
+    fn all_fields(&self) -> impl Iterator<Item = &Field> {
+        self.groups.iter().flat_map(|group| &group.fields)
+    }
+}
+
+/// The validated contents of a submitted form.
+pub(super) struct Submission {
+    /// The body that the admin API would get.
+    pub(super) body: Value,
+    files: Vec<(String, Bytes)>,
+}
+
+impl Submission {
+    /// Converts the body into the input of an operation.
+    pub(super) fn input<I: Input>(&self) -> Result<I, Error> {
+        I::from_object(self.body.as_object().cloned().unwrap_or_default())
+    }
+
+    /// Returns the string at a key, or an empty one.
+    pub(super) fn text(&self, key: &str) -> &str {
+        value::get(&self.body, key).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    /// Returns the strings in the list at a key.
+    pub(super) fn list(&self, key: &str) -> Vec<&str> {
+        let list = value::get(&self.body, key).and_then(Value::as_array);
+        list.into_iter().flatten().filter_map(Value::as_str).collect()
+    }
+
+    /// Whether the value at a key is `true`.
+    pub(super) fn is_on(&self, key: &str) -> bool {
+        value::get(&self.body, key).and_then(Value::as_bool) == Some(true)
+    }
+
+    /// Returns the contents of an uploaded file.
+    pub(super) fn file(&self, key: &str) -> Option<&Bytes> {
+        self.files.iter().find(|(name, _)| name == key).map(|(_, contents)| contents)
+    }
+}

@@ -1,0 +1,182 @@
+//! Merges what the user typed with what is stored now.
+//!
+//! Only the fields that the user changed are applied, so two administrators can edit different fields of one object. A
+//! field that both changed is a conflict, and nothing is saved until the user has seen both values.
+
+use keyraft_core::Error;
+use serde_json::{Map, Value};
+
+use super::{
+    Form, Kind,
+    baseline::{self, Baseline},
+    field::{Control, Field},
+    posted::Posted,
+    value,
+};
+use crate::admin::error::Problem;
+
+/// The name of the hidden field that holds the [`Baseline`].
+const BASELINE: &str = "_baseline";
+
+/// The text that stands for a secret in an API call.
+const MASK: &str = "YOUR-SECRET";
+
+/// The state of one field.
+pub(super) struct Entry<'a> {
+    pub(super) field: &'a Field,
+    /// The text of the stored value.
+    pub(super) stored: String,
+    /// The text of the control.
+    pub(super) text: String,
+    /// Whether the stored value changed since the form was shown, and the user changed it differently.
+    pub(super) is_conflict: bool,
+}
+
+impl Entry<'_> {
+    pub(super) fn is_changed(&self) -> bool {
+        self.text != self.stored
+    }
+}
+
+/// The state of a form's fields.
+pub(super) struct Draft<'a> {
+    form: &'a Form<'a>,
+    pub(super) entries: Vec<Entry<'a>>,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(form: &'a Form<'a>, posted: Option<&Posted>) -> Self {
+        let shown =
+            Baseline::parse(posted.and_then(|posted| posted.fields.get(BASELINE)).unwrap_or_default());
+        let entry = |field: &'a Field| {
+            let stored = field.read(&form.current);
+            let typed = posted.filter(|_| !field.is_read_only).map(|posted| typed(field, posted));
+            let typed = typed.filter(|typed| form.kind != Kind::Edit || shown.differs(&field.key, typed));
+            let text = typed.unwrap_or_else(|| stored.clone());
+            let is_conflict = form.kind == Kind::Edit && text != stored && shown.differs(&field.key, &stored);
+            Entry { field, stored, text, is_conflict }
+        };
+        Self { form, entries: form.all_fields().map(entry).collect() }
+    }
+
+    pub(super) fn changes(&self) -> impl Iterator<Item = &Entry<'a>> {
+        self.entries.iter().filter(|entry| entry.is_changed())
+    }
+
+    /// The value of the hidden field [`BASELINE`] when the form is shown now.
+    pub(super) fn baseline(&self) -> String {
+        Baseline::write(self.entries.iter().map(|entry| (entry.field.key.as_str(), entry.stored.as_str())))
+    }
+
+    /// A digest of the changes. The preview carries it, to show that the user has seen them.
+    pub(super) fn fingerprint(&self) -> String {
+        let changes = self.changes().map(|entry| (&entry.field.key, entry.field.describe(&entry.text)));
+        baseline::digest(&format!("{:?}", changes.collect::<Vec<_>>()))
+    }
+
+    /// Builds the body to save, and lists the fields whose text is not valid. Those keep their stored values.
+    pub(super) fn body(&self) -> (Value, Vec<Problem>) {
+        self.build(|entry| &entry.text)
+    }
+
+    /// The body for "Show as API call", without secrets.
+    pub(super) fn masked_body(&self) -> Result<Value, Error> {
+        let (mut body, _) =
+            self.build(|entry| if entry.field.is_secret && entry.is_changed() { MASK } else { &entry.text });
+        for entry in self.entries.iter().filter(|entry| entry.field.is_secret && !entry.is_changed()) {
+            if let (Some(_), Ok(masked)) = (value::get(&body, &entry.field.key), entry.field.parse(MASK, ""))
+            {
+                value::set(&mut body, &entry.field.key, masked);
+            }
+        }
+        self.form.mapped(body)
+    }
+
+    fn build(&self, text: impl for<'e> Fn(&'e Entry<'a>) -> &'e str) -> (Value, Vec<Problem>) {
+        let (form, mut problems) = (self.form, Vec::new());
+        let mut body = if form.partial.is_some() { Map::new().into() } else { form.current.clone() };
+        for entry in self.entries.iter().filter(|entry| entry.field.control != Control::File) {
+            let field = entry.field;
+            let is_unset = entry.text.is_empty() && entry.stored.is_empty() && !field.is_required;
+            if if form.kind == Kind::Edit { !entry.is_changed() } else { is_unset } {
+                continue;
+            }
+            let top = field.key.split('/').next().unwrap_or_default();
+            if form.partial.is_some_and(|whole| whole.contains(&top)) && body.get(top).is_none() {
+                value::set(&mut body, top, form.current.get(top).cloned().unwrap_or_default());
+            }
+            match field.parse(text(entry), &entry.stored) {
+                Ok(parsed) => value::set(&mut body, &field.key, parsed),
+                Err(message) => problems.push(Problem::at(&field.key, message)),
+            }
+        }
+        (body, problems)
+    }
+}
+
+impl Form<'_> {
+    pub(super) fn mapped(&self, body: Value) -> Result<Value, Error> {
+        match &self.map_body {
+            Some(map) => map(body),
+            None => Ok(body),
+        }
+    }
+}
+
+/// The text that the browser sent for a field.
+fn typed(field: &Field, posted: &Posted) -> String {
+    let text = if field.control == Control::Checkboxes {
+        posted.fields.all(&field.key).map(value::quote).collect::<Vec<_>>().join("\n")
+    } else {
+        posted.fields.get(&field.key).unwrap_or_default().to_owned()
+    };
+    field.normalize(&text)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn form(current: Value) -> Form<'static> {
+        Form::edit(current).fields([
+            Field::text("name", ""),
+            Field::toggle("enabled", ""),
+            Field::text("smtpServer/password", "").secret(),
+        ])
+    }
+
+    fn posted(shown: &Form<'_>, fields: &[(&str, &str)]) -> Posted {
+        let baseline = Draft::new(shown, None).baseline();
+        let fields = fields.iter().copied().chain([(BASELINE, baseline.as_str())]);
+        Posted { fields: fields.map(|(name, value)| (name.into(), value.into())).collect(), files: vec![] }
+    }
+
+    #[test]
+    fn concurrent_change_of_another_field_is_kept() {
+        let posted =
+            posted(&form(json!({"name": "a", "enabled": true})), &[("name", "b"), ("enabled", "true")]);
+        let now = form(json!({"name": "a", "enabled": false}));
+        let draft = Draft::new(&now, Some(&posted));
+        assert!(draft.entries.iter().all(|entry| !entry.is_conflict));
+        assert_eq!(draft.body(), (json!({"name": "b", "enabled": false}), vec![]));
+    }
+
+    #[test]
+    fn concurrent_change_of_the_same_field_is_a_conflict() {
+        let posted = posted(&form(json!({"name": "a"})), &[("name", "b")]);
+        assert!(Draft::new(&form(json!({"name": "c"})), Some(&posted)).entries[0].is_conflict);
+        assert!(!Draft::new(&form(json!({"name": "b"})), Some(&posted)).entries[0].is_conflict);
+    }
+
+    #[test]
+    fn partial_body_has_only_changes_and_the_api_call_has_no_secret() {
+        let form = form(json!({"name": "a", "smtpServer": {"host": "h", "password": "old"}}))
+            .partial(&["smtpServer"]);
+        let posted = posted(&form, &[("name", "a"), ("smtpServer/password", "new")]);
+        let draft = Draft::new(&form, Some(&posted));
+        assert_eq!(draft.body().0, json!({"smtpServer": {"host": "h", "password": "new"}}));
+        assert_eq!(draft.masked_body().unwrap(), json!({"smtpServer": {"host": "h", "password": MASK}}));
+    }
+}

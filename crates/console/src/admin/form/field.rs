@@ -1,0 +1,251 @@
+//! The description of one form field.
+
+use serde_json::Value;
+
+/// A form field.
+///
+/// Its key is the path of its value in the representation, such as `enabled` or `attributes/access.token.lifespan`. As in
+/// a JSON Pointer (RFC 6901), `~1` stands for a slash within a name. Below `attributes`, `config` and the like, a value
+/// is stored as a string.
+#[derive(Clone, Debug)]
+pub(in crate::admin) struct Field {
+    pub(in crate::admin) key: String,
+    pub(in crate::admin) label: String,
+    pub(in crate::admin) hint: String,
+    pub(super) control: Control,
+    pub(super) encoding: Encoding,
+    pub(super) choices: Vec<Choice>,
+    /// The text that the control shows if nothing is stored.
+    pub(super) default: String,
+    /// The stored value that an empty control stands for. `null` removes the key.
+    pub(super) when_empty: Option<Value>,
+    pub(super) is_required: bool,
+    pub(super) is_read_only: bool,
+    /// Whether the value is never shown. Leaving the control empty keeps the stored value.
+    pub(super) is_secret: bool,
+}
+
+/// The control of a field, which determines the type of its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Control {
+    Text,
+    Paragraph,
+    Lines,
+    Toggle,
+    Integer,
+    Duration,
+    Select,
+    Radios,
+    Checkboxes,
+    Json,
+    /// Lines of `name = value`, with several values for a name or only one.
+    Pairs {
+        is_multivalued: bool,
+    },
+    File,
+}
+
+/// The way in which a value is stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Encoding {
+    /// As its JSON type.
+    Native,
+    /// As a string. The items of a list are joined by this separator.
+    Text(&'static str),
+    /// As a list of strings, even if it is a single value.
+    List,
+}
+
+/// An option of a field. Pairs of value and label convert into it, and so does a value that is its own label.
+#[derive(Clone, Debug)]
+pub(in crate::admin) struct Choice {
+    pub(super) value: String,
+    pub(super) label: String,
+    pub(super) hint: String,
+}
+
+impl Choice {
+    pub(in crate::admin) fn new(value: impl Into<String>, label: impl Into<String>) -> Self {
+        Self { value: value.into(), label: label.into(), hint: String::new() }
+    }
+
+    /// Sets the second line of a radio button or checkbox.
+    pub(in crate::admin) fn hint(self, hint: impl Into<String>) -> Self {
+        Self { hint: hint.into(), ..self }
+    }
+}
+
+impl<V: Into<String>, L: Into<String>> From<(V, L)> for Choice {
+    fn from((value, label): (V, L)) -> Self {
+        Self::new(value, label)
+    }
+}
+
+impl From<&str> for Choice {
+    fn from(value: &str) -> Self {
+        Self::new(value, value)
+    }
+}
+
+impl From<String> for Choice {
+    fn from(value: String) -> Self {
+        value.as_str().into()
+    }
+}
+
+/// The fields of representations that are maps of strings.
+const STRING_MAPS: [&str; 4] = ["attributes", "config", "smtpServer", "browserSecurityHeaders"];
+
+impl Field {
+    fn new(key: impl Into<String>, label: impl Into<String>, control: Control) -> Self {
+        let key = key.into();
+        let is_in_map = key.split_once('/').is_some_and(|(map, _)| STRING_MAPS.contains(&map));
+        Self {
+            key,
+            label: label.into(),
+            hint: String::new(),
+            control,
+            encoding: if is_in_map { Encoding::Text("##") } else { Encoding::Native },
+            choices: Vec::new(),
+            default: String::new(),
+            when_empty: None,
+            is_required: false,
+            is_read_only: false,
+            is_secret: false,
+        }
+    }
+
+    /// Returns the key of an entry of a map, for a name that may contain a slash.
+    pub(in crate::admin) fn key_in(map: &str, name: &str) -> String {
+        format!("{map}/{}", name.replace('~', "~0").replace('/', "~1"))
+    }
+
+    /// One line of text.
+    pub(in crate::admin) fn text(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Text)
+    }
+
+    /// Several lines of text as one string.
+    pub(in crate::admin) fn paragraph(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Paragraph)
+    }
+
+    /// A list of strings, one on each line.
+    pub(in crate::admin) fn lines(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Lines)
+    }
+
+    /// A boolean.
+    pub(in crate::admin) fn toggle(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Toggle)
+    }
+
+    /// An integer of 32 bits, as in Keycloak's representations.
+    pub(in crate::admin) fn integer(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Integer)
+    }
+
+    /// A number of seconds, written in words such as "5 minutes".
+    pub(in crate::admin) fn duration(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Duration)
+    }
+
+    /// One of some strings, in a drop-down list.
+    pub(in crate::admin) fn select(
+        key: impl Into<String>,
+        label: impl Into<String>,
+        choices: impl IntoIterator<Item = impl Into<Choice>>,
+    ) -> Self {
+        Self {
+            choices: choices.into_iter().map(Into::into).collect(),
+            ..Self::new(key, label, Control::Select)
+        }
+    }
+
+    /// One of some strings, as radio buttons.
+    pub(in crate::admin) fn radios(
+        key: impl Into<String>,
+        label: impl Into<String>,
+        choices: impl IntoIterator<Item = impl Into<Choice>>,
+    ) -> Self {
+        Self { control: Control::Radios, ..Self::select(key, label, choices) }
+    }
+
+    /// A list of some strings, as checkboxes.
+    pub(in crate::admin) fn checkboxes(
+        key: impl Into<String>,
+        label: impl Into<String>,
+        choices: impl IntoIterator<Item = impl Into<Choice>>,
+    ) -> Self {
+        Self { control: Control::Checkboxes, ..Self::select(key, label, choices) }
+    }
+
+    /// Any JSON value.
+    pub(in crate::admin) fn json(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Json)
+    }
+
+    /// A map with a list of strings for each name, such as the attributes of a group.
+    pub(in crate::admin) fn attributes(key: impl Into<String>, label: impl Into<String>) -> Self {
+        let hint = "Write name = value on each line. Repeat a name to give it several values.";
+        Self::new(key, label, Control::Pairs { is_multivalued: true }).hint(hint)
+    }
+
+    /// A map with one string for each name.
+    pub(in crate::admin) fn pairs(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Pairs { is_multivalued: false })
+            .hint("Write name = value on each line.")
+    }
+
+    /// An uploaded file. It is in `Submission::file`, not in the body.
+    pub(in crate::admin) fn file(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::File)
+    }
+
+    pub(in crate::admin) fn hint(self, hint: impl Into<String>) -> Self {
+        Self { hint: hint.into(), ..self }
+    }
+
+    /// Sets the text that the control shows if nothing is stored, such as `true` or `5 minutes`.
+    pub(in crate::admin) fn default(self, text: impl Into<String>) -> Self {
+        Self { default: text.into(), ..self }
+    }
+
+    /// Sets the stored value that an empty control stands for, such as `0`. With `null`, it removes the key.
+    pub(in crate::admin) fn when_empty(self, value: Value) -> Self {
+        Self { when_empty: Some(value), ..self }
+    }
+
+    pub(in crate::admin) fn required(self) -> Self {
+        Self { is_required: true, ..self }
+    }
+
+    pub(in crate::admin) fn read_only(self, is_read_only: bool) -> Self {
+        Self { is_read_only, ..self }
+    }
+
+    /// Keeps the value of a text or paragraph out of pages, API calls and the history.
+    pub(in crate::admin) fn secret(self) -> Self {
+        Self { is_secret: true, ..self }
+    }
+
+    /// Stores the value as a string, and joins the items of a list by `separator`.
+    pub(in crate::admin) fn joined_by(self, separator: &'static str) -> Self {
+        Self { encoding: Encoding::Text(separator), ..self }
+    }
+
+    /// Stores the value as a list of strings, as in a user's attributes and a component's configuration.
+    pub(in crate::admin) fn in_list(self) -> Self {
+        Self { encoding: Encoding::List, ..self }
+    }
+
+    /// Stores the value as its JSON type.
+    pub(in crate::admin) fn native(self) -> Self {
+        Self { encoding: Encoding::Native, ..self }
+    }
+
+    /// Keycloak's name of the field: the last part of its key.
+    pub(in crate::admin) fn name(&self) -> String {
+        super::value::unescape(self.key.rsplit('/').next().unwrap_or_default())
+    }
+}

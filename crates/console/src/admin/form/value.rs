@@ -1,0 +1,272 @@
+//! Converts between a field's stored value and the text of its control.
+//!
+//! The text of a checkbox is `true` or `false`, and that of a list has one item on each line. An item that would not
+//! survive this, such as one with a line break, is written as a JSON string.
+
+use serde_json::{Map, Value};
+
+use super::{
+    duration,
+    field::{Control, Encoding, Field},
+};
+
+/// The value at a field's key.
+pub(super) fn get<'a>(object: &'a Value, key: &str) -> Option<&'a Value> {
+    object.pointer(&format!("/{key}")).filter(|value| !value.is_null())
+}
+
+/// Sets the value at a field's key, and creates the objects above it. `null` removes the key.
+pub(super) fn set(object: &mut Value, key: &str, value: Value) {
+    if !object.is_object() {
+        *object = Map::new().into();
+    }
+    let Value::Object(fields) = object else { return };
+    match key.split_once('/') {
+        Some((name, _)) if value.is_null() && !fields.contains_key(&unescape(name)) => {}
+        Some((name, rest)) => set(fields.entry(unescape(name)).or_insert(Value::Null), rest, value),
+        None if value.is_null() => drop(fields.shift_remove(&unescape(key))),
+        None => drop(fields.insert(unescape(key), value)),
+    }
+}
+
+pub(super) fn unescape(part: &str) -> String {
+    part.replace("~1", "/").replace("~0", "~")
+}
+
+/// A string as it is, and any other value as JSON.
+fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+pub(super) fn quote(item: &str) -> String {
+    let is_plain =
+        !item.is_empty() && item.trim() == item && !item.starts_with('"') && !item.contains(['\n', '\r']);
+    if is_plain { item.to_owned() } else { Value::from(item).to_string() }
+}
+
+pub(super) fn unquote(text: &str) -> String {
+    let text = text.trim();
+    text.starts_with('"')
+        .then(|| serde_json::from_str(text).ok())
+        .flatten()
+        .unwrap_or_else(|| text.to_owned())
+}
+
+impl Field {
+    /// Removes the differences that a browser introduces, so that an untouched control is never seen as changed.
+    pub(super) fn normalize(&self, text: &str) -> String {
+        let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\0', "\u{fffd}");
+        let lines = || text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>();
+        match self.control {
+            Control::Text if self.is_secret => text,
+            Control::Text | Control::Integer => text.replace('\n', "").trim().to_owned(),
+            Control::Duration => {
+                duration::parse(&text).map_or_else(|| text.trim().to_owned(), duration::format)
+            }
+            Control::Toggle => text.eq_ignore_ascii_case("true").to_string(),
+            Control::Lines | Control::Pairs { .. } => lines().join("\n"),
+            Control::Checkboxes => {
+                let mut lines = lines();
+                lines.sort_unstable();
+                lines.dedup();
+                lines.join("\n")
+            }
+            Control::Select | Control::Radios => text,
+            Control::Paragraph | Control::Json | Control::File => text.trim().to_owned(),
+        }
+    }
+
+    /// Returns the text of the control for a representation.
+    pub(super) fn read(&self, representation: &Value) -> String {
+        let text = match get(representation, &self.key) {
+            _ if self.is_secret => String::new(),
+            None => self.default.clone(),
+            Some(stored) if self.when_empty.as_ref().is_some_and(|empty| plain(empty) == plain(stored)) => {
+                String::new()
+            }
+            Some(stored) => Some(self.text_of(stored)).filter(|text| !text.is_empty()).unwrap_or_else(|| {
+                if self.control == Control::Toggle { self.default.clone() } else { String::new() }
+            }),
+        };
+        self.normalize(&text)
+    }
+
+    fn text_of(&self, stored: &Value) -> String {
+        let items: Vec<String> = match (stored, self.encoding) {
+            (Value::Array(items), _) => items.iter().map(plain).collect(),
+            (Value::String(text), Encoding::Text(separator)) if self.is_list() => {
+                text.split(separator).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+            }
+            (other, _) => vec![plain(other)],
+        };
+        match self.control {
+            Control::Lines | Control::Checkboxes => {
+                items.iter().map(|item| quote(item)).collect::<Vec<_>>().join("\n")
+            }
+            Control::Json if self.encoding == Encoding::Native => format!("{stored:#}"),
+            Control::Pairs { .. } => write_pairs(stored),
+            _ => items.into_iter().next().unwrap_or_default(),
+        }
+    }
+
+    fn is_list(&self) -> bool {
+        matches!(self.control, Control::Lines | Control::Checkboxes)
+    }
+
+    /// Converts the text of the control into the value to store. The error tells the user what to write.
+    ///
+    /// `stored` is the text of the stored value, whose options stay valid even if the field does not offer them.
+    pub(super) fn parse(&self, text: &str, stored: &str) -> Result<Value, String> {
+        if text.is_empty() {
+            return if self.is_required {
+                Err("Fill in this field.".to_owned())
+            } else {
+                Ok(self.empty_value())
+            };
+        }
+        let is_offered = |value: &str| self.choices.iter().any(|choice| choice.value == value);
+        let integer =
+            |number: Option<i64>| number.and_then(|number| i32::try_from(number).ok()).map(Value::from);
+        let value = match self.control {
+            Control::Toggle => Value::Bool(text == "true"),
+            Control::Integer => {
+                integer(text.parse().ok()).ok_or("Write a whole number of at most 2147483647.")?
+            }
+            Control::Duration => integer(duration::parse(text)).ok_or(
+                "Write a duration such as 30 seconds, 5 minutes, 8 hours or 30 days, of at most 68 years.",
+            )?,
+            Control::Select | Control::Radios if !is_offered(text) && text != stored => {
+                return Err("Choose one of the options.".to_owned());
+            }
+            Control::Checkboxes
+                if !text
+                    .lines()
+                    .all(|line| is_offered(&unquote(line)) || stored.lines().any(|own| own == line)) =>
+            {
+                return Err("Choose among the options.".to_owned());
+            }
+            Control::Lines | Control::Checkboxes => text.lines().map(unquote).collect(),
+            Control::Json => {
+                serde_json::from_str(text).map_err(|error| format!("This is not JSON: {error}."))?
+            }
+            Control::Pairs { is_multivalued } => read_pairs(text, is_multivalued)?,
+            Control::Text | Control::Paragraph | Control::Select | Control::Radios | Control::File => {
+                text.into()
+            }
+        };
+        Ok(match (self.encoding, value) {
+            (Encoding::Native, value) => value,
+            (Encoding::Text(separator), Value::Array(items)) if self.is_list() => {
+                items.iter().map(plain).collect::<Vec<_>>().join(separator).into()
+            }
+            (Encoding::Text(_), value) => plain(&value).into(),
+            (Encoding::List, items) if self.is_list() => items,
+            (Encoding::List, value) => vec![plain(&value)].into(),
+        })
+    }
+
+    fn empty_value(&self) -> Value {
+        self.when_empty.clone().unwrap_or_else(|| match (self.encoding, self.control) {
+            (Encoding::List, _) | (Encoding::Native, Control::Lines | Control::Checkboxes) => {
+                Value::Array(Vec::new())
+            }
+            (Encoding::Native, Control::Pairs { .. }) => Map::new().into(),
+            (Encoding::Native, Control::Integer | Control::Duration | Control::Json) => Value::Null,
+            _ => "".into(),
+        })
+    }
+
+    /// Describes the text of the control in the preview of changes, one line for each item.
+    pub(super) fn describe(&self, text: &str) -> Vec<String> {
+        let label = |value: &str| {
+            let choice = self.choices.iter().find(|choice| choice.value == value);
+            choice.map_or_else(|| value.to_owned(), |choice| choice.label.clone())
+        };
+        match self.control {
+            _ if self.is_secret => Vec::from_iter((!text.is_empty()).then(|| "A new value".to_owned())),
+            Control::Toggle => vec![if text == "true" { "On" } else { "Off" }.to_owned()],
+            Control::Select | Control::Radios => {
+                Vec::from_iter(Some(label(text)).filter(|label| !label.is_empty()))
+            }
+            Control::Checkboxes => text.lines().map(|line| label(&unquote(line))).collect(),
+            _ => text.lines().map(str::to_owned).collect(),
+        }
+    }
+}
+
+fn write_pairs(stored: &Value) -> String {
+    let mut lines = Vec::new();
+    for (name, values) in stored.as_object().into_iter().flatten() {
+        let name = if name.contains('=') { Value::from(name.as_str()).to_string() } else { quote(name) };
+        let values = values.as_array().map_or(std::slice::from_ref(values), Vec::as_slice);
+        lines.extend(values.iter().map(|value| format!("{name} = {}", quote(&plain(value)))));
+    }
+    lines.join("\n")
+}
+
+fn read_pairs(text: &str, is_multivalued: bool) -> Result<Value, String> {
+    let mut pairs = Map::new();
+    for (index, line) in text.lines().enumerate() {
+        // A quoted name may contain the separator.
+        let mut quoted = serde_json::Deserializer::from_str(line).into_iter::<String>();
+        let start = if matches!(quoted.next(), Some(Ok(_))) { quoted.byte_offset() } else { 0 };
+        let at = line[start..].find('=').map(|at| start + at).filter(|at| *at > 0);
+        let at = at.ok_or_else(|| format!("Line {}: write name = value.", index + 1))?;
+        let (name, value) = (unquote(&line[..at]), Value::from(unquote(&line[at + 1..])));
+        match pairs.get_mut(&name) {
+            Some(Value::Array(values)) => values.push(value),
+            Some(_) => return Err(format!("Line {}: {name} has a value already.", index + 1)),
+            None => drop(pairs.insert(name, if is_multivalued { vec![value].into() } else { value })),
+        }
+    }
+    Ok(pairs.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn stored_value_survives_its_control() {
+        let odd = ["plain", " padded ", "two\nlines", "\"quoted\"", "a = b", "", "<b>"];
+        let cases = [
+            (Field::lines("list", ""), json!({"list": odd})),
+            (Field::attributes("map", ""), json!({"map": {"a=b": odd, "\"": ["x"], " k": ["v"]}})),
+            (Field::pairs("map", ""), json!({"map": {"key": "a = b"}})),
+            (Field::lines("attributes/a~1b", ""), json!({"attributes": {"a/b": "x##y"}})),
+            (Field::toggle("config/on", "").in_list(), json!({"config": {"on": ["true"]}})),
+            (Field::duration("attributes/ttl", ""), json!({"attributes": {"ttl": "300"}})),
+            (Field::integer("count", "").when_empty(json!(0)), json!({"count": 0})),
+            (Field::json("any", ""), json!({"any": [1, {"a": "b"}]})),
+        ];
+        for (field, stored) in cases {
+            let typed = field.normalize(&field.read(&stored).replace('\n', "\r\n"));
+            let mut saved = json!({});
+            set(&mut saved, &field.key, field.parse(&typed, "").unwrap());
+            assert_eq!(saved, stored);
+        }
+    }
+
+    #[test]
+    fn wrong_text_is_refused() {
+        let cases = [
+            (Field::integer("n", ""), "2147483648"),
+            (Field::duration("n", ""), "100000 days"),
+            (Field::select("s", "", ["a"]), "b"),
+            (Field::checkboxes("s", "", ["a"]), "a\nb"),
+            (Field::pairs("p", ""), "a = 1\na = 2"),
+            (Field::attributes("p", ""), "no separator"),
+            (Field::text("t", "").required(), ""),
+        ];
+        for (field, text) in cases {
+            assert!(field.parse(text, "").is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn stored_secret_is_never_shown() {
+        assert_eq!(Field::text("secret", "").secret().read(&json!({"secret": "s3"})), "");
+    }
+}

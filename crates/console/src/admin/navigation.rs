@@ -1,0 +1,67 @@
+//! The side column: the pages that the administrator may open.
+
+use keyraft_core::admin::actor::{MASTER, Permission};
+
+use super::{context::Context, layout, ui::Link};
+
+/// The side column of a page.
+pub(super) struct Navigation {
+    /// The URL of the realm's pages, with a trailing slash.
+    pub(super) base: String,
+    pub(super) home: String,
+    /// Headings with their links. The first heading is empty.
+    pub(super) groups: Vec<(&'static str, Vec<Link>)>,
+}
+
+impl Navigation {
+    pub(super) fn of(cx: &Context) -> Self {
+        let area = cx.path.split('/').next().unwrap_or_default();
+        let link = |text: &str, path: &str| cx.link(text, path).current(path.split('/').next() == Some(area));
+        let (principal, realm) = (cx.principal(), &cx.realm);
+        let is_operator = principal.realm.name == MASTER
+            && cx.actor.privileges().allows(&principal.realm.id, Permission::RealmAdmin);
+        let account = format!("{}/account/", cx.origin.issuer(&principal.realm.settings));
+        let mut groups = vec![
+            (
+                "",
+                vec![
+                    link("Home", "home"),
+                    link("Users", "users"),
+                    link("Groups", "groups"),
+                    link("Organizations", "organizations").only_if(realm.organizations_enabled()),
+                    link("Clients", "clients"),
+                    link("Client scopes", "client-scopes").count(realm.scopes.len()),
+                    link("Realm roles", "roles").count(realm.roles.of(None).count()),
+                    link("Sessions", "sessions"),
+                    link("Events", "events"),
+                ],
+            ),
+            (
+                "Sign-in",
+                vec![
+                    link("Authentication", "authentication"),
+                    link("Identity providers", "identity-providers"),
+                    link("User federation", "user-federation"),
+                    link("Realm settings", "settings"),
+                ],
+            ),
+            ("Tools", vec![link("Token inspector", "inspector"), link("Test sign-in", "test-sign-in")]),
+            (
+                "Server",
+                vec![
+                    link("Cluster", "cluster").only_if(is_operator),
+                    link("Realms", "realms"),
+                    link("Server info", "server"),
+                    Link::to("My account", account).detail(&principal.user.user.username),
+                    Link::to("Sign out", layout::sign_out_url(&cx.origin, &principal.realm.settings)),
+                ],
+            ),
+        ];
+        for (_, links) in &mut groups {
+            links.retain(Link::is_allowed);
+        }
+        groups.retain(|(_, links)| !links.is_empty());
+        let first = if cx.has(Permission::AnyAdmin) { "home" } else { "realms" };
+        Self { base: cx.url(""), home: cx.url(first), groups }
+    }
+}

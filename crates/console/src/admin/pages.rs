@@ -1,0 +1,60 @@
+//! The pages of the console, one module for each area.
+
+mod authentication;
+mod client_policies;
+mod client_registration;
+mod client_scopes;
+mod clients;
+mod cluster;
+mod events;
+mod find;
+mod groups;
+mod home;
+mod identity_providers;
+mod inspector;
+mod keys;
+mod mappers;
+mod organizations;
+mod realms;
+mod role_mappings;
+mod roles;
+mod server;
+mod sessions;
+mod settings;
+mod test_sign_in;
+mod user_federation;
+mod user_profile;
+mod users;
+
+use super::route::Route;
+
+/// The routes of every area.
+pub(super) fn routes() -> Vec<Route> {
+    let areas = [
+        authentication::routes(),
+        client_policies::routes(),
+        client_registration::routes(),
+        client_scopes::routes(),
+        clients::routes(),
+        cluster::routes(),
+        events::routes(),
+        find::routes(),
+        groups::routes(),
+        home::routes(),
+        identity_providers::routes(),
+        inspector::routes(),
+        keys::routes(),
+        mappers::routes(),
+        organizations::routes(),
+        realms::routes(),
+        roles::routes(),
+        server::routes(),
+        sessions::routes(),
+        settings::routes(),
+        test_sign_in::routes(),
+        user_federation::routes(),
+        user_profile::routes(),
+        users::routes(),
+    ];
+    areas.into_iter().flatten().collect()
+}

@@ -1,0 +1,7 @@
+//! The pages of client policies.
+
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    Vec::new()
+}

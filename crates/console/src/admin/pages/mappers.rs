@@ -1,0 +1,7 @@
+//! The pages of mappers.
+
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    Vec::new()
+}

@@ -1,0 +1,307 @@
+//! The roles of a user or group, the scope mappings of a client or client scope, and the composites of a role.
+//!
+//! The list shows every effective role and where it comes from.
+
+use std::collections::{BTreeMap, HashMap};
+
+use keyraft_core::{
+    ClientView, RolesOf, UserRecord,
+    admin::{role_lists::RoleList, roles::RoleInput},
+};
+use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, Role, RoleId, ScopeId, UserId, text};
+
+use super::roles::{description, role_path};
+use crate::admin::prelude::*;
+
+/// The maximum number of roles that the form offers at once.
+const MAX_OFFERED: usize = 100;
+
+/// The place of a holder's roles in the console and in the admin API.
+pub(super) struct Tab {
+    /// The route of the list, such as `users/{user-id}/roles`.
+    pub(super) path: String,
+    /// The admin API's resource, such as `users/{user-id}/role-mappings`.
+    pub(super) api: String,
+    pub(super) view: Permission,
+    pub(super) manage: Permission,
+}
+
+/// An entity that roles are mapped to.
+pub(super) struct Holder {
+    id: HolderId,
+    name: String,
+    direct: Vec<RoleId>,
+    /// The groups whose roles it inherits, with their ancestors.
+    groups: Vec<GroupId>,
+    is_read_only: bool,
+}
+
+enum HolderId {
+    User(UserId),
+    Group(GroupId),
+    Client(ClientUuid),
+    Scope(ScopeId),
+    Role(RoleId),
+}
+
+impl Holder {
+    fn new(id: HolderId, name: &str, direct: &[RoleId]) -> Self {
+        Self { id, name: name.to_owned(), direct: direct.to_vec(), groups: Vec::new(), is_read_only: false }
+    }
+
+    pub(super) fn user(record: &UserRecord) -> Self {
+        let holder = Self::new(HolderId::User(record.user.id.clone()), &record.user.username, &record.roles);
+        Self { groups: record.groups.clone(), ..holder }
+    }
+
+    pub(super) fn group(group: &Group) -> Self {
+        let holder = Self::new(HolderId::Group(group.id.clone()), &group.name, &group.roles);
+        Self { groups: group.parent.iter().cloned().collect(), ..holder }
+    }
+
+    pub(super) fn client(view: &ClientView) -> Self {
+        Self::new(HolderId::Client(view.client.id.clone()), &view.client.client_id, &view.scope_mappings)
+    }
+
+    pub(super) fn client_scope(scope: &ClientScope) -> Self {
+        Self::new(HolderId::Scope(scope.id.clone()), &scope.name, &scope.scope_mappings)
+    }
+
+    pub(super) fn role(role: &Role) -> Self {
+        Self::new(HolderId::Role(role.id.clone()), &role.name, &role.composites)
+    }
+
+    /// Hides the buttons, for a holder that `core` refuses to change.
+    pub(super) fn read_only(self, is_read_only: bool) -> Self {
+        Self { is_read_only, ..self }
+    }
+
+    fn list<'a>(&'a self, client: Option<&'a ClientUuid>) -> RoleList<'a> {
+        let holder = match &self.id {
+            HolderId::User(id) => RolesOf::User(id),
+            HolderId::Group(id) => RolesOf::Group(id),
+            HolderId::Client(id) => RolesOf::Client(id),
+            HolderId::Scope(id) => RolesOf::Scope(id),
+            HolderId::Role(id) => RolesOf::Role(id),
+        };
+        RoleList { holder, client }
+    }
+
+    /// The admin API's path for the holder's roles of one container.
+    fn api_path(&self, cx: &Context, client: Option<&ClientUuid>) -> String {
+        let container = client.map_or_else(|| "realm".to_owned(), |client| path!("clients/{}", client));
+        let mappings = match (&self.id, cx.parameter("org-id")) {
+            (HolderId::Role(id), _) => return path!("roles-by-id/{}/composites", id),
+            (HolderId::User(id), _) => path!("users/{}/role-mappings", id),
+            (HolderId::Group(id), "") => path!("groups/{}/role-mappings", id),
+            (HolderId::Group(id), organization) => {
+                path!("organizations/{}/groups/{}/role-mappings", organization, id)
+            }
+            (HolderId::Client(id), _) => path!("clients/{}/scope-mappings", id),
+            (HolderId::Scope(id), _) => path!("client-scopes/{}/scope-mappings", id),
+        };
+        format!("{mappings}/{container}")
+    }
+
+    fn api_calls(&self, cx: &Context, method: &str, roles: &[&Role]) -> Vec<ApiCall> {
+        let call = |(client, roles): (Option<&ClientUuid>, Vec<RoleInput>)| {
+            let roles: Value = roles.iter().map(|role| json!({"id": role.id, "name": role.name})).collect();
+            ApiCall::new(method, self.api_path(cx, client)).json(&roles)
+        };
+        by_container(roles).into_iter().map(call).collect()
+    }
+}
+
+/// Returns the routes that list, assign and remove roles. `load` returns the holder's page and the holder.
+pub(super) fn routes<F, R>(tab: &Tab, load: F) -> [Route; 3]
+where
+    F: Fn(Context) -> R + Copy + Send + Sync + 'static,
+    R: Future<Output = Result<(Page, Holder), Error>> + Send + 'static,
+{
+    let Tab { path, api, view, manage } = tab;
+    let (reads, lists) = operations(api);
+    let writes = |method: &str| lists.iter().map(|list| format!("{method} {list}")).collect::<Vec<_>>();
+    [
+        Route::page(path, *view, move |cx: Context| async move { show(&cx, load(cx.clone()).await?).await })
+            .api(reads.iter().map(|read| format!("GET {read}"))),
+        Route::action(format!("{path}/assign"), *manage, move |cx: Context| async move {
+            assign(&cx, load(cx.clone()).await?).await
+        })
+        .fresh()
+        .api(writes("POST")),
+        Route::action(format!("{path}/remove"), *manage, move |cx: Context| async move {
+            remove(&cx, load(cx.clone()).await?).await
+        })
+        .api(writes("DELETE")),
+    ]
+}
+
+/// The paths below an API resource that are read, and those that are written.
+fn operations(api: &str) -> (Vec<String>, Vec<String>) {
+    if api.ends_with("composites") {
+        let lists = vec![api.to_owned(), "roles-by-id/{role-id}/composites".to_owned()];
+        let reads = lists
+            .iter()
+            .flat_map(|list| ["", "/realm", "/clients/{client}"].map(|end| format!("{list}{end}")));
+        return (reads.collect(), lists);
+    }
+    let lists = vec![format!("{api}/realm"), format!("{api}/clients/{{client}}")];
+    let reads =
+        lists.iter().flat_map(|list| ["", "/available", "/composite"].map(|end| format!("{list}{end}")));
+    (reads.chain([api.to_owned()]).collect(), lists)
+}
+
+fn by_container<'a>(roles: &[&'a Role]) -> BTreeMap<Option<&'a ClientUuid>, Vec<RoleInput>> {
+    let mut containers = BTreeMap::<_, Vec<_>>::new();
+    for role in roles {
+        containers.entry(role.client.as_ref()).or_default().push(RoleInput::from(*role));
+    }
+    containers
+}
+
+/// The `clientId` of each role's client.
+async fn client_names(cx: &Context, roles: &[&Role]) -> Result<HashMap<ClientUuid, String>, Error> {
+    let clients: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
+    cx.core.client_ids(&cx.realm, clients).await
+}
+
+fn container_name<'a>(clients: &'a HashMap<ClientUuid, String>, role: &Role) -> &'a str {
+    role.client.as_ref().map_or("Realm", |client| clients.get(client).map_or("", String::as_str))
+}
+
+/// The origins of each effective role: the holder itself, a group, or a composite role.
+fn origins<'a>(cx: &'a Context, holder: &'a Holder) -> HashMap<&'a RoleId, Vec<Text>> {
+    let mut origins = HashMap::<_, Vec<Text>>::new();
+    for role in &holder.direct {
+        origins.entry(role).or_default().push("Assigned directly".into());
+    }
+    let mut groups: Vec<_> =
+        holder.groups.iter().flat_map(|id| cx.realm.tree_of(id).with_ancestors(id)).collect();
+    groups.sort_by_key(|group| &group.id);
+    groups.dedup_by_key(|group| &group.id);
+    for group in groups {
+        let link = cx
+            .link(cx.realm.tree_of(&group.id).path(&group.id), &path!("groups/{}", group.id))
+            .only_if(cx.realm.groups.find(&group.id).is_some());
+        for role in &group.roles {
+            origins.entry(role).or_default().push(Text::from("From the group ") + link.clone());
+        }
+    }
+    for composite in cx.realm.roles.effective(origins.keys().copied().collect::<Vec<_>>()) {
+        let link = cx.link(&composite.name, &role_path(composite));
+        for role in &composite.composites {
+            origins.entry(role).or_default().push(Text::from("Included in ") + link.clone());
+        }
+    }
+    origins
+}
+
+/// The path of the list, from one of its forms.
+fn list_path(cx: &Context) -> &str {
+    cx.path.rsplit_once('/').map_or(&cx.path, |(list, _)| list)
+}
+
+fn matches(cx: &Context, role: &Role) -> bool {
+    cx.search().is_none_or(|search| text::holds(&role.name, search))
+}
+
+async fn show(cx: &Context, (page, holder): (Page, Holder)) -> Result<Page, Error> {
+    let mut origins = origins(cx, &holder);
+    let only_direct = cx.query.get("show") == Some("direct");
+    let roles = origins.keys().filter_map(|id| cx.realm.roles.find(id));
+    let mut roles: Vec<_> = roles
+        .filter(|role| matches(cx, role) && (!only_direct || holder.direct.contains(&role.id)))
+        .collect();
+    roles.sort_by_key(|role| (!holder.direct.contains(&role.id), &role.client, &role.name));
+    let (roles, pager) = Paging::of(cx).slice(cx, roles);
+    let clients = client_names(cx, &roles).await?;
+    let remove = format!("{}/remove", cx.path);
+    let row = |role: &&Role| {
+        let name =
+            Text::from(cx.link(&role.name, &role_path(role))) + Text::meta(container_name(&clients, role));
+        let row = Row::new(name).cell(Text::join(origins.remove(&role.id).unwrap_or_default(), "; "));
+        if holder.is_read_only
+            || !holder.direct.contains(&role.id)
+            || !cx.actor.may_grant(&cx.realm, &role.id)
+        {
+            return row;
+        }
+        let link = cx.link("Remove…", &(remove.clone() + &path!("?id={}", role.id)));
+        row.select(role.id.as_str(), &role.name).action(link.about(&role.name).dialog())
+    };
+    let table = Table::new("Effective roles", [Column::new("Role"), Column::new("Comes from")])
+        .rows(roles.iter().map(row))
+        .empty("There are no such roles.")
+        .bulk(cx.link("Remove…", &remove).only_if(!holder.is_read_only));
+    let filters = Filters::new(cx)
+        .search("Role name")
+        .facets("show", [("", "Effective"), ("direct", "Assigned directly")]);
+    let assign =
+        cx.link("Assign roles", &format!("{}/assign", cx.path)).primary().only_if(!holder.is_read_only);
+    Ok(page.action(assign).with(filters).with(table.pager(pager)))
+}
+
+async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, Error> {
+    let client = match cx.query.filled("client") {
+        Some(client_id) => {
+            Some(cx.core.client(&cx.realm, client_id.trim()).await?.map(|view| view.client.id.clone()))
+        }
+        None => None,
+    };
+    let is_free = |role: &&Role| {
+        let is_itself = matches!(&holder.id, HolderId::Role(id) if *id == role.id);
+        let is_wanted = client.as_ref().is_none_or(|client| client.is_some() && role.client == *client);
+        is_wanted && !is_itself && !holder.direct.contains(&role.id) && matches(cx, role)
+    };
+    let mut roles: Vec<_> = cx.realm.roles.iter().filter(is_free).collect();
+    roles.sort_by_key(|role| (&role.client, &role.name));
+    let mut grantable = roles.into_iter().filter(|role| cx.actor.may_grant(&cx.realm, &role.id));
+    let offered: Vec<_> = grantable.by_ref().take(MAX_OFFERED).collect();
+    let hint = grantable.next().map(|_| format!("These are the first {MAX_OFFERED}. Search to see others."));
+    let clients = client_names(cx, &offered).await?;
+    let choice = |role: &&Role| {
+        let hint = [container_name(&clients, role), description(role)];
+        Choice::new(role.id.as_str(), &role.name).hint(hint.join(" · ").trim_end_matches(" · "))
+    };
+    let chosen = |body: &Value| -> Vec<&Role> {
+        let ids = body["roles"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        ids.filter_map(|id| cx.realm.roles.find(&RoleId::from(id))).collect()
+    };
+    let field = Field::checkboxes("roles", "Roles to assign", offered.iter().map(choice)).required();
+    let form = Form::action("Assign roles")
+        .field(field.hint(hint.unwrap_or_default()))
+        .api_calls(|body| holder.api_calls(cx, "POST", &chosen(body)))
+        .cancel(cx.link("Cancel", list_path(cx)));
+    let page = page.with(Filters::new(cx).search("Role name").input("client", "Client ID", "text"));
+    form.serve(cx, page, async |submission| {
+        let roles = chosen(&submission.body);
+        for (client, roles) in by_container(&roles) {
+            cx.core.grant_roles(&cx.actor, &cx.realm, holder.list(client), &roles).await?;
+        }
+        Ok(cx.done(list_path(cx), count(roles.len(), "role is assigned.", "roles are assigned.")))
+    })
+    .await
+}
+
+async fn remove(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, Error> {
+    let selected =
+        holder.direct.iter().filter(|id| cx.query.all("id").any(|selected| selected == id.as_str()));
+    let roles: Vec<_> = selected.filter_map(|id| cx.realm.roles.find(id)).collect();
+    if roles.is_empty() {
+        return Ok(cx.done(list_path(cx), "No assigned role was selected."));
+    }
+    let counted = count(roles.len(), "role", "roles");
+    let page = Page { lede: format!("Remove {counted} from {}?", holder.name), actions: Vec::new(), ..page };
+    let form = roles
+        .iter()
+        .fold(Form::action(format!("Remove {counted}")), |form, role| form.consequence(&role.name))
+        .api_calls(|_| holder.api_calls(cx, "DELETE", &roles))
+        .cancel(cx.link("Cancel", list_path(cx)));
+    form.serve(cx, page, async |_| {
+        for (client, roles) in by_container(&roles) {
+            cx.core.revoke_roles(&cx.actor, &cx.realm, holder.list(client), &roles).await?;
+        }
+        Ok(cx.done(list_path(cx), count(roles.len(), "role is removed.", "roles are removed.")))
+    })
+    .await
+}

@@ -1,0 +1,224 @@
+//! Realm roles and client roles.
+//!
+//! The pages of a client's roles are below the client, where the permissions for clients apply.
+
+use std::sync::Arc;
+
+use keyraft_core::{ClientView, admin::roles::representation};
+use keyraft_model::{ClientUuid, Role, RoleId, text};
+
+use super::role_mappings::{self, Holder, Tab};
+use crate::admin::{history, prelude::*};
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ListRoles, ManageClients, ManageRealm, ViewClients, ViewRealm};
+    let mut routes = vec![Route::page("roles", ListRoles, list).api(["GET roles"])];
+    let containers = [
+        ("roles", ViewRealm, ManageRealm, Permission::ViewRoleMembers),
+        ("clients/{client-uuid}/roles", ViewClients, ManageClients, Permission::ViewClientRoleMembers),
+    ];
+    for (base, view, manage, view_members) in containers {
+        let (role, by_name) = (format!("{base}/{{role-id}}"), format!("{base}/{{role-name}}"));
+        routes.extend([
+            Route::action(format!("{base}/new"), manage, create).api([format!("POST {base}")]),
+            Route::edit(&role, view, manage, settings)
+                .api(["GET roles-by-id/{role-id}", "PUT roles-by-id/{role-id}"])
+                .api([format!("GET {by_name}"), format!("PUT {by_name}")]),
+            Route::action(format!("{role}/delete"), manage, delete)
+                .fresh()
+                .api(["DELETE roles-by-id/{role-id}".to_owned(), format!("DELETE {by_name}")]),
+            Route::page(format!("{role}/users"), view_members, users).api([format!("GET {by_name}/users")]),
+            Route::page(format!("{role}/groups"), view, groups).api([format!("GET {by_name}/groups")]),
+            Route::page(format!("{role}/history"), view, show_history),
+        ]);
+        let tab =
+            Tab { path: format!("{role}/composites"), api: format!("{by_name}/composites"), view, manage };
+        routes.extend(role_mappings::routes(&tab, composites));
+    }
+    routes
+}
+
+/// The path of a role's page.
+pub(super) fn role_path(role: &Role) -> String {
+    format!("{}/{}", container_path(role.client.as_ref()), path!("{}", role.id))
+}
+
+fn container_path(client: Option<&ClientUuid>) -> String {
+    client.map_or_else(|| "roles".to_owned(), |client| path!("clients/{}/roles", client))
+}
+
+/// The role's description, unless it is only the key of one of Keycloak's messages.
+pub(super) fn description(role: &Role) -> &str {
+    role.description.as_deref().filter(|text| !text.starts_with("${")).unwrap_or_default()
+}
+
+/// The client in the path; `None` for realm roles.
+async fn container(cx: &Context) -> Result<Option<Arc<ClientView>>, Error> {
+    if cx.parameter("client-uuid").is_empty() { Ok(None) } else { cx.client().await.map(Some) }
+}
+
+/// The role in the path, which must belong to the container whose permissions were checked.
+fn role(cx: &Context) -> Result<&Role, Error> {
+    let found = cx.realm.roles.find(&RoleId::from(cx.parameter("role-id")));
+    let is_here =
+        |role: &&Role| role.client.as_ref().map_or("", ClientUuid::as_str) == cx.parameter("client-uuid");
+    found.filter(is_here).ok_or(Error::NotFound("role"))
+}
+
+/// Whether the roles of the container are admin roles, which nobody may change.
+async fn is_read_only(cx: &Context, client: Option<&ClientUuid>) -> Result<bool, Error> {
+    let Some(client) = client else { return Ok(false) };
+    cx.core.is_management(&cx.realm, client).await
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let lede = count(cx.realm.roles.of(None).count(), "role applies", "roles apply") + " to the whole realm.";
+    let page = Page::new("Realm roles", lede).action(cx.link("Create role", "roles/new").primary());
+    Ok(with_roles(&cx, page, None))
+}
+
+/// Appends the searchable list of a client's roles, or of the realm roles.
+pub(super) fn with_roles(cx: &Context, page: Page, client: Option<&ClientUuid>) -> Page {
+    let is_match = |role: &&Role| {
+        cx.search()
+            .is_none_or(|search| text::holds(&role.name, search) || text::holds(description(role), search))
+    };
+    let mut roles: Vec<_> = cx.realm.roles.of(client).filter(is_match).collect();
+    if roles.is_empty() && cx.search().is_none() {
+        let base = container_path(client);
+        let command = ApiCall::new("POST", &base).json(&json!({"name": "editor"})).command(cx);
+        let purpose = "A role names something that users may do. Applications find it in their tokens.";
+        return page.with(Empty::new(purpose, cx.link("Create role", &format!("{base}/new")), command));
+    }
+    roles.sort_by(|a, b| a.name.cmp(&b.name));
+    let (roles, pager) = Paging::of(cx).slice(cx, roles);
+    let row = |role: &Role| {
+        Row::new(cx.link(&role.name, &role_path(role)))
+            .cell(description(role))
+            .cell(role.composites.len().to_string())
+            .cell(Text::id(&role.id))
+    };
+    let columns = [
+        Column::new("Name"),
+        Column::secondary("Description"),
+        Column::number("Includes"),
+        Column::tertiary("Id"),
+    ];
+    page.with(Filters::new(cx).search("Name or description"))
+        .with(Table::new("Roles", columns).rows(roles.into_iter().map(row)).pager(pager))
+}
+
+/// Adds the breadcrumbs of a role's container.
+async fn with_crumbs(cx: &Context, page: Page) -> Result<Page, Error> {
+    let Some(view) = container(cx).await? else { return Ok(page.crumb(cx.link("Realm roles", "roles"))) };
+    let roles = cx.link(&view.client.client_id, &container_path(Some(&view.client.id)));
+    Ok(page.crumb(cx.link("Clients", "clients")).crumb(roles))
+}
+
+/// The head and tabs of a role's pages.
+async fn frame(cx: &Context, role: &Role) -> Result<Page, Error> {
+    let base = role_path(role);
+    let lede = match role.composites.len() {
+        _ if role.id == cx.realm.default_role => "Every new user gets this role.".to_owned(),
+        0 => format!("{} includes no other role.", role.name),
+        included => format!("{} includes {}.", role.name, count(included, "other role", "other roles")),
+    };
+    let is_deletable = role.id != cx.realm.default_role && !is_read_only(cx, role.client.as_ref()).await?;
+    let page = Page::new(&role.name, lede)
+        .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog().only_if(is_deletable))
+        .tabs([
+            cx.link("Settings", &base),
+            cx.link("Included roles", &format!("{base}/composites")).count(role.composites.len()),
+            cx.link("Users", &format!("{base}/users")),
+            cx.link("Groups", &format!("{base}/groups")),
+            cx.link("History", &format!("{base}/history")),
+        ]);
+    with_crumbs(cx, page).await
+}
+
+fn fields() -> [Field; 3] {
+    [
+        Field::text("name", "Name").hint("Applications see it in tokens.").required(),
+        Field::text("description", "Description"),
+        Field::attributes("attributes", "Attributes"),
+    ]
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let client = container(&cx).await?.map(|view| view.client.id.clone());
+    let page = with_crumbs(&cx, Page::new("Create role", "Name something that users may do.")).await?;
+    let form = Form::action("Create role")
+        .fields(fields())
+        .cancel(cx.link("Cancel", &container_path(client.as_ref())));
+    form.serve(&cx, page, async |submission| {
+        let role = cx.core.create_role(&cx.actor, &cx.realm, client.as_ref(), &submission.input()?).await?;
+        Ok(cx.done(&role_path(&role), format!("The role {} is created.", role.name)))
+    })
+    .await
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let role = role(&cx)?;
+    let form = Form::edit(representation::role(&cx.realm, role, false))
+        .fields(fields())
+        .read_only(is_read_only(&cx, role.client.as_ref()).await?);
+    form.serve(&cx, frame(&cx, role).await?, async |submission| {
+        cx.core.update_role(&cx.actor, &cx.realm, role, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let role = role(&cx)?;
+    let page = with_crumbs(&cx, Page::new(&role.name, format!("Delete the role {}?", role.name))).await?;
+    let form = Form::destructive(format!("Delete {}", role.name))
+        .consequence("Every user and group that has it loses it.")
+        .consequence("Tokens that were issued already keep it until they expire.")
+        .cancel(cx.link("Keep it", &role_path(role)));
+    form.serve(&cx, page, async |_| {
+        cx.core.delete_role(&cx.actor, &cx.realm, role).await?;
+        Ok(cx.done(&container_path(role.client.as_ref()), format!("The role {} is deleted.", role.name)))
+    })
+    .await
+}
+
+async fn composites(cx: Context) -> Result<(Page, Holder), Error> {
+    let role = role(&cx)?;
+    let holder = Holder::role(role).read_only(is_read_only(&cx, role.client.as_ref()).await?);
+    Ok((frame(&cx, role).await?, holder))
+}
+
+async fn users(cx: Context) -> Result<Page, Error> {
+    let (role, paging) = (role(&cx)?, Paging::of(&cx));
+    let users =
+        cx.core.list_role_members(&cx.actor, &cx.realm, role, paging.offset(), Some(Paging::LIMIT)).await?;
+    let (users, pager) = paging.queried(&cx, users);
+    let rows = users.iter().map(|user| {
+        Row::new(cx.link(&user.username, &path!("users/{}", user.id))).cell(Text::enabled(user.enabled))
+    });
+    let table =
+        Table::new("Users who have the role directly", [Column::new("Username"), Column::new("State")])
+            .rows(rows)
+            .empty("No user has this role directly. Users may still get it from a group or another role.");
+    Ok(frame(&cx, role).await?.with(table.pager(pager)))
+}
+
+async fn groups(cx: Context) -> Result<Page, Error> {
+    let role = role(&cx)?;
+    let groups = cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id));
+    let mut groups: Vec<_> = groups.map(|group| (cx.realm.groups.path(&group.id), &group.id)).collect();
+    groups.sort();
+    let (groups, pager) = Paging::of(&cx).slice(&cx, groups);
+    let table = Table::new("Groups that have the role directly", [Column::new("Group")])
+        .rows(groups.into_iter().map(|(name, id)| Row::new(cx.link(name, &path!("groups/{}", id)))))
+        .empty("No group has this role directly.");
+    Ok(frame(&cx, role).await?.with(table.pager(pager)))
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let role = role(&cx)?;
+    let by_name = format!("{}/{}", container_path(role.client.as_ref()), role.name);
+    let resources = [by_name, format!("roles-by-id/{}", role.id)];
+    history::show(&cx, frame(&cx, role).await?, &role_path(role), &resources).await
+}

@@ -1,0 +1,155 @@
+//! The route table of the console: path, permissions, handler, and the admin API operations that a page stands for.
+
+use std::{collections::HashMap, fmt, pin::Pin, sync::LazyLock};
+
+use keyraft_core::{Error, admin::actor::Permission};
+
+use super::{context::Context, pages, reply::Reply};
+
+/// The maximum size of a form's body, unless its route says otherwise.
+const MAX_BODY: usize = 2 * 1024 * 1024;
+
+type Response = Pin<Box<dyn Future<Output = Result<Reply, Error>> + Send>>;
+
+/// The values of the path parameters, by name.
+pub(super) type Parameters = HashMap<String, String>;
+
+/// One row of the table.
+pub struct Route {
+    /// The path below the realm, such as `users/{user-id}/groups`. Parameters have their names in the admin API.
+    pub path: String,
+    /// The permission to open the page.
+    pub view: Permission,
+    /// The permission to submit its form; `None` if it has none.
+    pub write: Option<Permission>,
+    /// Whether it is dangerous, and requires a recent sign-in.
+    pub needs_fresh_sign_in: bool,
+    /// The admin API operations that it stands for, such as `PUT users/{user-id}`. A path is relative to the realm unless
+    /// it starts with a slash.
+    pub api: Vec<String>,
+    pub(super) max_body: usize,
+    pub(super) handler: Box<dyn Fn(Context) -> Response + Send + Sync>,
+}
+
+impl Route {
+    /// A page without a form.
+    pub(super) fn page<F, R, T>(path: impl Into<String>, view: Permission, handler: F) -> Self
+    where
+        F: Fn(Context) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<T, Error>> + Send + 'static,
+        T: Into<Reply>,
+    {
+        let handler = move |cx| -> Response {
+            let response = handler(cx);
+            Box::pin(async move { response.await.map(Into::into) })
+        };
+        Self {
+            path: path.into(),
+            view,
+            write: None,
+            needs_fresh_sign_in: false,
+            api: Vec::new(),
+            max_body: MAX_BODY,
+            handler: Box::new(handler),
+        }
+    }
+
+    /// A form with stored values. It is read-only without the second permission.
+    pub(super) fn edit<F, R>(path: impl Into<String>, view: Permission, write: Permission, handler: F) -> Self
+    where
+        F: Fn(Context) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<Reply, Error>> + Send + 'static,
+    {
+        Self { write: Some(write), ..Self::page(path, view, handler) }
+    }
+
+    /// A form that creates, deletes or runs something.
+    pub(super) fn action<F, R>(path: impl Into<String>, permission: Permission, handler: F) -> Self
+    where
+        F: Fn(Context) -> R + Send + Sync + 'static,
+        R: Future<Output = Result<Reply, Error>> + Send + 'static,
+    {
+        Self::edit(path, permission, permission, handler)
+    }
+
+    /// Requires a recent sign-in: to save an edit, and to open any other page.
+    pub(super) fn fresh(self) -> Self {
+        Self { needs_fresh_sign_in: true, ..self }
+    }
+
+    /// Adds admin API operations. "Show as API call" uses the first that is not a `GET`.
+    pub(super) fn api(mut self, operations: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.api.extend(operations.into_iter().map(Into::into));
+        self
+    }
+
+    /// Sets the maximum size of the form's body.
+    pub(super) fn max_body(self, max_body: usize) -> Self {
+        Self { max_body, ..self }
+    }
+
+    /// Whether the page is only useful to a caller who may submit it, or has no form at all.
+    pub(super) fn has_one_permission(&self) -> bool {
+        self.write.is_none_or(|write| write == self.view)
+    }
+
+    fn matches(&self, segments: &[impl AsRef<str>]) -> bool {
+        let mut pattern = self.path.split('/');
+        let is_equal = |given: &str, part: &str| part == given || parameter(part).is_some();
+        segments.iter().all(|given| pattern.next().is_some_and(|part| is_equal(given.as_ref(), part)))
+            && pattern.next().is_none()
+    }
+
+    /// Pairs the path's parameters with their values in `segments`.
+    pub(super) fn parameters(&self, segments: &[String]) -> Parameters {
+        let pairs = self.path.split('/').zip(segments);
+        pairs.filter_map(|(part, value)| Some((parameter(part)?.to_owned(), value.clone()))).collect()
+    }
+}
+
+impl fmt::Debug for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Route").field("path", &self.path).finish_non_exhaustive()
+    }
+}
+
+/// The name in a path segment of the form `{name}`.
+pub(super) fn parameter(segment: &str) -> Option<&str> {
+    segment.strip_prefix('{')?.strip_suffix('}')
+}
+
+/// Returns every route of the console.
+pub fn routes() -> &'static [Route] {
+    static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(pages::routes);
+    &ROUTES
+}
+
+/// Returns the route for a path below the realm. A literal segment takes precedence over a parameter.
+pub(super) fn find(segments: &[impl AsRef<str>]) -> Option<&'static Route> {
+    let parameters = |route: &&Route| route.path.split('/').map(|part| parameter(part).is_some()).collect();
+    routes().iter().filter(|route| route.matches(segments)).min_by_key::<Vec<bool>, _>(parameters)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn literal_segment_takes_precedence_over_a_parameter() {
+        assert_eq!(find(&["roles", "new"]).unwrap().path, "roles/new");
+        assert_eq!(find(&["roles", "other"]).unwrap().path, "roles/{role-id}");
+        assert!(find(&["roles", "new", "no", "such", "page"]).is_none());
+    }
+
+    #[test]
+    fn no_two_routes_match_the_same_paths() {
+        let mut seen = HashSet::new();
+        for route in routes() {
+            let shape: Vec<_> =
+                route.path.split('/').map(|part| parameter(part).map_or(part, |_| "")).collect();
+            assert!(seen.insert(shape), "{} is listed twice", route.path);
+        }
+    }
+}

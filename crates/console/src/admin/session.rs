@@ -1,0 +1,123 @@
+//! The console session: an encrypted `HttpOnly` cookie that names a client session of `security-admin-console`.
+//!
+//! The cookie holds no token and no permission. Every request checks the session, the user and the client as they are
+//! now, so a logout or a removed role applies at once.
+
+use std::sync::Arc;
+
+use keyraft_core::{Core, Error, RealmView, admin::actor::Principal};
+use keyraft_model::{DurationMs, UnixMs};
+use keyraft_oidc::{Oidc, local_client};
+use keyraft_web::{
+    CookieJar,
+    cookies::{Cookie, Lifetime, SameSite},
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+/// The client that the console signs in to.
+pub(super) const CLIENT: &str = "security-admin-console";
+
+/// The time after a sign-in during which dangerous acts are allowed.
+const FRESH_FOR: DurationMs = DurationMs::from_secs(15 * 60);
+
+/// The cookie that holds a [`Ticket`].
+pub(super) const SESSION: Cookie = cookie("keyraft-console");
+
+/// The attributes of the console's cookies.
+pub(super) const fn cookie(name: &'static str) -> Cookie {
+    Cookie { name, scripts: false, same_site: SameSite::Lax, keycloak: false }
+}
+
+/// The contents of the session cookie.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Ticket {
+    pub(super) sid: String,
+    /// The time at which the authorization code was redeemed.
+    pub(super) issued: UnixMs,
+    /// The time at which the user had last presented a credential then; `None` for an impersonated session.
+    pub(super) authenticated: Option<UnixMs>,
+    /// The secret from which the CSRF token of forms is derived.
+    pub(super) csrf: String,
+}
+
+/// A valid console session.
+#[derive(Clone, Debug)]
+pub(super) struct Session {
+    pub(super) ticket: Ticket,
+    pub(super) principal: Principal,
+    /// The cluster's time at which the session was checked.
+    pub(super) now: UnixMs,
+}
+
+impl Session {
+    /// Returns the browser's session in `home`, if it is still valid. `is_activity` postpones its idle timeout.
+    pub(super) async fn find(
+        oidc: &Oidc,
+        home: &Arc<RealmView>,
+        cookies: &CookieJar,
+        is_activity: bool,
+    ) -> Result<Option<Self>, Error> {
+        let Some(ticket) = Sealer::new(&oidc.core, home).get::<Ticket>(cookies, SESSION, "") else {
+            return Ok(None);
+        };
+        let Some(active) = local_client::find(oidc, home, CLIENT, &ticket.sid, ticket.issued).await? else {
+            return Ok(None);
+        };
+        if is_activity {
+            oidc.core.sessions.touch(home, &active.session, Some(&active.client.client), active.now).await?;
+        }
+        let principal = Principal {
+            realm: Arc::clone(home),
+            user: active.user,
+            client: active.client,
+            scopes: Vec::new(),
+        };
+        Ok(Some(Self { ticket, principal, now: active.now }))
+    }
+
+    /// Whether the user presented a credential recently enough for a dangerous act.
+    pub(super) fn is_fresh(&self) -> bool {
+        self.ticket.authenticated.is_some_and(|at| self.now.since(at) <= FRESH_FOR)
+    }
+}
+
+/// Encrypts and decrypts the console's cookies for one realm.
+pub(super) struct Sealer(keyraft_crypto::seal::DataKeys);
+
+impl Sealer {
+    pub(super) fn new(core: &Core, home: &RealmView) -> Self {
+        Self(core.keys.derive("admin console", home.id.as_str()))
+    }
+
+    /// Reads a cookie; `None` if it is absent or was not sealed under this name.
+    pub(super) fn get<T: DeserializeOwned>(
+        &self,
+        cookies: &CookieJar,
+        cookie: Cookie,
+        part: &str,
+    ) -> Option<T> {
+        let opened = self.0.open(label(cookie, part).as_bytes(), cookies.get_part(cookie, part)?).ok()?;
+        serde_json::from_slice(&opened).ok()
+    }
+
+    /// Sets a cookie.
+    pub(super) fn set(
+        &self,
+        cookies: &mut CookieJar,
+        (cookie, part): (Cookie, &str),
+        value: &impl Serialize,
+        lifetime: Lifetime,
+    ) {
+        let plain = serde_json::json!(value).to_string();
+        cookies.set_part(
+            cookie,
+            part,
+            &self.0.seal(label(cookie, part).as_bytes(), plain.as_bytes()),
+            lifetime,
+        );
+    }
+}
+
+fn label(cookie: Cookie, part: &str) -> String {
+    format!("{}.{part}", cookie.name)
+}

@@ -1,0 +1,160 @@
+//! Signs an administrator in by the authorization code flow with PKCE, as the client `security-admin-console`.
+//!
+//! The realm's own browser flow and the client's settings apply. The code is redeemed within the server, and the tokens
+//! are discarded. `state` and the PKCE verifier are sealed in a cookie of the admin host, so an unauthenticated caller
+//! creates no state here, and a code is accepted only in the browser that asked for it.
+
+use axum::{
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
+use http::StatusCode;
+use keyraft_core::{
+    Error,
+    admin::actor::{MASTER, Permission},
+};
+use keyraft_crypto::{digest, random};
+use keyraft_model::DurationMs;
+use keyraft_oidc::{
+    Oidc,
+    local_client::{self, Redemption},
+    realm_request::RealmRequest,
+};
+use keyraft_web::{
+    CookieJar, Fields, Query, RequestOrigin,
+    cookies::{Cookie, Lifetime},
+    page,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    context::{self, path},
+    layout,
+    session::{self, CLIENT, SESSION, Sealer, Session, Ticket},
+};
+
+/// The cookies of sign-ins in progress, one for each `state`.
+const PENDING: Cookie = session::cookie("keyraft-console-login");
+
+/// The lifetime of such a cookie.
+const PENDING_FOR: DurationMs = DurationMs::from_secs(60 * 60);
+
+/// The maximum number of sign-ins in progress in one browser.
+const MAX_PENDING: usize = 4;
+
+/// The maximum length of the path to return to. A longer one would not fit into a cookie.
+const MAX_NEXT: usize = 1_500;
+
+/// A sign-in in progress.
+#[derive(Serialize, Deserialize)]
+struct Pending {
+    verifier: String,
+    /// The path to return to, below the console's URL.
+    next: String,
+}
+
+/// The absolute URL of a realm's console, on the admin host. It is also the redirect URI.
+pub(super) fn console_url(req: &RealmRequest) -> String {
+    req.origin.console_url(&req.realm.settings)
+}
+
+/// The URL that starts a sign-in. It is absolute, so that the cookies are set on the admin host.
+pub(super) fn start_url(req: &RealmRequest, next: &str) -> String {
+    console_url(req) + &path!("sign-in?next={}", next)
+}
+
+/// `GET /admin/`.
+pub(super) async fn to_master(origin: RequestOrigin) -> Response {
+    page::redirect(StatusCode::FOUND, &format!("{}/admin/{MASTER}/console/", origin.admin()))
+}
+
+/// `GET /admin/{realm}/console/sign-in`: redirects to the authorization endpoint.
+pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
+    let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
+    for oldest in cookies.parts(PENDING).iter().rev().skip(MAX_PENDING - 1) {
+        cookies.clear_part(PENDING, oldest);
+    }
+    // It is appended to the console's URL, so it cannot name another host.
+    let is_path = |next: &&str| next.len() <= MAX_NEXT && next.bytes().all(|byte| byte.is_ascii_graphic());
+    let next = query.get("next").filter(is_path).unwrap_or_default().to_owned();
+    let (state, pending) = (random::alphanumeric(22), Pending { verifier: random::base64url(32), next });
+    Sealer::new(&oidc.core, &req.realm).set(
+        &mut cookies,
+        (PENDING, &state),
+        &pending,
+        Lifetime::For(PENDING_FOR),
+    );
+    let parameters = path!(
+        "client_id={}&redirect_uri={}&response_type=code&scope=openid&state={}&nonce={}&code_challenge={}\
+         &code_challenge_method=S256",
+        CLIENT,
+        console_url(&req),
+        state,
+        random::alphanumeric(22),
+        digest::sha256_base64url(pending.verifier.as_bytes()),
+    );
+    let prompt = if query.has("fresh") { "&prompt=login" } else { "" };
+    let url = format!("{}/protocol/openid-connect/auth?{parameters}{prompt}", req.issuer);
+    (cookies, page::redirect(StatusCode::FOUND, &url)).into_response()
+}
+
+/// `GET /admin/{realm}/console/`: completes a sign-in, or redirects to the first page.
+pub(super) async fn enter(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
+    let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
+    let result = match query.filled("state") {
+        Some(state) => finish(&oidc, &req, (state, &query), &mut cookies).await,
+        None => first_page(&oidc, &req, &cookies).await,
+    };
+    (cookies, result.unwrap_or_else(|error| layout::failure(&req, &error))).into_response()
+}
+
+async fn first_page(oidc: &Oidc, req: &RealmRequest, cookies: &CookieJar) -> Result<Response, Error> {
+    let Some(session) = Session::find(oidc, &req.realm, cookies, true).await? else {
+        return Ok(page::redirect(StatusCode::FOUND, &start_url(req, "")));
+    };
+    let actor = context::actor(&oidc.core, &req.origin, &session.principal, &req.realm).await?;
+    let first = if actor.has(Permission::AnyAdmin) { "home" } else { "realms" };
+    Ok(page::redirect(StatusCode::FOUND, &(console_url(req) + &path!("{}/{}", req.realm.name, first))))
+}
+
+/// Redeems the authorization code and sets the session cookie.
+async fn finish(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    (state, query): (&str, &Fields),
+    cookies: &mut CookieJar,
+) -> Result<Response, Error> {
+    let sealer = Sealer::new(&oidc.core, &req.realm);
+    let Some(pending) = sealer.get::<Pending>(cookies, PENDING, state) else {
+        let message = "This sign-in has expired, or it began in another browser. The console needs cookies.";
+        return Ok(layout::signed_out(req, StatusCode::BAD_REQUEST, message));
+    };
+    cookies.clear_part(PENDING, state);
+    let Some(code) = query.filled("code") else {
+        let cause = query.filled("error_description").or(query.filled("error")).unwrap_or("no code");
+        return Ok(layout::signed_out(req, StatusCode::FORBIDDEN, &format!("The sign-in failed: {cause}")));
+    };
+    let redirect_uri = console_url(req);
+    let redemption =
+        Redemption { client_id: CLIENT, code, redirect_uri: &redirect_uri, verifier: &pending.verifier };
+    let sid = match local_client::redeem(oidc, req, redemption).await? {
+        Ok(tokens) => tokens.sid().unwrap_or_default().to_owned(),
+        Err(cause) => {
+            return Ok(layout::signed_out(
+                req,
+                StatusCode::FORBIDDEN,
+                &format!("The sign-in failed: {cause}"),
+            ));
+        }
+    };
+    let issued = oidc.core.sessions.view().await?.now();
+    let Some(active) = local_client::find(oidc, &req.realm, CLIENT, &sid, issued).await? else {
+        return Ok(layout::signed_out(req, StatusCode::FORBIDDEN, "The session has ended."));
+    };
+    // Forms in other tabs stay valid when the user signs in again within the same session.
+    let earlier = sealer.get::<Ticket>(cookies, SESSION, "").filter(|earlier| earlier.sid == sid);
+    let csrf = earlier.map_or_else(|| random::base64url(32), |earlier| earlier.csrf);
+    let ticket = Ticket { sid, issued, authenticated: active.authenticated(), csrf };
+    sealer.set(cookies, (SESSION, ""), &ticket, Lifetime::Browser);
+    Ok(page::redirect(StatusCode::FOUND, &(redirect_uri + &pending.next)))
+}

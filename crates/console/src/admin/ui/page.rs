@@ -1,0 +1,80 @@
+//! A console page: its head, its tabs and its content.
+
+use http::StatusCode;
+
+use super::{Blocks, Component, Link, Text, link::allowed};
+
+/// A console page. `layout` renders it.
+pub(in crate::admin) struct Page {
+    pub(in crate::admin) status: StatusCode,
+    /// The page's name, such as "Users" or a user's name.
+    pub(in crate::admin) title: String,
+    /// One sentence that answers why the page was opened.
+    pub(in crate::admin) lede: String,
+    pub(in crate::admin) detail: Text,
+    pub(in crate::admin) crumbs: Vec<Link>,
+    pub(in crate::admin) actions: Vec<Link>,
+    pub(in crate::admin) tabs: Vec<Link>,
+    pub(in crate::admin) blocks: Blocks,
+    /// The interval at which the page reloads its content, in seconds.
+    pub(in crate::admin) refresh: Option<u32>,
+}
+
+impl Page {
+    pub(in crate::admin) fn new(title: impl Into<String>, lede: impl Into<String>) -> Self {
+        Self {
+            status: StatusCode::OK,
+            title: title.into(),
+            lede: lede.into(),
+            detail: Text::default(),
+            crumbs: Vec::new(),
+            actions: Vec::new(),
+            tabs: Vec::new(),
+            blocks: Blocks::default(),
+            refresh: None,
+        }
+    }
+
+    pub(in crate::admin) fn status(self, status: StatusCode) -> Self {
+        Self { status, ..self }
+    }
+
+    /// Sets the line below the lede.
+    pub(in crate::admin) fn detail(self, detail: impl Into<Text>) -> Self {
+        Self { detail: detail.into(), ..self }
+    }
+
+    /// Adds a breadcrumb.
+    pub(in crate::admin) fn crumb(mut self, link: Link) -> Self {
+        self.crumbs.push(link.current(false));
+        self
+    }
+
+    /// Adds a button to the head.
+    pub(in crate::admin) fn action(mut self, link: Link) -> Self {
+        self.actions.extend(allowed([link.current(false)]));
+        self
+    }
+
+    /// Adds tabs. The one that leads to this page is marked.
+    pub(in crate::admin) fn tabs(mut self, links: impl IntoIterator<Item = Link>) -> Self {
+        self.tabs.extend(allowed(links));
+        self
+    }
+
+    /// Appends a component.
+    pub(in crate::admin) fn with(mut self, component: impl Component) -> Self {
+        self.blocks.push(component);
+        self
+    }
+
+    /// Appends each of some components, or an optional one.
+    pub(in crate::admin) fn with_all(self, components: impl IntoIterator<Item = impl Component>) -> Self {
+        components.into_iter().fold(self, Self::with)
+    }
+
+    /// Reloads the content at an interval if scripts run.
+    pub(in crate::admin) fn refresh(self, seconds: u32) -> Self {
+        Self { refresh: Some(seconds), ..self }
+    }
+}

@@ -1,0 +1,177 @@
+//! Inline content: sentences with names, links, states, ids and times.
+
+use std::fmt::Display;
+
+use askama::Template;
+use keyraft_model::UnixMs;
+
+use super::Link;
+
+/// Inline content. Strings and links convert into it, and `+` joins it with anything that converts.
+#[derive(Clone, Debug, Default, Template)]
+#[template(path = "console/text.html")]
+pub(in crate::admin) struct Text {
+    spans: Vec<Span>,
+}
+
+#[derive(Clone, Debug)]
+enum Span {
+    Plain(String),
+    Strong(String),
+    Code(String),
+    Meta(String),
+    State(&'static str, String),
+    Id(String),
+    Time(UnixMs),
+    Link(Link),
+}
+
+/// The shape in front of a word that names a state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::admin) enum State {
+    On,
+    Off,
+    /// Needs attention.
+    Care,
+    Failed,
+}
+
+impl askama::filters::HtmlSafe for Text {}
+
+impl Text {
+    fn of(span: Span) -> Self {
+        Self { spans: vec![span] }
+    }
+
+    /// Emphasized text.
+    pub(in crate::admin) fn strong(text: impl Into<String>) -> Self {
+        Self::of(Span::Strong(text.into()))
+    }
+
+    /// A technical name or URL.
+    pub(in crate::admin) fn code(text: impl Into<String>) -> Self {
+        Self::of(Span::Code(text.into()))
+    }
+
+    /// Secondary text. In a table cell it is a second line.
+    pub(in crate::admin) fn meta(text: impl Into<String>) -> Self {
+        Self::of(Span::Meta(text.into()))
+    }
+
+    /// A state with its shape.
+    pub(in crate::admin) fn state(state: State, text: impl Into<String>) -> Self {
+        let class = match state {
+            State::On => "state",
+            State::Off => "state off",
+            State::Care => "state care",
+            State::Failed => "state bad",
+        };
+        Self::of(Span::State(class, text.into()))
+    }
+
+    /// "Enabled" or "Disabled", with its shape.
+    pub(in crate::admin) fn enabled(is_enabled: bool) -> Self {
+        if is_enabled { Self::state(State::On, "Enabled") } else { Self::state(State::Off, "Disabled") }
+    }
+
+    /// The start of an id, as a button that copies all of it.
+    pub(in crate::admin) fn id(id: impl Display) -> Self {
+        Self::of(Span::Id(id.to_string()))
+    }
+
+    /// A time in UTC.
+    pub(in crate::admin) fn time(at: UnixMs) -> Self {
+        Self::of(Span::Time(at))
+    }
+
+    /// Joins items with a separator.
+    pub(in crate::admin) fn join(items: impl IntoIterator<Item = impl Into<Self>>, separator: &str) -> Self {
+        items.into_iter().map(Into::into).reduce(|all, next| all + separator + next).unwrap_or_default()
+    }
+
+    pub(in crate::admin) fn is_empty(&self) -> bool {
+        self.spans.is_empty()
+    }
+
+    fn short(id: &str) -> String {
+        id.chars().take(8).collect()
+    }
+}
+
+impl From<String> for Text {
+    fn from(text: String) -> Self {
+        if text.is_empty() { Self::default() } else { Self::of(Span::Plain(text)) }
+    }
+}
+
+impl From<&str> for Text {
+    fn from(text: &str) -> Self {
+        text.to_owned().into()
+    }
+}
+
+impl From<&String> for Text {
+    fn from(text: &String) -> Self {
+        text.clone().into()
+    }
+}
+
+impl From<Link> for Text {
+    fn from(link: Link) -> Self {
+        Self::of(Span::Link(link.current(false)))
+    }
+}
+
+impl<T: Into<Text>> From<Option<T>> for Text {
+    fn from(text: Option<T>) -> Self {
+        text.map(Into::into).unwrap_or_default()
+    }
+}
+
+impl<T: Into<Text>> std::ops::Add<T> for Text {
+    type Output = Self;
+
+    fn add(mut self, other: T) -> Self {
+        self.spans.extend(other.into().spans);
+        self
+    }
+}
+
+/// Formats an integer with thousands separators.
+pub(in crate::admin) fn number(value: impl Display) -> String {
+    let digits = value.to_string();
+    let mut grouped = String::new();
+    for (index, digit) in digits.char_indices() {
+        if (digits.len() - index).is_multiple_of(3) && grouped.ends_with(|last: char| last.is_ascii_digit()) {
+            grouped.push(',');
+        }
+        grouped.push(digit);
+    }
+    grouped
+}
+
+/// Formats a count with the singular or plural: "1 user is", "1,284 users are".
+pub(in crate::admin) fn count(value: impl Display, one: &str, many: &str) -> String {
+    let value = number(value);
+    format!("{value} {}", if value == "1" { one } else { many })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_have_separators_and_agree_in_number() {
+        let counted = [0, 1, 999, 1_284, -100_000].map(|value| count(value, "user", "users"));
+        assert_eq!(counted, ["0 users", "1 user", "999 users", "1,284 users", "-100,000 users"]);
+    }
+
+    #[test]
+    fn markup_stays_text_in_every_span() {
+        let markup = "\"><x>";
+        let text = Text::from(markup) + Text::strong(markup) + Text::code(markup) + Text::meta(markup);
+        let link = Link::to(markup, markup).about(markup).detail(markup);
+        let text = text + Text::state(State::On, markup) + Text::id(markup) + link.clone() + link.post();
+        assert!(!text.to_string().contains("<x>"), "{text}");
+    }
+}

@@ -1,0 +1,124 @@
+//! Lets the server's own pages act as a client: redeems their authorization codes, and checks their sessions.
+//!
+//! A code passes every check of the token endpoint except client authentication, because the caller is the server.
+
+use std::sync::{Arc, OnceLock};
+
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord,
+    auth::{eligibility, sessions},
+    realm::limits,
+};
+use keyraft_model::UnixMs;
+use keyraft_wire::oauth::Params;
+
+use crate::{
+    Oidc,
+    grants::{GrantContext, GrantError},
+    realm_request::RealmRequest,
+    token::{self, TokenError, event::GrantEvents},
+    tokens::issue::{TokenSet, not_before},
+};
+
+/// The parameters of an authorization code grant with PKCE.
+#[derive(Clone, Copy)]
+pub struct Redemption<'a> {
+    /// The client that asked for the code.
+    pub client_id: &'a str,
+    /// The authorization code.
+    pub code: &'a str,
+    /// The redirect URI of the authorization request.
+    pub redirect_uri: &'a str,
+    /// The PKCE verifier.
+    pub verifier: &'a str,
+}
+
+/// Redeems an authorization code, with the events of the token endpoint. The inner error says why it was refused.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn redeem(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    redemption: Redemption<'_>,
+) -> Result<Result<TokenSet, String>, Error> {
+    let Redemption { client_id, code, redirect_uri, verifier } = redemption;
+    let pairs = [
+        ("grant_type", "authorization_code"),
+        ("client_id", client_id),
+        ("code", code),
+        ("redirect_uri", redirect_uri),
+        ("code_verifier", verifier),
+    ];
+    let params = &Params::new(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec());
+    let grant = match token::begin(req, params) {
+        Ok(grant) => grant,
+        Err(error) => return Ok(Err(error.to_string())),
+    };
+    let client = oidc.core.client(&req.realm, client_id).await?;
+    let Some(client) = &client.filter(|client| eligibility::check_client(&req.realm, client).is_ok()) else {
+        return Ok(Err("the client is missing or disabled".to_owned()));
+    };
+    let about = &OnceLock::new();
+    let events = GrantEvents { oidc, req, grant, params, about };
+    let result =
+        Box::pin(token::redeem(grant, GrantContext { oidc, req, client, params, about, key: None })).await;
+    match &result {
+        Ok(tokens) => events.issued(client, tokens),
+        Err(error) => events.emit_error(Some(client), error),
+    }
+    match result {
+        Err(TokenError::Failure(error) | TokenError::Grant(GrantError::Failure(error))) => Err(error),
+        other => Ok(other.map_err(|error| error.to_string())),
+    }
+}
+
+/// A valid client session with its user and client.
+#[derive(Clone, Debug)]
+pub struct ActiveSession {
+    /// The user session.
+    pub session: Arc<UserSession>,
+    /// Its user.
+    pub user: Arc<UserRecord>,
+    /// The client.
+    pub client: Arc<ClientView>,
+    /// The cluster's time of the check.
+    pub now: UnixMs,
+}
+
+impl ActiveSession {
+    /// The time at which the user last presented a credential; `None` if an administrator impersonates them.
+    pub fn authenticated(&self) -> Option<UnixMs> {
+        let notes = &self.session.notes;
+        let seconds: i64 =
+            notes.get("AUTH_TIME").filter(|_| notes.get("IMPERSONATOR_ID").is_none())?.parse().ok()?;
+        Some(UnixMs(seconds.saturating_mul(1_000)))
+    }
+}
+
+/// Returns a client's session if a token that was issued for it at `issued` would be valid now, apart from its expiry.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(
+    oidc: &Oidc,
+    realm: &RealmView,
+    client_id: &str,
+    sid: &str,
+    issued: UnixMs,
+) -> Result<Option<ActiveSession>, Error> {
+    let view = oidc.core.sessions.view_of(sid, Kind::Online).await?;
+    let Some(session) = sessions::find_in(&view, realm, sid, Kind::Online) else { return Ok(None) };
+    let Some(client) = oidc.core.client(realm, client_id).await? else { return Ok(None) };
+    let Some(user) = oidc.core.user(realm, &session.user).await? else { return Ok(None) };
+    let now = view.now();
+    let is_alive = session.clients.get(&client.client.id).is_some_and(|held| {
+        now < limits::client_session_end(&realm.settings, &client.client, &session, held)
+            && issued.secs() >= held.started.secs()
+    });
+    let is_valid = is_alive
+        && eligibility::check(realm, &client, &user).is_ok()
+        && issued.secs() >= not_before(realm, &client, &user);
+    Ok(is_valid.then_some(ActiveSession { session, user, client, now }))
+}

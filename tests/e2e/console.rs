@@ -1,0 +1,25 @@
+//! The admin console without scripts: each test uses its pages, and checks the result through the admin API.
+
+mod agent;
+mod roles;
+
+use anyhow::Result;
+use keyraft_harness::{Person, Realm};
+use serde_json::json;
+
+pub(crate) use self::agent::Console;
+
+/// Text that would become an element or leave an attribute if it were not escaped. Every page is checked for that.
+const MARKUP: &str = "\"'><x-markup>&amp;";
+
+/// Creates a user with these roles of `realm-management`.
+async fn administrator(realm: &Realm<'_>, name: &str, roles: &[&str]) -> Result<Person> {
+    let person = realm.person(name).await?;
+    let keyraft = realm.keyraft();
+    let clients = keyraft.read(&realm.path("/clients?clientId=realm-management")).await?;
+    let client = clients[0]["id"].as_str().unwrap_or_default();
+    let roles = roles.iter().map(|name| json!({"name": name})).collect();
+    let path = realm.path(&format!("/users/{}/role-mappings/clients/{client}", person.id));
+    keyraft.admin(http::Method::POST, &path, Some(roles)).await?;
+    Ok(person)
+}
