@@ -10,6 +10,7 @@
 )]
 
 mod account;
+mod console;
 mod enrolment;
 mod every_page;
 mod no_dead_ends;

@@ -48,7 +48,7 @@ async fn welcome_page_leads_to_sign_in_account_and_sign_out() -> Result<()> {
 
     // The profile page.
     browser.go(&place).await?;
-    browser.press("a.primary").await?;
+    browser.press("a[href$='/account']").await?;
     browser.sign_in(&administrator).await?;
     browser.arrive(&format!("{place}realms/master/account")).await?;
     ensure!(browser.text("header .meta").await? == administrator.name, "{}", browser.words().await?);

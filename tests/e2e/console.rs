@@ -1,16 +1,19 @@
 //! The admin console without scripts: each test uses its pages, and checks the result through the admin API.
 
 mod agent;
+mod coverage;
 mod roles;
+mod sign_in;
+mod sweep;
+#[path = "../fixtures/console_tour.rs"]
+mod tour;
 
 use anyhow::Result;
 use keyraft_harness::{Person, Realm};
 use serde_json::json;
 
 pub(crate) use self::agent::Console;
-
-/// Text that would become an element or leave an attribute if it were not escaped. Every page is checked for that.
-const MARKUP: &str = "\"'><x-markup>&amp;";
+use self::tour::MARKUP;
 
 /// Creates a user with these roles of `realm-management`.
 async fn administrator(realm: &Realm<'_>, name: &str, roles: &[&str]) -> Result<Person> {

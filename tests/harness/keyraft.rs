@@ -288,6 +288,12 @@ impl Keyraft {
         Realm::new(self, name)
     }
 
+    /// Returns the server's first administrator, without an id.
+    pub fn administrator(&self) -> crate::Person {
+        let (name, password) = (self.administrator.clone(), self.password.clone());
+        crate::Person { id: String::new(), name, password, otp_secret: String::new() }
+    }
+
     /// The same server and administrator, over new connections.
     pub(crate) fn anew(&self) -> Result<Self> {
         Self::at(&self.base, &self.administrator, &self.password)

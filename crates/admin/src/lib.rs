@@ -78,6 +78,13 @@ pub fn body_schemas() -> serde_json::Map<String, serde_json::Value> {
     json::schemas()
 }
 
+/// The implemented operations: method, path (`~` stands for `/admin/realms/{realm}`) and required permission.
+pub fn operations()
+-> impl Iterator<Item = (&'static str, &'static str, keyraft_core::admin::actor::Permission)> {
+    let built = routes::all().filter(|route| route.is_built() && !route.is_in_later_keycloak());
+    built.map(|route| (route.method, route.path, route.permission))
+}
+
 /// Returns the router of the admin API below `/admin`. `Oidc` authenticates bearer tokens.
 ///
 /// `/admin/openapi.json` describes the API. Of the paths below `/admin/{realm}/console`, only `whoami` is served here.

@@ -73,6 +73,33 @@ impl Browser {
         }
     }
 
+    /// Opens a URL and follows redirects to a page.
+    pub(crate) async fn open(&mut self, http: &mut Http, url: &Url) -> Result<(Url, String)> {
+        let response = http.get(url, HttpRequest::plain().with_cookies(&self.cookies)).await?;
+        self.page(http, url.clone(), response).await
+    }
+
+    /// Signs in to the admin console at a URL of it.
+    pub(crate) async fn sign_in_to_console(
+        &mut self,
+        http: &mut Http,
+        url: &Url,
+        admin: (&str, &str),
+    ) -> Result<()> {
+        let (url, page) = self.open(http, url).await?;
+        let url = url.join(&form_action(&page).context("no form")?)?;
+        let form = [("username", admin.0), ("password", admin.1)];
+        let response = http.post(&url, HttpRequest::form(&form).with_cookies(&self.cookies)).await?;
+        self.page(http, url, response).await.map(drop)
+    }
+
+    async fn page(&mut self, http: &mut Http, url: Url, response: HttpResponse) -> Result<(Url, String)> {
+        match self.follow(http, url, response).await? {
+            Destination::Page(url, response) => Ok((url, response.ok()?.text()?.to_owned())),
+            Destination::Code(_) => anyhow::bail!("received a code instead of a page"),
+        }
+    }
+
     async fn follow(
         &mut self,
         http: &mut Http,

@@ -1,5 +1,5 @@
-//! Measures admin API latency in a realm with very many users: a page of a prefix search, the user count, and one user
-//! by id.
+//! Measures latency in a realm with very many users: a page of a prefix search, the user count and one user by id in
+//! the admin API, and the pages of the admin console that list users.
 
 use std::time::{Duration, Instant};
 
@@ -8,6 +8,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::{
+    browser::Browser,
     http::{Http, HttpRequest},
     peer::Peer,
     print_line, process, setup,
@@ -71,7 +72,47 @@ pub(crate) async fn measure(server: &Peer, admin: (&str, &str), users: usize) ->
     }
     admin_client.time("a page of 100 by username", |number| page(&username(number))).await?;
     admin_client.time("user count", |_| "users/count".to_owned()).await?;
-    admin_client.time("one user by id", |number| format!("users/{}", ids[number % ids.len()])).await
+    admin_client.time("one user by id", |number| format!("users/{}", ids[number % ids.len()])).await?;
+
+    let (mut http, mut browser) = (Http::default(), Browser::default());
+    let console = Url::parse(&format!("{}/admin/master/console/crowd/", server.url))?;
+    browser.sign_in_to_console(&mut http, &console.join("users")?, admin).await?;
+    for (path, expected) in
+        [("users", "<tbody>"), ("users?q=mar", "<tbody>"), ("find?q=mar", "/users/"), ("home", "lede")]
+    {
+        let url = console.join(path)?;
+        time(server, &format!("the console's page {path}"), async |_| {
+            let (_, page) = browser.open(&mut http, &url).await?;
+            ensure!(page.contains(expected), "{path} lacks {expected}");
+            Ok(())
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Repeats a request and prints its latency.
+async fn time(server: &Peer, what: &str, mut request: impl AsyncFnMut(usize) -> Result<()>) -> Result<()> {
+    let (before, counted) = TIMES;
+    for number in 0..before {
+        request(number).await?;
+    }
+    let (mut took, cpu) = (Vec::new(), process::cpu_seconds(server.pid)?);
+    for number in before..before + counted {
+        let began = Instant::now();
+        request(number).await?;
+        took.push(began.elapsed());
+    }
+    let cpu = (process::cpu_seconds(server.pid)? - cpu) / counted as f64;
+    took.sort_unstable();
+    let millis = |took: Duration| took.as_secs_f64() * 1e3;
+    print_line(&format!(
+        "  {what}: p50 {:.2} ms, p99 {:.2} ms, server CPU time {:.2} ms",
+        millis(took[counted / 2]),
+        millis(took[counted * 99 / 100]),
+        cpu * 1e3
+    ));
+    Ok(())
 }
 
 /// An admin API client that sends one request at a time.
@@ -104,25 +145,6 @@ impl<'a> AdminClient<'a> {
 
     async fn time(&mut self, what: &str, path: impl Fn(usize) -> String) -> Result<()> {
         self.sign_in().await?;
-        let (before, counted) = TIMES;
-        for number in 0..before {
-            self.get(&path(number)).await?;
-        }
-        let (mut took, cpu) = (Vec::new(), process::cpu_seconds(self.server.pid)?);
-        for number in before..before + counted {
-            let began = Instant::now();
-            self.get(&path(number)).await?;
-            took.push(began.elapsed());
-        }
-        let cpu = (process::cpu_seconds(self.server.pid)? - cpu) / counted as f64;
-        took.sort_unstable();
-        let millis = |took: Duration| took.as_secs_f64() * 1e3;
-        print_line(&format!(
-            "  {what}: p50 {:.2} ms, p99 {:.2} ms, server CPU time {:.2} ms",
-            millis(took[counted / 2]),
-            millis(took[counted * 99 / 100]),
-            cpu * 1e3
-        ));
-        Ok(())
+        time(self.server, what, async |number| self.get(&path(number)).await.map(drop)).await
     }
 }

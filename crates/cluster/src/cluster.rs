@@ -116,6 +116,17 @@ pub struct Metrics {
     pub bytes: u64,
 }
 
+/// The size of one map.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MapUsage {
+    /// The map's name, as in the metrics.
+    pub name: &'static str,
+    /// Its live and expired objects.
+    pub entries: u64,
+    /// Their estimated size in bytes.
+    pub bytes: u64,
+}
+
 /// The replicated maps. Clones share one engine.
 #[derive(Clone)]
 pub struct Cluster {
@@ -240,6 +251,11 @@ impl Cluster {
     /// Transfers leadership if this node is the leader, and waits at most 2 s for the new leader.
     pub fn step_down(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.engine.step_down())
+    }
+
+    /// Returns the size of each map on this node.
+    pub fn map_usage(&self) -> Vec<MapUsage> {
+        self.shared.usage()
     }
 
     /// Returns the current metrics.

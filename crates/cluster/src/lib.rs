@@ -35,7 +35,7 @@ mod time;
 mod versions;
 mod view;
 
-pub use cluster::{Cluster, Group, Metrics, Settings, Timing};
+pub use cluster::{Cluster, Group, MapUsage, Metrics, Settings, Timing};
 pub use discovery::{Discovery, DnsNames};
 pub use engine::peer_queries::CacheSource;
 pub use engine::types::Member;

@@ -111,13 +111,21 @@ impl Shared {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Publishes entries and bytes of every map.
-    pub(crate) fn publish_usage(&self) {
+    /// Returns the entries and bytes of every map.
+    pub(crate) fn usage(&self) -> Vec<crate::MapUsage> {
         let state = self.read();
-        for (map, name) in Map::ALL {
+        let usage = |(map, name)| {
             let tally = state.tally(map);
-            metrics::gauge!("keyraft_cluster_entries", "map" => name).set(as_f64(tally.entries));
-            metrics::gauge!("keyraft_cluster_bytes", "map" => name).set(as_f64(tally.bytes));
+            crate::MapUsage { name, entries: tally.entries, bytes: tally.bytes }
+        };
+        Map::ALL.into_iter().map(usage).collect()
+    }
+
+    /// Publishes them as metrics.
+    pub(crate) fn publish_usage(&self) {
+        for map in self.usage() {
+            metrics::gauge!("keyraft_cluster_entries", "map" => map.name).set(as_f64(map.entries));
+            metrics::gauge!("keyraft_cluster_bytes", "map" => map.name).set(as_f64(map.bytes));
         }
     }
 }

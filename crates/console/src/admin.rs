@@ -22,7 +22,7 @@ mod ui;
 use axum::{Router, routing::get};
 use keyraft_oidc::Oidc;
 
-pub use route::{Route, routes};
+pub use route::{Route, route_of, routes};
 
 /// Returns the routes of the console.
 pub fn router(oidc: Oidc) -> Router {

@@ -54,7 +54,12 @@ async fn show(
     let t = Messages::without_realm(&Locales::read(&headers, &Fields::default()));
     let frame = Frame::new(&t, &realm.name, &origin.root);
     let issuer = origin.issuer(&realm.settings);
-    Page::new(&WelcomePage { t: &t, frame: &frame, issuer: &issuer, account: &account }, &t).into_response()
+    let console = origin.console_url(&realm.settings);
+    Page::new(
+        &WelcomePage { t: &t, frame: &frame, issuer: &issuer, account: &account, console: &console },
+        &t,
+    )
+    .into_response()
 }
 
 /// Implements <https://w3c.github.io/webappsec-change-password-url/>. Returns 404 if the realm is ambiguous, which

@@ -17,24 +17,27 @@ pub(crate) enum Feature {
     Account,
     /// The account REST API, and the pages with it.
     AccountApi,
-    /// The admin REST API.
+    /// The admin console.
+    Admin,
+    /// The admin REST API, and the console with it.
     AdminApi,
     /// The device authorization grant (RFC 8628).
     DeviceFlow,
-    /// Signing in as another user through the admin REST API.
+    /// Signing in as another user through the admin REST API or the console.
     Impersonation,
 }
 
 impl Feature {
     /// Every feature.
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Account, Self::AccountApi, Self::AdminApi, Self::DeviceFlow, Self::Impersonation];
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Account, Self::AccountApi, Self::Admin, Self::AdminApi, Self::DeviceFlow, Self::Impersonation];
 
     /// Returns the name in Keycloak's options.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Account => "account",
             Self::AccountApi => "account-api",
+            Self::Admin => "admin",
             Self::AdminApi => "admin-api",
             Self::DeviceFlow => "device-flow",
             Self::Impersonation => "impersonation",
@@ -44,13 +47,19 @@ impl Feature {
     fn serves(self, path: &[&str], wants_page: bool) -> bool {
         match (self, path) {
             (Self::Account, ["realms", _, "account", rest @ ..]) => wants_page || rest == ["devices"],
+            (Self::Admin, ["admin", realm, "console", rest @ ..]) => *realm != "realms" && rest != ["whoami"],
             (Self::AccountApi, ["realms", _, "account", ..])
+            | (Self::Admin, ["admin"])
             | (Self::AdminApi, ["admin", ..])
             | (
                 Self::DeviceFlow,
                 ["realms", _, "device", ..] | ["realms", _, "protocol", _, "auth", "device", ..],
             )
-            | (Self::Impersonation, ["admin", "realms", _, "users", _, "impersonation", ..]) => true,
+            | (
+                Self::Impersonation,
+                ["admin", "realms", _, "users", _, "impersonation", ..]
+                | ["admin", _, "console", _, "users", _, "impersonate", ..],
+            ) => true,
             _ => false,
         }
     }

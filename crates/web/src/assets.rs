@@ -59,6 +59,14 @@ struct File {
 
 const TOKENS: &str = include_str!("../../../web/styles/tokens.css");
 const CONTROLS: &str = include_str!("../../../web/styles/controls.css");
+const ADMIN_SCRIPTS: [&str; 6] = [
+    include_str!("../../../web/scripts/admin/copy.js"),
+    include_str!("../../../web/scripts/admin/dialog.js"),
+    include_str!("../../../web/scripts/admin/forms.js"),
+    include_str!("../../../web/scripts/admin/live.js"),
+    include_str!("../../../web/scripts/admin/palette.js"),
+    include_str!("../../../web/scripts/admin/shortcuts.js"),
+];
 
 // In the order of `Asset`.
 static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
@@ -76,7 +84,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
         file("recaptcha.js", js, include_str!("../../../web/scripts/recaptcha.js").into()),
         file("mark.svg", "image/svg+xml", include_str!("../../../web/icons/mark.svg").into()),
         file("admin.css", css, admin),
-        file("admin.js", js, include_str!("../../../web/scripts/admin.js").into()),
+        file("admin.js", js, ADMIN_SCRIPTS.concat()),
         file("htmx.js", js, include_str!("../../../web/scripts/vendor/htmx.min.js").into()),
     ]
 });
@@ -195,6 +203,13 @@ mod tests {
             assert_eq!(file.name, name, "the files stand in the order of their names");
             assert!(file.raw.len() <= budget, "{} has {} bytes", file.name, file.raw.len());
         }
+    }
+
+    #[test]
+    fn vendored_htmx_has_its_recorded_digest() {
+        let digest =
+            format!("`{:x}`", Bytes::copy_from_slice(&Sha256::digest(&FILES[Asset::Htmx as usize].raw)));
+        assert!(include_str!("../../../web/scripts/vendor/README.md").contains(&digest), "{digest}");
     }
 
     #[tokio::test]

@@ -1,6 +1,6 @@
 //! `cargo xtask lint`: lints and type-checks the Python, JavaScript, shell and Go files of the repository.
 //!
-//! Linters see every file that `.ci/lint/exempt.txt` does not list. Type checkers see the same files without the tests.
+//! Linters see every file of our own that `.ci/lint/exempt.txt` does not list. Type checkers see those without the tests.
 //! The versions of the Python and JavaScript tools are pinned in `.ci/lint`.
 
 use std::{
@@ -18,6 +18,9 @@ use crate::{
 };
 
 const CONFIG: &str = ".ci/lint";
+
+/// The folder of unchanged files from other projects.
+const VENDORED: &str = "web/scripts/vendor/";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Language {
@@ -53,7 +56,9 @@ fn checked_files() -> Result<Vec<(String, Language)>> {
     let exempt = fs::read_to_string(root().join(CONFIG).join("exempt.txt")).context("exempt.txt")?;
     let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
     let list = command::output(tool("git").args(list))?;
-    let paths = list.split('\0').filter(|path| !exempt.lines().any(|line| line == *path));
+    let paths = list
+        .split('\0')
+        .filter(|path| !path.starts_with(VENDORED) && !exempt.lines().any(|line| line == *path));
     let classified = paths.filter_map(|path| {
         let mut start = Vec::new();
         // A tracked file that was deleted does not open.

@@ -116,6 +116,8 @@ pub struct WelcomePage<'a> {
     pub issuer: &'a str,
     /// The URL of the account pages.
     pub account: &'a str,
+    /// The URL of the admin console.
+    pub console: &'a str,
 }
 
 #[cfg(test)]

@@ -148,8 +148,8 @@ impl Context {
     /// If the administrator may not open it, a plain link is rendered as text, and a tab or button is left out.
     pub(super) fn link(&self, text: impl Into<String>, path: &str) -> Link {
         let page = path.split(['?', '#']).next().unwrap_or(path);
-        let segments: Vec<_> = page.split('/').collect();
-        let is_allowed = route::find(&segments).is_none_or(|route| self.has(route.view));
+        let is_allowed =
+            route::route_of(page).is_none_or(|route| route.admits(self.principal(), &self.actor));
         Link::to(text, self.url(path)).only_if(is_allowed).current(page == self.path)
     }
 

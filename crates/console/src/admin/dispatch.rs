@@ -80,7 +80,8 @@ async fn dispatch(
     let (realm, actor) = administered(&oidc, req, &session, &decoded(name)).await?;
     let segments: Vec<_> = path.split('/').map(decoded).collect();
     let route = route::find(&segments).ok_or(Error::NotFound("page"))?;
-    let is_allowed = actor.has(route.view) && (!is_post || route.write.is_some_and(|write| actor.has(write)));
+    let is_allowed = route.admits(&session.principal, &actor)
+        && (!is_post || route.write.is_some_and(|write| actor.has(write)));
     let posted =
         if is_post && is_allowed { Some(read_body(req, &session, route, request).await?) } else { None };
     let cx = Context(Arc::new(context::Request {

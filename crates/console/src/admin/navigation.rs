@@ -1,6 +1,6 @@
 //! The side column: the pages that the administrator may open.
 
-use keyraft_core::admin::actor::{MASTER, Permission};
+use keyraft_core::admin::actor::Permission;
 
 use super::{context::Context, layout, ui::Link};
 
@@ -18,8 +18,6 @@ impl Navigation {
         let area = cx.path.split('/').next().unwrap_or_default();
         let link = |text: &str, path: &str| cx.link(text, path).current(path.split('/').next() == Some(area));
         let (principal, realm) = (cx.principal(), &cx.realm);
-        let is_operator = principal.realm.name == MASTER
-            && cx.actor.privileges().allows(&principal.realm.id, Permission::RealmAdmin);
         let account = format!("{}/account/", cx.origin.issuer(&principal.realm.settings));
         let mut groups = vec![
             (
@@ -49,7 +47,7 @@ impl Navigation {
             (
                 "Server",
                 vec![
-                    link("Cluster", "cluster").only_if(is_operator),
+                    link("Cluster", "cluster"),
                     link("Realms", "realms"),
                     link("Server info", "server"),
                     Link::to("My account", account).detail(&principal.user.user.username),

@@ -2,7 +2,10 @@
 
 use std::{collections::HashMap, fmt, pin::Pin, sync::LazyLock};
 
-use keyraft_core::{Error, admin::actor::Permission};
+use keyraft_core::{
+    Error,
+    admin::actor::{Actor, Permission, Principal},
+};
 
 use super::{context::Context, pages, reply::Reply};
 
@@ -28,6 +31,8 @@ pub struct Route {
     /// it starts with a slash.
     pub api: Vec<String>,
     pub(super) max_body: usize,
+    /// A further condition, for pages that concern the server rather than the realm.
+    condition: fn(&Principal, &Actor) -> bool,
     pub(super) handler: Box<dyn Fn(Context) -> Response + Send + Sync>,
 }
 
@@ -50,6 +55,7 @@ impl Route {
             needs_fresh_sign_in: false,
             api: Vec::new(),
             max_body: MAX_BODY,
+            condition: |_, _| true,
             handler: Box::new(handler),
         }
     }
@@ -88,6 +94,16 @@ impl Route {
         Self { max_body, ..self }
     }
 
+    /// Adds a condition to the permissions.
+    pub(super) fn only_for(self, condition: fn(&Principal, &Actor) -> bool) -> Self {
+        Self { condition, ..self }
+    }
+
+    /// Whether an administrator may open the page.
+    pub(super) fn admits(&self, principal: &Principal, actor: &Actor) -> bool {
+        actor.has(self.view) && (self.condition)(principal, actor)
+    }
+
     /// Whether the page is only useful to a caller who may submit it, or has no form at all.
     pub(super) fn has_one_permission(&self) -> bool {
         self.write.is_none_or(|write| write == self.view)
@@ -122,6 +138,11 @@ pub(super) fn parameter(segment: &str) -> Option<&str> {
 pub fn routes() -> &'static [Route] {
     static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(pages::routes);
     &ROUTES
+}
+
+/// Returns the route that a link leads to. `path` is below the realm, and may have a query.
+pub fn route_of(path: &str) -> Option<&'static Route> {
+    find(&path.split(['?', '#']).next().unwrap_or(path).split('/').collect::<Vec<_>>())
 }
 
 /// Returns the route for a path below the realm. A literal segment takes precedence over a parameter.

@@ -49,7 +49,8 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     };
     let profile = ProfilePage { t, frame: &frame, bar: &bar, facts: &facts };
     let issuer = "http://localhost:8080/realms/master";
-    let welcome = WelcomePage { t, frame: &frame, issuer, account: "/realms/master/account" };
+    let welcome =
+        WelcomePage { t, frame: &frame, issuer, account: "/realms/master/account", console: "/admin/" };
     vec![
         ("account-profile", profile.render().unwrap()),
         ("account-devices", devices.render().unwrap()),

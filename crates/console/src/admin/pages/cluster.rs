@@ -1,7 +1,130 @@
-//! The pages of cluster.
+//! The state of the Raft cluster.
 
-use crate::admin::prelude::*;
+use askama::Template;
+use keyraft_cluster::{Node, Role, Status};
+use keyraft_core::admin::actor::{Actor, MASTER, Principal};
+
+use crate::admin::{prelude::*, ui::number};
+
+/// The interval at which the page reloads, in seconds.
+const REFRESH: u32 = 2;
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    vec![Route::page("cluster", Permission::AnyAdmin, show).only_for(is_operator).api(["GET /admin/cluster"])]
+}
+
+/// Whether the user has every admin role of `master`.
+fn is_operator(principal: &Principal, actor: &Actor) -> bool {
+    principal.realm.name == MASTER && actor.privileges().allows(&principal.realm.id, Permission::RealmAdmin)
+}
+
+/// One segment for each voter, filled if it is healthy.
+#[derive(Template)]
+#[template(path = "console/quorum.html")]
+struct Quorum {
+    voters: Vec<Node>,
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let master = &cx.principal().realm;
+    let status = cx.core.cluster_status(&cx.actor_in(master).await?, master).await?;
+    let page = match &status {
+        Some(status) => with_members(Page::new("Cluster", &status.summary), status),
+        None => Page::new("Cluster", "This node is alone. You can lose 0.")
+            .detail("To survive the loss of a node, run three with PostgreSQL or CockroachDB."),
+    };
+    let page = page.with(Columns::halves().first(maps(&cx)).second(this_node(&cx)));
+    let page = page.with_all(status.as_ref().map(commands));
+    Ok(if cx.query.has("paused") {
+        page.action(cx.link("Resume updates", "cluster").button())
+    } else {
+        page.action(cx.link("Pause updates", "cluster?paused=true").button()).refresh(REFRESH)
+    })
+}
+
+fn with_members(page: Page, status: &Status) -> Page {
+    let voters: Vec<_> = status.nodes.iter().filter(|node| node.role != Role::Learner).cloned().collect();
+    let warning = (status.can_lose == 0 && voters.iter().any(|node| !node.healthy)).then(|| {
+        Notice::warning("Do not restart another node until every voter is back. Sign-in would stop.")
+    });
+    let columns = [
+        Column::new("Node"),
+        Column::new("State"),
+        Column::number("Entries behind"),
+        Column::secondary("Clock offset"),
+        Column::tertiary("Supports version"),
+    ];
+    let detail = format!(
+        "Cluster {}, epoch {}, term {}, cluster version {}.",
+        status.cluster, status.epoch, status.term, status.cluster_version
+    );
+    page.detail(detail)
+        .with_all(warning)
+        .with(Quorum { voters })
+        .with(Table::new("Nodes of the cluster", columns).rows(status.nodes.iter().map(row)))
+}
+
+fn row(node: &Node) -> Row {
+    let role = match node.role {
+        Role::Leader => "Leader",
+        Role::Voter => "Follower",
+        Role::Learner => "Learner",
+    };
+    let state = match (&node.problem, node.healthy) {
+        (None, true) => Text::state(State::On, role),
+        (problem, true) => Text::state(State::Care, role) + problem.as_ref().map(Text::meta),
+        (problem, false) => Text::state(State::Failed, "Not healthy") + problem.as_ref().map(Text::meta),
+    };
+    Row::new(Text::from(&node.name) + Text::meta(&node.address))
+        .cell(state)
+        .cell(node.lag.map(number))
+        .cell(node.clock_offset_ms.map(|offset| format!("{} ms", number(offset))))
+        .cell(node.supports.map(number))
+}
+
+fn maps(cx: &Context) -> Section {
+    let rows = cx.core.cluster.map_usage().into_iter().map(|map| {
+        Row::new(Text::code(map.name))
+            .cell(number(map.entries))
+            .cell(number(map.bytes.div_ceil(1024)) + " KiB")
+    });
+    let columns = [Column::new("Map"), Column::number("Entries"), Column::number("Memory")];
+    Section::new("Replicated maps").with(Table::new("Replicated maps", columns).rows(rows))
+}
+
+fn this_node(cx: &Context) -> Section {
+    let metrics = cx.core.cluster.metrics();
+    let database = if cx.core.store.is_healthy() {
+        Text::state(State::On, "Reachable")
+    } else {
+        Text::state(State::Failed, "Not reachable")
+    };
+    let facts = Facts::new()
+        .with("Release", env!("CARGO_PKG_VERSION"))
+        .with("Database", database)
+        .with("Last log entry", number(metrics.last_log))
+        .with("Applied", number(metrics.applied))
+        .with("In the snapshot", number(metrics.snapshot))
+        .with("Checked", keyraft_web::time::readable(cx.now()));
+    Section::new("The node that answered").with(facts)
+}
+
+/// The commands that change the membership. They run on a node, so that no stolen browser session can end the cluster.
+fn commands(status: &Status) -> Section {
+    let healthy = status.nodes.iter().filter(|node| node.healthy).count();
+    let restart = match status.can_lose {
+        0 => "Not now: the cluster would lose its majority.".to_owned(),
+        lose => format!("Safe for {} at a time.", count(lose, "node", "nodes")),
+    };
+    let facts = Facts::new()
+        .with("Restart a node", restart)
+        .with("Add a node", "Start it with the same settings and a new name. It joins by itself.")
+        .with("Drain the leader", Text::code("keyraft cluster transfer"))
+        .with("Remove a node", Text::code("keyraft cluster leave") + " on that node, then stop it.")
+        .with(
+            "Replace a lost node",
+            (healthy < status.nodes.len())
+                .then(|| Text::code("keyraft cluster remove NAME") + " on another node."),
+        );
+    Section::new("Change the cluster").with(facts)
 }

@@ -7,7 +7,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin-api, device-flow and impersonation can be disabled";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, device-flow and impersonation can be disabled";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
