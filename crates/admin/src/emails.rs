@@ -74,7 +74,7 @@ impl EmailContext for Context {
     }
 
     fn is_redirect_uri(&self, client: &Client, uri: &str) -> bool {
-        checks::is_redirect_uri(client, self.base_url(), uri)
+        checks::is_redirect_uri(client, self.origin.client_base(&self.realm.settings, client), uri)
     }
 
     fn render(&self, to: &str, recipient: &User, content: EmailContent<'_>) -> Message {

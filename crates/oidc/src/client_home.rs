@@ -28,7 +28,7 @@ pub(crate) async fn redirect(
     };
     let home = client.and_then(|view| {
         let (root, base) = (view.client.root_url.as_deref(), view.client.base_url.as_deref());
-        redirect_uri::home(root, base, req.base_url())
+        redirect_uri::home(root, base, req.client_base(&view.client))
     });
     match home {
         Some(home) => (StatusCode::SEE_OTHER, [(header::LOCATION, home)]).into_response(),

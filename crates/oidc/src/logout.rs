@@ -226,7 +226,7 @@ fn is_post_logout_uri(req: &RealmRequest, client: &Client, uri: &str) -> bool {
             pattern => patterns.push(pattern.to_owned()),
         }
     }
-    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.base_url());
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
     RedirectUris { patterns: &patterns, root_url: &root_url }.allow_redirect(uri)
 }
 

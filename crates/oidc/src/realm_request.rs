@@ -37,6 +37,11 @@ impl RealmRequest {
         self.origin.realm_base(&self.realm.settings)
     }
 
+    /// Returns the server's URL against which a client's URLs are resolved.
+    pub fn client_base(&self, client: &keyraft_model::Client) -> &str {
+        self.origin.client_base(&self.realm.settings, client)
+    }
+
     /// Whether the request satisfies the realm's `sslRequired`.
     pub fn is_secure_enough(&self) -> bool {
         self.origin.is_secure_enough(&self.realm.settings)

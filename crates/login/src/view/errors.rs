@@ -197,7 +197,7 @@ struct ExitLinks<'a> {
 /// Returns the client's home URL, if it has one.
 pub(super) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigin) -> Option<String> {
     let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
-    redirect_uri::home(root, base, origin.realm_base(&realm.settings))
+    redirect_uri::home(root, base, origin.client_base(&realm.settings, &client.client))
 }
 
 fn plain(req: &BrowserRequest, status: StatusCode, key: &str, exits: ExitLinks<'_>) -> Response {

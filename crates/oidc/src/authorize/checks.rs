@@ -250,10 +250,11 @@ fn check_redirect_uri(
     request: &AuthorizationRequest,
 ) -> Result<String, AuthorizeError> {
     match &request.redirect_uri {
-        Some(uri) if is_redirect_uri(client, req.base_url(), uri) => Ok(uri.clone()),
+        Some(uri) if is_redirect_uri(client, req.client_base(client), uri) => Ok(uri.clone()),
         // OpenID Connect requires the parameter; OAuth does not if only one URI is registered.
         None if !scope::is_openid(request.scope.as_deref()) => {
-            let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.base_url());
+            let root_url =
+                redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
             let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
             uris.only().ok_or(AuthorizeError::RedirectUri)
         }

@@ -187,7 +187,7 @@ impl Continuation {
 
     /// Whether the client has since removed the redirect URI, which may now belong to someone else.
     pub fn is_redirect_uri_revoked(&self, browser: &Browser) -> bool {
-        let base = browser.origin.realm_base(&browser.realm.settings);
+        let base = browser.origin.client_base(&browser.realm.settings, &browser.client.client);
         self.is_client_request() && !checks::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
     }
 

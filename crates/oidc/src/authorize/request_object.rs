@@ -196,7 +196,7 @@ fn check_request_uri(req: &RealmRequest, client: &Client, address: &str) -> Resu
     let registered = client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default();
     let patterns: Vec<String> =
         registered.split("##").filter(|uri| !uri.is_empty()).map(str::to_owned).collect();
-    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.base_url());
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
     let uris = RedirectUris { patterns: &patterns, root_url: &root_url };
     if uris.allow(address) { Ok(()) } else { Err(RequestObjectError::Foreign) }
 }

@@ -152,7 +152,7 @@ impl LogoutContext<'_> {
         let home = next.or_else(|| {
             let client = client?;
             let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
-            redirect_uri::home(root, base, self.req.base_url())
+            redirect_uri::home(root, base, self.req.client_base(&client.client))
         });
         let back = name.as_deref().map(|name| t.with("backTo", &[name]));
         let next = home.as_deref().zip(back.as_deref()).map(|(href, text)| Link { text, href });

@@ -8,7 +8,7 @@ use axum::extract::FromRequestParts;
 use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
-use keyraft_model::{Realm, UnixMs};
+use keyraft_model::{Client, Realm, UnixMs};
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// The caller's IP address: the peer's, or the one that trusted proxies report.
@@ -101,7 +101,18 @@ impl OriginInfo {
 
     /// Returns the URL of a realm's admin console, with a trailing slash.
     pub fn console_url(&self, realm: &Realm) -> String {
-        format!("{}/admin/{}/console/", self.admin(), segment(&realm.name))
+        format!("{}/admin/{}/console/", self.console_base(realm), segment(&realm.name))
+    }
+
+    /// Keycloak's `${authAdminUrl}`: the admin host, or else the realm's base URL.
+    fn console_base<'a>(&'a self, realm: &'a Realm) -> &'a str {
+        self.admin.as_deref().unwrap_or_else(|| self.realm_base(realm))
+    }
+
+    /// Returns the server's URL against which a client's root URL and relative URLs are resolved.
+    pub fn client_base<'a>(&'a self, realm: &'a Realm, client: &Client) -> &'a str {
+        let is_on_admin_host = client.root_url.as_deref().is_some_and(|url| url.contains("${authAdminUrl}"));
+        if is_on_admin_host { self.console_base(realm) } else { self.realm_base(realm) }
     }
 
     /// Returns the path of [`Self::console_url`].

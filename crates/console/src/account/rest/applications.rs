@@ -83,7 +83,7 @@ fn effective_url(cx: &ApiContext, client: &Client) -> Option<String> {
     if !base.starts_with('/') {
         return Some(base.to_owned());
     }
-    let server = cx.request.origin.realm_base(&cx.bearer.realm.settings);
+    let server = cx.request.origin.client_base(&cx.bearer.realm.settings, client);
     let root = client.root_url.as_deref().filter(|root| !root.is_empty()).unwrap_or(server);
     let root = root.replace("${authBaseUrl}", server).replace("${authAdminUrl}", server);
     Some(format!("{}{base}", root.trim_end_matches('/')))
