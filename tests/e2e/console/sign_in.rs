@@ -83,7 +83,7 @@ async fn session_ends_with_logout_revocation_and_disabling_and_follows_the_roles
 #[tokio::test]
 async fn form_is_not_saved_from_another_site_or_by_htmx() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("forged", json!({})).await?;
+    let realm = keyraft.realm("csrf", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let form = console.open("roles/new").await?;
     let cases = [
