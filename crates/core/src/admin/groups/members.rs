@@ -42,6 +42,24 @@ impl Core {
         Ok(found.into_iter().map(|found| found.value).collect())
     }
 
+    /// Counts a group's direct members.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_group_members(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &GroupId,
+    ) -> Result<i64, Error> {
+        let permission = match Tree::of(realm, Some(group)) {
+            Tree::Realm => Permission::ViewUsers,
+            Tree::Organization(_) => Permission::ViewMembers,
+        };
+        actor.require(realm, permission, Resource::Group(group))?;
+        Ok(groups::count_members(&self.store, &realm.id, group).await?)
+    }
+
     /// Adds a user to a group.
     ///
     /// # Errors

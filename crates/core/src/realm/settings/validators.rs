@@ -1,5 +1,10 @@
 //! Keycloak's user profile validators. A validator that is not listed refuses every change to its attribute.
 
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+use serde_json::Value;
+
 use super::Provider;
 use crate::realm::support::{Keys, Support::Run};
 
@@ -40,3 +45,42 @@ pub const INTERNAL: &[(&str, Option<&str>)] = &[
     ("up-registration-email-as-username-username-value", Some("username")),
     ("up-registration-username-exists", Some("username")),
 ];
+
+/// The description of one of [`VALIDATORS`], from which its form is built.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Description {
+    /// The validator's id.
+    pub id: String,
+    /// One sentence that states its rule.
+    pub help_text: String,
+    /// Its configuration keys, each as a `ConfigPropertyRepresentation`.
+    pub properties: Vec<Value>,
+}
+
+/// Returns the descriptions of [`VALIDATORS`], in their order.
+pub fn descriptions() -> &'static [Description] {
+    static ALL: LazyLock<Vec<Description>> =
+        LazyLock::new(|| serde_json::from_str(include_str!("validators.json")).unwrap_or_default());
+    &ALL
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_validator_is_described_with_exactly_its_keys() {
+        assert_eq!(descriptions().len(), VALIDATORS.len());
+        for (description, validator) in descriptions().iter().zip(VALIDATORS) {
+            assert_eq!(description.id, validator.id);
+            let mut described: Vec<_> =
+                description.properties.iter().filter_map(|property| property["name"].as_str()).collect();
+            let mut declared: Vec<_> =
+                validator.keys.iter().copied().flatten().map(|(key, _)| *key).collect();
+            described.sort_unstable();
+            declared.sort_unstable();
+            assert_eq!(described, declared, "{}", validator.id);
+        }
+    }
+}

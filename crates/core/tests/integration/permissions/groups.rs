@@ -17,6 +17,7 @@ async fn group_operations_deny_unprivileged_actors() {
         write update_group(realm, group, &input);
         write move_group(realm, group, None, &input);
         write delete_group(realm, group);
+        read count_group_members(realm, &group.id);
         write set_default_group(realm, &group.id, true);
     }
 }

@@ -45,6 +45,7 @@ async fn organization_operations_deny_unprivileged_actors() {
         write join_organization(realm, acme, &alice.user.id);
         write leave_organization(realm, acme, &alice.user.id);
         read list_members(realm, &group.id, 0, None);
+        read count_group_members(realm, &group.id);
         write join_group(realm, alice, group);
         write leave_group(realm, alice, group);
         write link_organization_identity_provider(realm, &acme.id, "idp");
