@@ -20,6 +20,7 @@ pub(crate) mod device;
 mod direct_grant;
 mod discovery;
 mod dpop;
+pub mod emails;
 mod error_response;
 mod events;
 pub mod example;

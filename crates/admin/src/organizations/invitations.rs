@@ -104,7 +104,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 /// `POST …/{id}/resend`: replaces the invitation with one that has a new link.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
     let id = InvitationId::from(cx.parameter("id"));
-    reply(cx.core.resend_invitation(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx).await)
+    reply(cx.core.resend_invitation(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx.email()).await)
 }
 
 /// `POST members/invite-user`: invites an email address, whether or not it has an account yet.
@@ -114,13 +114,13 @@ pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
         first_name: field(&cx, "firstName"),
         last_name: field(&cx, "lastName"),
     };
-    reply(cx.core.invite(&cx.actor, &cx.realm, find_organization(&cx)?, &input, &cx).await)
+    reply(cx.core.invite(&cx.actor, &cx.realm, find_organization(&cx)?, &input, &cx.email()).await)
 }
 
 /// `POST members/invite-existing-user`.
 pub(crate) async fn invite_user(cx: Context) -> Result<Reply, Error> {
     let id = UserId::from(field(&cx, "id").unwrap_or_default());
-    reply(cx.core.invite_user(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx).await)
+    reply(cx.core.invite_user(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx.email()).await)
 }
 
 fn reply(sent: Result<Result<(), MailError>, CoreError>) -> Result<Reply, Error> {

@@ -1,0 +1,55 @@
+//! Renders the emails that an administrator triggers through the admin API or the admin console.
+
+use http::HeaderMap;
+use keyraft_core::{
+    RealmView,
+    admin::emails::{EmailContent, EmailContext, EmailLink},
+    services::mail::Message,
+};
+use keyraft_model::{Client, User, user_attribute};
+use keyraft_web::{
+    Fields, Locales, Messages, RequestOrigin,
+    mail::{MailedLink, RenderedEmail},
+};
+
+use crate::authorize::checks;
+
+/// The request that causes an email.
+#[derive(Clone, Copy)]
+pub struct EmailRequest<'a> {
+    /// The realm that sends the email.
+    pub realm: &'a RealmView,
+    /// The base URLs of the request.
+    pub origin: &'a RequestOrigin,
+    /// The request's headers. Their languages apply to a recipient without a locale.
+    pub headers: &'a HeaderMap,
+}
+
+impl EmailContext for EmailRequest<'_> {
+    fn base_url(&self) -> &str {
+        self.origin.realm_base(&self.realm.settings)
+    }
+
+    fn is_redirect_uri(&self, client: &Client, uri: &str) -> bool {
+        checks::is_redirect_uri(client, self.origin.client_base(&self.realm.settings, client), uri)
+    }
+
+    fn render(&self, to: &str, recipient: &User, content: EmailContent<'_>) -> Message {
+        let mut locales = Locales::read(self.headers, &Fields::default());
+        locales.cookie = None;
+        locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
+        let (t, title) = (&Messages::for_locale(&self.realm.settings, &locales), self.realm.title());
+        let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
+        let rendered = match content {
+            EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(t, title, mailed(link)),
+            EmailContent::ExecuteActions(link, actions) => {
+                RenderedEmail::execute_actions(t, title, actions, mailed(link))
+            }
+            EmailContent::Invitation(link, organization) => {
+                RenderedEmail::invitation(t, &organization.name, mailed(link))
+            }
+            EmailContent::Test => RenderedEmail::test(t),
+        };
+        Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
+    }
+}
