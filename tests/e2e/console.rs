@@ -2,19 +2,22 @@
 
 mod agent;
 mod coverage;
+mod groups;
+mod organizations;
 mod roles;
 mod sign_in;
 mod sweep;
 #[path = "../fixtures/console_tour.rs"]
 mod tour;
+mod user_profile;
 
 use anyhow::Result;
 use keyraft_harness::{Person, Realm};
 use serde_json::json;
 
-pub(crate) use self::agent::Console;
 use self::tour::MARKUP;
 
+pub(crate) use self::agent::Console;
 /// Creates a user with these roles of `realm-management`.
 async fn administrator(realm: &Realm<'_>, name: &str, roles: &[&str]) -> Result<Person> {
     let person = realm.person(name).await?;

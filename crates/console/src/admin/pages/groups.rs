@@ -1,7 +1,242 @@
-//! The pages of groups.
+//! The groups of the realm and of its organizations. Both kinds have the same pages.
 
-use crate::admin::prelude::*;
+mod defaults;
+mod list;
+pub(super) mod members;
+mod settings;
+
+use keyraft_core::{admin::organizations::groups_of, realm::group_index::Groups};
+use keyraft_model::{Group, GroupId, Organization, text};
+
+use super::{
+    organizations,
+    role_mappings::{self, Holder, Tab},
+};
+use crate::admin::{history, prelude::*};
+
+/// The maximum number of groups that a form offers at once.
+const MAX_OFFERED: usize = 100;
+
+/// The permissions and admin API paths in which the two kinds of groups differ.
+pub(super) struct Kind {
+    /// The path of the groups, in the console and in the admin API.
+    pub(super) base: &'static str,
+    /// The further operations that the list stands for.
+    pub(super) lookups: &'static [&'static str],
+    /// The admin API's path of one membership.
+    pub(super) membership: &'static str,
+    pub(super) list: Permission,
+    pub(super) view: Permission,
+    pub(super) manage: Permission,
+    pub(super) list_members: Permission,
+    /// The permission to change members and roles.
+    pub(super) manage_members: Permission,
+}
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let mut routes = routes_of(&Kind {
+        base: "groups",
+        lookups: &["GET groups/count", "GET group-by-path/{path*}"],
+        membership: "users/{user-id}/groups/{groupId}",
+        list: Permission::QueryGroups,
+        view: Permission::ViewGroups,
+        manage: Permission::ManageUsers,
+        list_members: Permission::ViewUsers,
+        manage_members: Permission::ManageUsers,
+    });
+    routes.extend(defaults::routes());
+    routes
+}
+
+/// Returns the routes of one kind of groups.
+pub(super) fn routes_of(kind: &Kind) -> Vec<Route> {
+    let Kind { base, membership, view, manage, manage_members, .. } = *kind;
+    let group = format!("{base}/{{group-id}}");
+    let mut routes = vec![
+        Route::page(base, kind.list, list::top)
+            .api([format!("GET {base}")])
+            .api(kind.lookups.iter().copied()),
+        Route::action(format!("{base}/new"), manage, settings::create).api([format!("POST {base}")]),
+        Route::edit(&group, view, manage, settings::edit)
+            .api([format!("GET {group}"), format!("PUT {group}")]),
+        Route::action(format!("{group}/move"), manage, settings::relocate)
+            .fresh()
+            .api([format!("POST {base}"), format!("POST {group}/children")]),
+        Route::action(format!("{group}/delete"), manage, settings::delete)
+            .fresh()
+            .api([format!("DELETE {group}")]),
+        Route::page(format!("{group}/children"), view, list::children).api([format!("GET {group}/children")]),
+        Route::action(format!("{group}/children/new"), manage, settings::create)
+            .api([format!("POST {group}/children")]),
+        Route::page(format!("{group}/members"), kind.list_members, members::list)
+            .api([format!("GET {group}/members")]),
+        Route::action(format!("{group}/members/add"), manage_members, members::add)
+            .fresh()
+            .api([format!("PUT {membership}")]),
+        Route::action(format!("{group}/members/remove"), manage_members, members::remove)
+            .api([format!("DELETE {membership}")]),
+        Route::page(format!("{group}/history"), view, show_history),
+    ];
+    let (path, api) = (format!("{group}/roles"), format!("{group}/role-mappings"));
+    routes.extend(role_mappings::routes(&Tab { path, api, view, manage: manage_members }, roles));
+    routes
+}
+
+/// The group tree of the organization in the path, or else that of the realm.
+struct Tree<'a> {
+    cx: &'a Context,
+    organization: Option<&'a Organization>,
+    index: &'a Groups,
+    /// The parent of the top-level groups: the organization's id, if any.
+    root: Option<GroupId>,
+    /// The path of the list, in the console and in the admin API.
+    base: String,
+}
+
+impl<'a> Tree<'a> {
+    fn of(cx: &'a Context) -> Result<Self, Error> {
+        if !cx.parameters.contains_key("org-id") {
+            return Ok(Self {
+                cx,
+                organization: None,
+                index: &cx.realm.groups,
+                root: None,
+                base: "groups".into(),
+            });
+        }
+        let organization = organizations::find(cx)?;
+        Ok(Self {
+            cx,
+            organization: Some(organization),
+            index: &cx.realm.organization_groups,
+            root: Some(organization.id.as_str().into()),
+            base: path!("organizations/{}/groups", organization.id),
+        })
+    }
+
+    /// Every group, in no order.
+    fn all(&self) -> Vec<&'a Group> {
+        match self.organization {
+            Some(organization) => groups_of(&self.cx.realm, &organization.id).collect(),
+            None => self.index.iter().collect(),
+        }
+    }
+
+    /// Returns the group with that id, if it belongs to this tree.
+    fn find(&self, id: &str) -> Result<&'a Group, Error> {
+        let line = self.index.with_ancestors(&id.into());
+        let is_here = line.last().is_some_and(|top| top.parent == self.root);
+        line.first().copied().filter(|_| is_here).ok_or(Error::NotFound("group"))
+    }
+
+    /// Returns the group in the path.
+    fn group(&self) -> Result<&'a Group, Error> {
+        self.find(self.cx.parameter("group-id"))
+    }
+
+    /// Whether `id` is `ancestor` or one of its subgroups, at any depth.
+    fn is_within(&self, id: &GroupId, ancestor: &Group) -> bool {
+        self.index.with_ancestors(id).iter().any(|group| group.id == ancestor.id)
+    }
+
+    /// Whether the search is a part of the group's name, or its whole path.
+    fn matches(&self, group: &Group) -> bool {
+        self.cx.search().is_none_or(|search| {
+            text::holds(&group.name, search)
+                || search.starts_with('/') && self.index.path(&group.id) == search
+        })
+    }
+
+    /// The first groups that are wanted and match the search, by path, and a hint if there are more.
+    fn choices(&self, is_wanted: impl Fn(&Group) -> bool) -> (Vec<Choice>, String) {
+        let found = self.all().into_iter().filter(|group| self.matches(group) && is_wanted(group));
+        let mut found: Vec<_> = found.map(|group| (self.index.path(&group.id), &group.id)).collect();
+        found.sort();
+        let hint = more_hint(found.len(), MAX_OFFERED);
+        found.truncate(MAX_OFFERED);
+        (found.into_iter().map(|(path, id)| Choice::new(id.as_str(), path)).collect(), hint)
+    }
+
+    /// The path of a group's page, and of the group in the admin API.
+    fn page_of(&self, group: &Group) -> String {
+        format!("{}/{}", self.base, path!("{}", group.id))
+    }
+
+    /// The page that lists the children of a group, or the top-level groups.
+    fn list_of(&self, parent: Option<&Group>) -> String {
+        parent.map_or_else(|| self.base.clone(), |parent| self.page_of(parent) + "/children")
+    }
+
+    fn parent_of(&self, group: &Group) -> Option<&'a Group> {
+        self.index.find(group.parent.as_ref()?)
+    }
+
+    /// Adds the breadcrumbs down to a group.
+    fn with_crumbs(&self, mut page: Page, last: Option<&Group>) -> Page {
+        let cx = self.cx;
+        page = match self.organization {
+            Some(organization) => page
+                .crumb(cx.link("Organizations", "organizations"))
+                .crumb(cx.link(&organization.name, &self.base)),
+            None => page.crumb(cx.link("Groups", "groups")),
+        };
+        let line = last.map(|last| self.index.with_ancestors(&last.id)).unwrap_or_default();
+        line.into_iter()
+            .rev()
+            .fold(page, |page, group| page.crumb(cx.link(&group.name, &self.list_of(Some(group)))))
+    }
+
+    /// The head of a form that acts on a group.
+    fn question(&self, group: &Group, lede: String) -> Page {
+        self.with_crumbs(Page::new(&group.name, lede), self.parent_of(group))
+    }
+
+    /// The head and tabs of a group's pages.
+    fn frame(&self, group: &Group) -> Page {
+        let (cx, base) = (self.cx, self.page_of(group));
+        let children = self.index.iter().filter(|other| other.parent.as_ref() == Some(&group.id)).count();
+        let lede = format!(
+            "{} has {} and {}.",
+            group.name,
+            count(children, "subgroup", "subgroups"),
+            count(group.roles.len(), "role of its own", "roles of its own")
+        );
+        let is_default = cx.has(Permission::ViewRealm) && cx.realm.default_groups.contains(&group.id);
+        let default = is_default.then(|| Text::from(" · ") + cx.link("Default group", "groups/defaults"));
+        self.question(group, lede)
+            .detail(Text::code(self.index.path(&group.id)) + " · " + Text::id(&group.id) + default)
+            .action(cx.link("Move…", &format!("{base}/move")).button())
+            .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
+            .tabs([
+                cx.link("Settings", &base),
+                cx.link("Subgroups", &format!("{base}/children")).count(children),
+                cx.link("Members", &format!("{base}/members")),
+                cx.link("Roles", &format!("{base}/roles")).count(group.roles.len()),
+                cx.link("History", &format!("{base}/history")),
+            ])
+    }
+}
+
+/// The hint of a field that offers at most `max` of `found` options.
+pub(super) fn more_hint(found: usize, max: usize) -> String {
+    if found > max { "There are more than these. Search to see others.".to_owned() } else { String::new() }
+}
+
+async fn roles(cx: Context) -> Result<(Page, Holder), Error> {
+    let tree = Tree::of(&cx)?;
+    let group = tree.group()?;
+    let scope = "These roles apply only within the organization. Tokens carry them in the organization's claim, if a \
+                 mapper adds them.";
+    let page = tree.frame(group).with_all(tree.organization.map(|_| Paragraph::new(scope)));
+    Ok((page, Holder::group(group)))
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let tree = Tree::of(&cx)?;
+    let group = tree.group()?;
+    let resources = match tree.organization {
+        Some(organization) => vec![format!("organizations/{}/groups/{}", organization.id, group.id)],
+        None => vec![format!("groups/{}", group.id), format!("default-groups/{}", group.id)],
+    };
+    history::show(&cx, tree.frame(group), &tree.page_of(group), &resources).await
 }

@@ -1,7 +1,156 @@
-//! The pages of organizations.
+//! Organizations. As in the admin API, every page is refused while the realm has organizations disabled.
 
-use crate::admin::prelude::*;
+mod identity_providers;
+mod invitations;
+mod members;
+mod of_user;
+mod settings;
+
+use http::StatusCode;
+use keyraft_core::admin::organizations::are_enabled;
+use keyraft_model::{Organization, text};
+
+use super::groups::{self, Kind};
+use crate::admin::{history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageOrganizations, ViewOrganizations};
+    let mut routes = vec![
+        Route::page("organizations", Permission::QueryOrganizations, list)
+            .api(["GET organizations", "GET organizations/count"]),
+        Route::action("organizations/new", ManageOrganizations, settings::create).api(["POST organizations"]),
+        Route::edit("organizations/{org-id}", ViewOrganizations, ManageOrganizations, settings::edit)
+            .api(["GET organizations/{org-id}", "PUT organizations/{org-id}"]),
+        Route::action("organizations/{org-id}/delete", ManageOrganizations, settings::delete)
+            .fresh()
+            .api(["DELETE organizations/{org-id}"]),
+        Route::page("organizations/{org-id}/history", ViewOrganizations, show_history),
+    ];
+    routes.extend(members::routes());
+    routes.extend(invitations::routes());
+    routes.extend(identity_providers::routes());
+    routes.extend(of_user::routes());
+    routes.extend(groups::routes_of(&Kind {
+        base: "organizations/{org-id}/groups",
+        lookups: &["GET organizations/{org-id}/groups/group-by-path/{path*}"],
+        membership: "organizations/{org-id}/groups/{group-id}/members/{userId}",
+        list: ViewOrganizations,
+        view: ViewOrganizations,
+        manage: ManageOrganizations,
+        list_members: Permission::QueryMembers,
+        manage_members: Permission::ManageMembers,
+    }));
+    routes.into_iter().map(only_if_enabled).collect()
+}
+
+/// Makes a route answer with [`disabled`] while the realm has organizations disabled.
+fn only_if_enabled(route: Route) -> Route {
+    let handler = route.handler;
+    Route {
+        handler: Box::new(move |cx: Context| {
+            if are_enabled(&cx.realm) {
+                handler(cx)
+            } else {
+                Box::pin(async move { Ok(disabled(&cx).into()) })
+            }
+        }),
+        ..route
+    }
+}
+
+fn disabled(cx: &Context) -> Page {
+    let purpose = "An organization holds the users of one company or team. Turn organizations on in the ";
+    Page::new("Organizations", "Organizations are disabled in this realm.")
+        .status(StatusCode::NOT_FOUND)
+        .with(Paragraph::new(Text::from(purpose) + cx.link("realm settings", "settings") + "."))
+}
+
+/// Returns the organization in the path.
+pub(super) fn find(cx: &Context) -> Result<&Organization, Error> {
+    cx.realm.organizations.find(&cx.parameter("org-id").into()).ok_or(Error::NotFound("organization"))
+}
+
+/// The path of an organization's page, and of the organization in the admin API.
+fn page_of(organization: &Organization) -> String {
+    path!("organizations/{}", organization.id)
+}
+
+/// The head of a form that acts on an organization.
+fn question(cx: &Context, organization: &Organization, lede: impl Into<String>) -> Page {
+    Page::new(&organization.name, lede).crumb(cx.link("Organizations", "organizations"))
+}
+
+/// The head and tabs of an organization's pages.
+pub(super) fn frame(cx: &Context, organization: &Organization) -> Page {
+    let (name, base) = (&organization.name, page_of(organization));
+    let lede = if organization.enabled {
+        format!("{name} is enabled, and has {}.", count(organization.domains.len(), "domain", "domains"))
+    } else {
+        format!("{name} is disabled, so its managed members cannot sign in.")
+    };
+    let tab = |text: &str, path: &str| cx.link(text, &format!("{base}/{path}"));
+    question(cx, organization, lede)
+        .detail(Text::enabled(organization.enabled) + " · " + Text::id(&organization.id))
+        .action(tab("Delete…", "delete").button().dialog())
+        .tabs([
+            cx.link("Settings", &base),
+            tab("Members", "members"),
+            tab("Invitations", "invitations"),
+            tab("Groups", "groups"),
+            tab("Identity providers", "identity-providers"),
+            tab("History", "history"),
+        ])
+}
+
+/// The organizations whose name, alias or domain matches the search, by name.
+fn search(cx: &Context) -> Vec<&Organization> {
+    let is_match = |organization: &&Organization| {
+        let domains = organization.domains.iter().map(|domain| &domain.name);
+        let mut names = [&organization.name, &organization.alias].into_iter().chain(domains);
+        cx.search().is_none_or(|search| names.any(|name| text::holds(name, search)))
+    };
+    cx.realm.organizations.iter().filter(is_match).collect()
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    if !cx.has(Permission::ViewOrganizations) {
+        return Ok(Page::new("Organizations", "Your roles do not allow viewing organizations."));
+    }
+    let total = cx.realm.organizations.iter().count();
+    let page = Page::new(
+        "Organizations",
+        format!("This realm has {}.", count(total, "organization", "organizations")),
+    );
+    let create = cx.link("Create organization", "organizations/new");
+    if total == 0 {
+        let body = json!({"name": "acme", "domains": [{"name": "acme.example"}]});
+        let purpose =
+            "An organization holds the users of one company or team, with its own domains and groups.";
+        return Ok(page.with(Empty::new(
+            purpose,
+            create,
+            ApiCall::new("POST", "organizations").json(&body).command(&cx),
+        )));
+    }
+    let (organizations, pager) = Paging::of(&cx).slice(&cx, search(&cx));
+    let row = |organization: &Organization| {
+        let domains = &organization.domains;
+        let more = (domains.len() > 1).then(|| format!(" and {} more", domains.len() - 1));
+        Row::new(cx.link(&organization.name, &page_of(organization)))
+            .cell(Text::code(&organization.alias))
+            .cell(Text::from(domains.first().map(|domain| &domain.name)) + more)
+            .cell(Text::enabled(organization.enabled))
+    };
+    let columns =
+        [Column::new("Name"), Column::tertiary("Alias"), Column::secondary("Domains"), Column::new("State")];
+    Ok(page
+        .action(create.primary())
+        .with(Filters::new(&cx).search("Name, alias or domain"))
+        .with(Table::new("Organizations", columns).rows(organizations.into_iter().map(row)).pager(pager)))
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let organization = find(&cx)?;
+    let resources = [format!("organizations/{}", organization.id)];
+    history::show(&cx, frame(&cx, organization), &page_of(organization), &resources).await
 }

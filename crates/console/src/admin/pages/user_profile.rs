@@ -1,7 +1,241 @@
-//! The pages of user profile.
+//! The user profile. The admin API replaces it whole, so each form maps its part into the stored document.
 
-use crate::admin::prelude::*;
+mod attributes;
+mod groups;
+mod json;
+mod validators;
+
+use keyraft_core::realm::user_profile::{Attribute, Editor, Unmanaged};
+use keyraft_model::text;
+
+use super::settings;
+use crate::admin::{history, prelude::*};
+
+const BASE: &str = "settings/user-profile";
+
+/// The maximum length of the name of an attribute or attribute group, in characters.
+const MAX_NAME: usize = 255;
+
+const POLICY: &str = "unmanagedAttributePolicy";
+
+/// The option that stands for no [`POLICY`].
+const DISABLED: &str = "DISABLED";
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let mut routes = vec![
+        Route::page(BASE, Permission::ViewProfile, overview).api(["GET users/profile"]),
+        edit_route("unmanaged", unmanaged).fresh(),
+        edit_route("json", json::edit).fresh(),
+        Route::page(format!("{BASE}/history"), Permission::ViewRealm, show_history),
+    ];
+    routes.extend(attributes::routes());
+    routes.extend(validators::routes());
+    routes.extend(groups::routes());
+    routes
+}
+
+/// The route of a form with a stored part of the profile.
+fn edit_route<R>(path: &str, handler: fn(Context) -> R) -> Route
+where
+    R: Future<Output = Result<Reply, Error>> + Send + 'static,
+{
+    Route::edit(format!("{BASE}/{path}"), Permission::ViewProfile, Permission::ManageRealm, handler)
+        .api(["GET users/profile", "PUT users/profile"])
+}
+
+/// The route of a form that adds, moves or removes a part of the profile.
+fn action_route<R>(path: &str, handler: fn(Context) -> R) -> Route
+where
+    R: Future<Output = Result<Reply, Error>> + Send + 'static,
+{
+    Route::action(format!("{BASE}/{path}"), Permission::ManageRealm, handler).api(["PUT users/profile"])
+}
+
+/// The head of a page below the overview.
+fn subpage(cx: &Context, title: impl Into<String>, lede: impl Into<String>) -> Page {
+    Page::new(title, lede).crumb(cx.link("Realm settings", "settings")).crumb(cx.link("User profile", BASE))
+}
+
+/// Returns the profile as a `UPConfig`. An unreadable one is refused, because saving its stand-in would overwrite it.
+fn document(cx: &Context) -> Result<Value, Error> {
+    if cx.realm.profile().defect.is_some() {
+        return Err(invalid(
+            "",
+            "The stored user profile cannot be read. Replace it in the JSON editor first.",
+        ));
+    }
+    Ok(json!(cx.realm.profile()))
+}
+
+/// Returns a document with its list `key` changed.
+fn with_list(mut document: Value, key: &str, change: impl FnOnce(&mut Vec<Value>)) -> Value {
+    let mut list = document[key].as_array().cloned().unwrap_or_default();
+    change(&mut list);
+    document[key] = list.into();
+    document
+}
+
+/// Returns a document in which `entry` replaces the entry with that name in the list `key`.
+fn with_entry(document: Value, key: &str, name: &str, entry: Value) -> Value {
+    with_list(document, key, |list| {
+        if let Some(stored) = list.iter_mut().find(|stored| stored["name"] == name) {
+            *stored = entry;
+        }
+    })
+}
+
+/// Removes a field from an object, and returns it.
+fn take(object: &mut Value, key: &str) -> Option<Value> {
+    object.as_object_mut()?.shift_remove(key)
+}
+
+/// Checks what attributes and attribute groups have in common. `is_taken` tells whether another has a name.
+fn check_entry(entry: &Value, is_taken: impl Fn(&str) -> bool) -> Result<(), Error> {
+    let name = entry["name"].as_str().unwrap_or_default();
+    // A browser resolves the last two in the URL of the entry's page.
+    if matches!(name, "" | "." | "..") || name.chars().count() > MAX_NAME {
+        return Err(invalid(
+            "name",
+            format!("Write a name of 1 to {MAX_NAME} characters, other than one or two dots."),
+        ));
+    }
+    if is_taken(name) {
+        return Err(invalid("name", "This name is taken. Choose another one."));
+    }
+    if !matches!(entry["annotations"], Value::Null | Value::Object(_)) {
+        return Err(invalid("annotations", r#"Write a JSON object, such as {"inputType": "text"}."#));
+    }
+    Ok(())
+}
+
+fn annotations_field() -> Field {
+    Field::json("annotations", "Annotations").hint(
+        "A JSON object for applications that build forms from the profile. Keyraft's own pages ignore it.",
+    )
+}
+
+/// Stores a submitted document.
+async fn save(cx: &Context, submission: &Submission) -> Result<(), Error> {
+    match cx.core.set_user_profile(&cx.actor, &cx.realm, &submission.input()?).await {
+        Ok(_) => Ok(()),
+        Err(Error::Invalid { field, rule }) => {
+            let sentence = rule.strip_prefix('[').and_then(|rule| rule.strip_suffix(']'));
+            Err(invalid(&field, sentence.unwrap_or(&rule)))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Serves a form whose body is the whole document, and answers with `done` once it is stored.
+async fn serve(cx: &Context, form: Form<'_>, page: Page, done: Reply) -> Result<Reply, Error> {
+    form.serve(cx, page, async |submission| save(cx, &submission).await.map(|()| done)).await
+}
+
+/// Names the editors for whom a condition holds.
+fn editors(holds: impl Fn(Editor) -> bool) -> &'static str {
+    match (holds(Editor::User), holds(Editor::Admin)) {
+        (true, true) => "Users and administrators",
+        (true, false) => "Users",
+        (false, true) => "Administrators",
+        (false, false) => "No one",
+    }
+}
+
+fn row(cx: &Context, attribute: &Attribute) -> Row {
+    let unusable = attribute
+        .unusable_validators()
+        .next()
+        .map(|_| Text::from(" ") + Text::state(State::Failed, "Validator cannot run"));
+    // A display name of this form is the key of a message.
+    let display_name = attribute.display_name.as_ref().filter(|name| !name.starts_with("${"));
+    let scopes = attribute.required.as_ref().map(|required| required.scopes.as_slice()).unwrap_or_default();
+    let required = Text::from(editors(|editor| attribute.is_required(editor, scopes)))
+        + (!scopes.is_empty()).then(|| Text::meta(format!("with the scope {}", scopes.join(" or "))));
+    Row::new(
+        Text::from(cx.link(&attribute.name, &attributes::page_of(&attribute.name)))
+            + unusable
+            + display_name.map(Text::meta),
+    )
+    .cell(required)
+    .cell(editors(|editor| attribute.may_edit(editor)))
+    .cell(attribute.group.as_ref())
+}
+
+async fn overview(cx: Context) -> Result<Page, Error> {
+    let profile = cx.realm.profile();
+    let total = profile.attributes().count();
+    let is_match = |(_, attribute): &(usize, &Attribute)| {
+        cx.search().is_none_or(|search| text::holds(&attribute.name, search))
+    };
+    let (found, pager) =
+        Paging::of(&cx).slice(&cx, profile.attributes().enumerate().filter(is_match).collect());
+    let rows = found.into_iter().map(|(place, attribute)| {
+        let button = |text: &str, direction: &str| {
+            let first = path!("?first={}", Paging::of(&cx).offset());
+            let path = format!("{}/{direction}{first}", attributes::page_of(&attribute.name));
+            cx.link(text, &path).about(&attribute.name).post().only_if(cx.search().is_none())
+        };
+        row(&cx, attribute)
+            .action(button("Move up", "up").only_if(place > 0))
+            .action(button("Move down", "down").only_if(place + 1 < total))
+    });
+    let columns = [
+        Column::new("Attribute"),
+        Column::secondary("Required for"),
+        Column::secondary("Editable by"),
+        Column::tertiary("Group"),
+    ];
+    let table = Table::new("Attributes in the order of forms", columns).rows(rows).pager(pager);
+    let policy = match profile.unmanaged_attribute_policy {
+        None => "Attributes that are not listed here are ignored.",
+        Some(Unmanaged::Enabled) => "Users and administrators can edit attributes that are not listed here.",
+        Some(Unmanaged::AdminEdit) => "Administrators can edit attributes that are not listed here.",
+        Some(Unmanaged::AdminView) => "Administrators can view attributes that are not listed here.",
+    };
+    let button = |text: &str, path: &str| cx.link(text, &format!("{BASE}/{path}")).button();
+    let groups =
+        format!("The profile has {}.", count(profile.groups.len(), "attribute group", "attribute groups"));
+    let more = Rows::default()
+        .with(policy, [button("Unmanaged attributes", "unmanaged")])
+        .with(groups, [button("Attribute groups", "groups")])
+        .with(
+            "The whole profile is one JSON document.",
+            [button("JSON editor", "json"), button("History of the profile", "history")],
+        );
+    Ok(settings::frame(&cx, format!("The user profile defines {}.", count(total, "attribute", "attributes")))
+        .action(button("Create attribute", "new-attribute").primary())
+        .with_all(json::defect_notice(&cx))
+        .with(Filters::new(&cx).search("Attribute name"))
+        .with(table)
+        .with(Section::new("More settings").with(more)))
+}
+
+async fn unmanaged(cx: Context) -> Result<Reply, Error> {
+    let choices = [
+        Choice::new(DISABLED, "Disabled")
+            .hint("They are hidden, and new values are ignored. Stored values stay."),
+        Choice::new("ADMIN_VIEW", "Administrators can view"),
+        Choice::new("ADMIN_EDIT", "Administrators can view and edit"),
+        Choice::new("ENABLED", "Users and administrators can view and edit")
+            .hint("Users can then set attributes that mappers put into tokens."),
+    ];
+    let form = Form::edit(document(&cx)?)
+        .field(Field::radios(POLICY, "Unmanaged attributes", choices).default(DISABLED).required())
+        .map_body(|mut body| {
+            if body[POLICY] == DISABLED {
+                take(&mut body, POLICY);
+            }
+            Ok(body)
+        });
+    let page = subpage(
+        &cx,
+        "Unmanaged attributes",
+        "Choose the access to attributes that the profile does not define.",
+    );
+    serve(&cx, form, page, cx.saved()).await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let page = subpage(&cx, "History", "These are the changes to the user profile.");
+    history::show(&cx, page, BASE, &["users/profile".to_owned()]).await
 }

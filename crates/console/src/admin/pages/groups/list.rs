@@ -1,0 +1,153 @@
+//! Lists groups as a tree. The query parameters `open` name the expanded groups; their ancestors are expanded too.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_model::{Group, GroupId};
+
+use super::Tree;
+use crate::admin::{pages::organizations, prelude::*, ui::number};
+
+/// The maximum number of expanded branches. Every link of the tree repeats them.
+const MAX_OPEN: usize = 12;
+
+/// The deepest level that a table indents.
+const MAX_INDENT: usize = 8;
+
+/// A row of the tree.
+struct Node<'a> {
+    group: &'a Group,
+    depth: usize,
+    /// The number of its children, shown or not.
+    children: usize,
+}
+
+/// Lists the shown groups below `root` depth first, with siblings by name.
+fn flatten<'a>(
+    groups: &[&'a Group],
+    root: Option<&'a GroupId>,
+    is_shown: impl Fn(&Group) -> bool,
+) -> Vec<Node<'a>> {
+    let mut by_parent = HashMap::<_, Vec<&Group>>::new();
+    for &group in groups {
+        by_parent.entry(group.parent.as_ref()).or_default().push(group);
+    }
+    let (mut nodes, mut pending) = (Vec::new(), Vec::new());
+    let (mut children, mut depth) = (by_parent.remove(&root).unwrap_or_default(), 0);
+    loop {
+        children.retain(|group| is_shown(group));
+        children.sort_by(|a, b| (&b.name, &b.id).cmp(&(&a.name, &a.id)));
+        pending.extend(children.into_iter().map(|group| (group, depth)));
+        let Some((group, own_depth)) = pending.pop() else { return nodes };
+        (children, depth) = (by_parent.remove(&Some(&group.id)).unwrap_or_default(), own_depth + 1);
+        nodes.push(Node { group, depth: own_depth, children: children.len() });
+    }
+}
+
+pub(super) async fn top(cx: Context) -> Result<Page, Error> {
+    let tree = Tree::of(&cx)?;
+    let groups = tree.all();
+    let top = groups.iter().filter(|group| group.parent == tree.root).count();
+    let lede = match groups.len() {
+        0 => "There are no groups yet.".to_owned(),
+        all => format!("{}, {} at the top level.", count(all, "group exists", "groups exist"), number(top)),
+    };
+    let page = match tree.organization {
+        Some(organization) => Page { lede, ..organizations::frame(&cx, organization) },
+        None => Page::new("Groups", lede).tabs(super::defaults::tabs(&cx)),
+    };
+    if tree.organization.is_none() && !cx.has(Permission::ViewGroups) {
+        return Ok(page.with(Notice::warning("Your roles allow counting groups, but not viewing them.")));
+    }
+    Ok(with_tree(&tree, page, &groups, None))
+}
+
+pub(super) async fn children(cx: Context) -> Result<Page, Error> {
+    let tree = Tree::of(&cx)?;
+    let group = tree.group()?;
+    Ok(with_tree(&tree, tree.frame(group), &tree.all(), Some(group)))
+}
+
+/// Appends the tree below a group, or the whole tree.
+fn with_tree(tree: &Tree<'_>, page: Page, groups: &[&Group], parent: Option<&Group>) -> Page {
+    let (cx, list) = (tree.cx, tree.list_of(parent));
+    let root = parent.map(|parent| &parent.id).or(tree.root.as_ref());
+    let create =
+        cx.link(if parent.is_some() { "Create subgroup" } else { "Create group" }, &format!("{list}/new"));
+    if groups.iter().all(|group| group.parent.as_ref() != root) {
+        let command = ApiCall::new("POST", list).json(&json!({"name": "staff"})).command(cx);
+        let purpose =
+            "A group gives its roles and attributes to its members, and to the members of its subgroups.";
+        return page.with(Empty::new(purpose, create, command));
+    }
+    let open: Vec<_> = cx.query.all("open").filter_map(|id| tree.find(id).ok()).take(MAX_OPEN).collect();
+    let is_search = cx.search().is_some();
+    let found: Vec<_> = groups.iter().copied().filter(|group| is_search && tree.matches(group)).collect();
+    // The matches or the open groups, with their ancestors.
+    let ends = if is_search { &found } else { &open };
+    let marked: HashSet<_> =
+        ends.iter().flat_map(|group| tree.index.with_ancestors(&group.id)).map(|group| &group.id).collect();
+    let nodes = flatten(groups, root, |group| {
+        let parent = group.parent.as_ref();
+        if is_search {
+            marked.contains(&group.id)
+        } else {
+            parent == root || parent.is_some_and(|id| marked.contains(id))
+        }
+    });
+    let (nodes, pager) = Paging::of(cx).slice(cx, nodes);
+    let row = |(place, Node { group, depth, children }): (usize, Node<'_>)| {
+        // The indentation alone does not show the parent of these rows.
+        let needs_path = depth > MAX_INDENT || place == 0 && depth > 0;
+        let name = Text::from(cx.link(&group.name, &tree.page_of(group)))
+            + needs_path.then(|| Text::meta(tree.index.path(&group.id)));
+        let toggle = toggle(tree, &open, group, marked.contains(&group.id));
+        Row::new(name)
+            .depth(depth)
+            .cell(group.description.as_ref())
+            .cell(number(children))
+            .action(toggle.only_if(children > 0 && !is_search))
+    };
+    let columns = [Column::new("Name"), Column::secondary("Description"), Column::number("Subgroups")];
+    page.action(create.primary())
+        .with(Filters::new(cx).search("Name, or whole path"))
+        .with(Table::new("Groups", columns).rows(nodes.into_iter().enumerate().map(row)).pager(pager))
+}
+
+/// The link that expands or collapses a group, and stays on the same page of the list.
+fn toggle(tree: &Tree<'_>, open: &[&Group], group: &Group, is_expanded: bool) -> Link {
+    let is_unrelated =
+        |other: &&Group| !tree.is_within(&other.id, group) && !tree.is_within(&group.id, other);
+    let deepest = if is_expanded { tree.parent_of(group) } else { Some(group) };
+    let open = deepest.into_iter().chain(open.iter().copied().filter(is_unrelated)).take(MAX_OPEN);
+    let first = tree.cx.query.filled("first").map(|first| path!("first={}", first));
+    let query: Vec<_> = open.map(|group| path!("open={}", group.id)).chain(first).collect();
+    let target = format!("{}?{}", tree.cx.path, query.join("&"));
+    tree.cx
+        .link(if is_expanded { "Collapse" } else { "Expand" }, target.trim_end_matches('?'))
+        .about(&group.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tree_is_listed_depth_first_without_hidden_branches() {
+        let groups = [("b", None), ("a2", Some("a")), ("a", None), ("a1", Some("a")), ("x", Some("a2"))].map(
+            |(id, parent): (&str, Option<&str>)| Group {
+                id: id.into(),
+                name: id.into(),
+                parent: parent.map(Into::into),
+                ..Group::default()
+            },
+        );
+        let all: Vec<_> = groups.iter().collect();
+        let describe = |nodes: Vec<Node<'_>>| -> Vec<String> {
+            nodes.iter().map(|node| format!("{} {} {}", node.group.name, node.depth, node.children)).collect()
+        };
+
+        assert_eq!(describe(flatten(&all, None, |_| true)), ["a 0 2", "a1 1 0", "a2 1 1", "x 2 0", "b 0 0"]);
+        assert_eq!(describe(flatten(&all, None, |group| group.name != "a2")), ["a 0 2", "a1 1 0", "b 0 0"]);
+        assert_eq!(describe(flatten(&all, Some(&groups[1].id), |_| true)), ["x 0 0"]);
+    }
+}

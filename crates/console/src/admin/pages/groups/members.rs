@@ -1,0 +1,187 @@
+//! The members of a group, and the parts that the members of an organization share with them.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    UserRecord,
+    admin::{groups::may_join, organizations::Members, users::UserQuery},
+};
+use keyraft_model::{Group, User};
+
+use super::{Tree, more_hint};
+use crate::admin::prelude::*;
+
+/// The maximum number of users that a form offers or removes at once.
+const MAX_USERS: usize = 25;
+
+/// The label of a search for users.
+pub(in crate::admin::pages) const SEARCH: &str = "Username, email address or name";
+
+/// The sentence that replaces the members for a caller who may only query users.
+pub(in crate::admin::pages) const HIDDEN: &str = "Your roles do not allow viewing users.";
+
+/// The user's first and last name.
+pub(in crate::admin::pages) fn full_name(user: &User) -> String {
+    [user.first_name.as_deref(), user.last_name.as_deref()]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(" ")
+}
+
+fn choice(user: &User) -> Choice {
+    let hint = [full_name(user), user.email.clone().unwrap_or_default()].join(" · ");
+    Choice::new(user.id.as_str(), &user.username).hint(hint.trim_start_matches(" · ").trim_end_matches(" · "))
+}
+
+/// The first of the realm's users who match the search.
+async fn search_realm(cx: &Context) -> Result<Vec<User>, Error> {
+    let query = UserQuery { search: cx.search().map(str::to_owned), ..UserQuery::default() };
+    cx.core.list_users(&cx.actor, &cx.realm, &query, 0, Some(Paging::LIMIT)).await
+}
+
+/// The first users who match the search and are wanted, and a hint if there may be more.
+pub(in crate::admin::pages) async fn choices(
+    cx: &Context,
+    is_wanted: impl Fn(&User) -> bool,
+) -> Result<(Vec<Choice>, String), Error> {
+    let users = search_realm(cx).await?;
+    let choices = users.iter().take(MAX_USERS).filter(|user| is_wanted(user)).map(choice).collect();
+    Ok((choices, more_hint(users.len(), MAX_USERS)))
+}
+
+/// The strings of the list `key` in a form's body.
+pub(in crate::admin::pages) fn chosen<'a>(
+    body: &'a Value,
+    key: &str,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    body[key].as_array().into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// The existing users in the query parameters `id`, each once.
+pub(in crate::admin::pages) async fn selected(cx: &Context) -> Result<Vec<Arc<UserRecord>>, Error> {
+    let mut ids: Vec<_> = cx.query.all("id").collect();
+    ids.sort_unstable();
+    ids.dedup();
+    if ids.len() > MAX_USERS {
+        return Err(invalid("id", format!("Select at most {MAX_USERS} users.")));
+    }
+    let mut records = Vec::new();
+    for id in ids {
+        records.extend(cx.core.user(&cx.realm, &id.into()).await?);
+    }
+    records.sort_by(|a, b| a.user.username.cmp(&b.user.username));
+    Ok(records)
+}
+
+/// The admin API's call that starts or ends a membership.
+fn api_call(tree: &Tree<'_>, method: &str, group: &Group, user: &str) -> ApiCall {
+    match tree.organization {
+        Some(_) => ApiCall::new(method, tree.page_of(group) + &path!("/members/{}", user)),
+        None => ApiCall::new(method, path!("users/{}/groups/{}", user, group.id)),
+    }
+}
+
+pub(super) async fn list(cx: Context) -> Result<Page, Error> {
+    let (tree, paging) = (Tree::of(&cx)?, Paging::of(&cx));
+    let group = tree.group()?;
+    if !cx.has(Permission::ViewUsers) {
+        return Ok(tree.frame(group).with(Notice::warning(HIDDEN)));
+    }
+    let total = cx.core.count_group_members(&cx.actor, &cx.realm, &group.id).await?;
+    let lede = format!("{} has {}.", group.name, count(total, "direct member", "direct members"));
+    let page = Page { lede, ..tree.frame(group) };
+    let may_change = may_join(&cx.realm, &group.id, &cx.actor);
+    let add = cx.link("Add members", &format!("{}/add", cx.path)).only_if(may_change);
+    if total == 0 {
+        let purpose = "Members get the roles and attributes of this group and of its ancestors.";
+        return Ok(page.with(Empty::new(
+            purpose,
+            add,
+            api_call(&tree, "PUT", group, "USER-ID").command(&cx),
+        )));
+    }
+    let users =
+        cx.core.list_members(&cx.actor, &cx.realm, &group.id, paging.offset(), Some(Paging::LIMIT)).await?;
+    let (users, pager) = paging.queried(&cx, users);
+    let remove = format!("{}/remove", cx.path);
+    let row = |user: &User| {
+        let link = cx.link("Remove…", &(remove.clone() + &path!("?id={}", user.id)));
+        Row::new(
+            Text::from(cx.link(&user.username, &path!("users/{}", user.id))) + Text::meta(full_name(user)),
+        )
+        .cell(user.email.as_ref())
+        .select(user.id.as_str(), &user.username)
+        .action(link.about(&user.username).dialog().only_if(may_change))
+    };
+    let table = Table::new("Direct members", [Column::new("Username"), Column::secondary("Email address")])
+        .rows(users.iter().map(row))
+        .bulk(cx.link("Remove…", &remove).only_if(may_change));
+    Ok(page.action(add.primary()).with(table.pager(pager.total(total))))
+}
+
+pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
+    let tree = Tree::of(&cx)?;
+    let group = tree.group()?;
+    let users = match tree.organization {
+        Some(organization) => {
+            let query = Members { search: cx.search().unwrap_or_default().to_owned(), ..Members::default() };
+            let page = (0, Some(Paging::LIMIT));
+            cx.core.list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page).await?
+        }
+        None => search_realm(&cx).await?,
+    };
+    let mut offered = Vec::new();
+    for user in users.iter().take(MAX_USERS) {
+        offered.extend(cx.core.user(&cx.realm, &user.id).await?);
+    }
+    offered.retain(|record| !record.groups.contains(&group.id));
+    let list = tree.page_of(group) + "/members";
+    let field = Field::checkboxes("users", "Users to add", offered.iter().map(|record| choice(&record.user)));
+    let form = Form::action("Add members")
+        .field(field.hint(more_hint(users.len(), MAX_USERS)).required())
+        .api_calls(|body| chosen(body, "users").map(|user| api_call(&tree, "PUT", group, user)).collect())
+        .cancel(cx.link("Cancel", &list));
+    let among = tree
+        .organization
+        .map_or_else(|| "users".to_owned(), |organization| format!("members of {}", organization.name));
+    let page = tree
+        .question(group, format!("Choose {among} to add to {}.", group.name))
+        .with(Filters::new(&cx).search(SEARCH));
+    form.serve(&cx, page, async |submission| {
+        let ids = submission.list("users");
+        for record in &offered {
+            if ids.contains(&record.user.id.as_str()) {
+                cx.core.join_group(&cx.actor, &cx.realm, record, group).await?;
+            }
+        }
+        Ok(cx.done(&list, count(ids.len(), "member is added.", "members are added.")))
+    })
+    .await
+}
+
+pub(super) async fn remove(cx: Context) -> Result<Reply, Error> {
+    let tree = Tree::of(&cx)?;
+    let group = tree.group()?;
+    let list = tree.page_of(group) + "/members";
+    let mut records = selected(&cx).await?;
+    records.retain(|record| record.groups.contains(&group.id));
+    if records.is_empty() {
+        return Ok(cx.done(&list, "No member was selected."));
+    }
+    let counted = count(records.len(), "member", "members");
+    let names = Text::join(records.iter().map(|record| Text::strong(&record.user.username)), ", ");
+    let form = Form::action(format!("Remove {counted}"))
+        .consequence(names + " will no longer get roles and attributes through this group.")
+        .api_calls(|_| {
+            records.iter().map(|record| api_call(&tree, "DELETE", group, record.user.id.as_str())).collect()
+        })
+        .cancel(cx.link("Cancel", &list));
+    form.serve(&cx, tree.question(group, format!("Remove {counted} from {}?", group.name)), async |_| {
+        for record in &records {
+            cx.core.leave_group(&cx.actor, &cx.realm, record, group).await?;
+        }
+        Ok(cx.done(&list, count(records.len(), "member is removed.", "members are removed.")))
+    })
+    .await
+}

@@ -1,0 +1,114 @@
+//! The identity providers that are linked to an organization.
+
+use keyraft_core::admin::{identity_providers, organizations::identity_providers_of};
+use keyraft_model::{IdentityProvider, Organization, text};
+
+use super::{find, frame, page_of, question};
+use crate::admin::{pages::groups::more_hint, prelude::*};
+
+/// The maximum number of identity providers that the form offers at once.
+const MAX_OFFERED: usize = 100;
+
+const NOT_RUN: &str = "Keyraft stores the link, but users cannot sign in through an identity provider yet.";
+
+pub(super) fn routes() -> [Route; 3] {
+    use Permission::{
+        ManageOrganizationIdentityProviders as Manage, ViewOrganizationIdentityProviders as View,
+    };
+    [
+        Route::page("organizations/{org-id}/identity-providers", View, list).api([
+            "GET organizations/{org-id}/identity-providers",
+            "GET organizations/{org-id}/identity-providers/{alias}",
+        ]),
+        Route::action("organizations/{org-id}/identity-providers/link", Manage, link)
+            .fresh()
+            .api(["POST organizations/{org-id}/identity-providers"]),
+        Route::action("organizations/{org-id}/identity-providers/{alias}/unlink", Manage, unlink)
+            .fresh()
+            .api(["DELETE organizations/{org-id}/identity-providers/{alias}"]),
+    ]
+}
+
+/// The path of the list, in the console and in the admin API.
+fn list_of(organization: &Organization) -> String {
+    page_of(organization) + "/identity-providers"
+}
+
+fn link_call(organization: &Organization, alias: &str) -> ApiCall {
+    ApiCall::new("POST", list_of(organization)).json(&alias.into())
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let organization = find(&cx)?;
+    let providers: Vec<_> = identity_providers_of(&cx.realm, &organization.id).collect();
+    let counted = count(providers.len(), "identity provider is", "identity providers are");
+    let lede = format!("{counted} linked to {}.", organization.name);
+    let (page, base) =
+        (Page { lede, ..frame(&cx, organization) }.with(Notice::warning(NOT_RUN)), list_of(organization));
+    let link = cx.link("Link identity provider", &format!("{base}/link"));
+    if providers.is_empty() {
+        let purpose = "An identity provider of the realm can belong to one organization.";
+        return Ok(page.with(Empty::new(purpose, link, link_call(organization, "ALIAS").command(&cx))));
+    }
+    let (providers, pager) = Paging::of(&cx).slice(&cx, providers);
+    let row = |provider: &IdentityProvider| {
+        let alias = &provider.alias;
+        let name = Text::from(cx.link(alias, &path!("identity-providers/{}", alias)));
+        Row::new(name + provider.display_name.as_ref().map(Text::meta))
+            .cell(&provider.provider_id)
+            .cell(Text::enabled(provider.is_enabled()))
+            .action(cx.link("Unlink…", &(base.clone() + &path!("/{}/unlink", alias))).about(alias).dialog())
+    };
+    let columns = [Column::new("Alias"), Column::secondary("Type"), Column::new("State")];
+    let table = Table::new("Identity providers", columns).rows(providers.iter().map(row)).pager(pager);
+    Ok(page.action(link.primary()).with(table))
+}
+
+async fn link(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let mut free = identity_providers::all(&cx.realm.settings);
+    free.retain(|provider| {
+        provider.organization_id.is_none()
+            && cx.search().is_none_or(|search| text::holds(&provider.alias, search))
+    });
+    let choices: Vec<_> = free.iter().take(MAX_OFFERED).map(|provider| provider.alias.clone()).collect();
+    let form = Form::action("Link identity provider")
+        .consequence(NOT_RUN)
+        .field(
+            Field::radios("alias", "Identity provider", choices)
+                .hint(more_hint(free.len(), MAX_OFFERED))
+                .required(),
+        )
+        .api_calls(|body| Vec::from_iter(body["alias"].as_str().map(|alias| link_call(organization, alias))))
+        .cancel(cx.link("Cancel", &list_of(organization)));
+    let page =
+        question(&cx, organization, "Choose an identity provider that belongs to no organization yet.")
+            .with(Filters::new(&cx).search("Alias"));
+    form.serve(&cx, page, async |submission| {
+        let alias = submission.text("alias");
+        cx.core.link_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, alias).await?;
+        Ok(cx.done(&list_of(organization), format!("The identity provider {alias} is linked.")))
+    })
+    .await
+}
+
+async fn unlink(cx: Context) -> Result<Reply, Error> {
+    let (organization, alias) = (find(&cx)?, cx.parameter("alias"));
+    if identity_providers_of(&cx.realm, &organization.id).all(|provider| provider.alias != alias) {
+        return Err(Error::NotFound("identity provider"));
+    }
+    let form = Form::action(format!("Unlink {alias}"))
+        .consequence("The identity provider stays in the realm, and the organization keeps its members.")
+        .cancel(cx.link("Cancel", &list_of(organization)));
+    form.serve(
+        &cx,
+        question(&cx, organization, format!("Unlink {alias} from {}?", organization.name)),
+        async |_| {
+            cx.core
+                .unlink_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, alias)
+                .await?;
+            Ok(cx.done(&list_of(organization), format!("The identity provider {alias} is unlinked.")))
+        },
+    )
+    .await
+}

@@ -1,0 +1,233 @@
+//! The invitations to an organization.
+
+use keyraft_core::{
+    admin::organizations::{InvitationInput, Invitations},
+    services::mail::MailError,
+};
+use keyraft_model::{Invitation, Organization};
+use keyraft_oidc::emails::EmailRequest;
+
+use super::{find, frame, page_of, question};
+use crate::admin::{
+    form::duration,
+    pages::groups::members::{SEARCH, choices},
+    prelude::*,
+};
+
+pub(super) fn routes() -> [Route; 5] {
+    use Permission::ManageOrganizations;
+    [
+        Route::page("organizations/{org-id}/invitations", ManageOrganizations, list)
+            .api(["GET organizations/{org-id}/invitations"]),
+        Route::action("organizations/{org-id}/invitations/new", ManageOrganizations, invite)
+            .api(["POST organizations/{org-id}/members/invite-user"]),
+        Route::action("organizations/{org-id}/invitations/existing-user", ManageOrganizations, invite_user)
+            .api(["POST organizations/{org-id}/members/invite-existing-user"]),
+        Route::action("organizations/{org-id}/invitations/{id}/resend", ManageOrganizations, resend).api([
+            "GET organizations/{org-id}/invitations/{id}",
+            "POST organizations/{org-id}/invitations/{id}/resend",
+        ]),
+        Route::action("organizations/{org-id}/invitations/{id}/delete", ManageOrganizations, delete)
+            .fresh()
+            .api(["DELETE organizations/{org-id}/invitations/{id}"]),
+    ]
+}
+
+fn list_of(organization: &Organization) -> String {
+    page_of(organization) + "/invitations"
+}
+
+fn emails(cx: &Context) -> EmailRequest<'_> {
+    EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers }
+}
+
+/// Returns the invitation in the path.
+async fn invitation(cx: &Context, organization: &Organization) -> Result<Invitation, Error> {
+    cx.core.find_invitation(&cx.actor, &cx.realm, &organization.id, &cx.parameter("id").into()).await
+}
+
+/// The admin API's call that sends an invitation. Its body is a URL-encoded form.
+fn api_call(organization: &Organization, operation: &str, body: &Value) -> ApiCall {
+    let fields = body.as_object().into_iter().flatten();
+    let fields: Vec<_> =
+        fields.map(|(name, value)| path!("{}={}", name, value.as_str().unwrap_or_default())).collect();
+    ApiCall::new("POST", format!("{}/members/{operation}", page_of(organization)))
+        .body("application/x-www-form-urlencoded", fields.join("&"))
+}
+
+/// The sentence about the lifespan of a new invitation. Its length is a realm setting.
+fn lifespan(cx: &Context) -> String {
+    if cx.has(Permission::ViewRealm) {
+        format!(
+            "The link in the email works once, for {}.",
+            duration::format(cx.realm.action_token_generated_by_admin_lifespan)
+        )
+    } else {
+        "The link in the email works once, until it expires.".to_owned()
+    }
+}
+
+/// Returns to the list, or explains why no invitation was sent.
+fn sent(
+    cx: &Context,
+    organization: &Organization,
+    result: Result<Result<(), MailError>, Error>,
+) -> Result<Reply, Error> {
+    match result {
+        Ok(Ok(())) => Ok(cx.done(&list_of(organization), "The invitation is sent.")),
+        // The reason can quote the realm's email settings.
+        Ok(Err(reason)) if cx.has(Permission::ManageRealm) => {
+            Err(invalid("", format!("The email was not sent. Check the realm's email settings. {reason}")))
+        }
+        Ok(Err(_)) => Err(invalid("", "The email was not sent. The realm's email settings may be wrong.")),
+        Err(Error::Conflict { what: "invited member", .. }) => {
+            Err(invalid("email", "The user with this email address is a member already."))
+        }
+        Err(Error::Conflict { what: "invitation" | "pending invitation", .. }) => {
+            Err(invalid("email", "This email address has an invitation already. Resend it from the list."))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let (organization, paging, now) = (find(&cx)?, Paging::of(&cx), cx.now());
+    let query = Invitations {
+        search: cx.search().unwrap_or_default().to_owned(),
+        expired: cx.query.filled("status").map(|status| (status == "expired", now)),
+        ..Invitations::default()
+    };
+    let range = (paging.offset(), Some(Paging::LIMIT));
+    let invitations = cx.core.list_invitations(&cx.actor, &cx.realm, &organization.id, &query, range).await?;
+    let (name, base) = (&organization.name, list_of(organization));
+    let lede = if organization.enabled {
+        format!("Invited users join {name} when they follow the link in their email.")
+    } else {
+        format!("{name} is disabled, so no invitation can be sent.")
+    };
+    let sending =
+        |text: &str, path: &str| cx.link(text, &format!("{base}/{path}")).only_if(organization.enabled);
+    let page = Page { lede, ..frame(&cx, organization) }
+        .action(sending("Invite existing user", "existing-user").button());
+    let invite = sending("Invite by email address", "new");
+    if invitations.is_empty() && query.search.is_empty() && query.expired.is_none() && paging.offset() == 0 {
+        let command =
+            api_call(organization, "invite-user", &json!({"email": "alice@example.com"})).command(&cx);
+        let purpose =
+            "No invitation is open. An invitee without an account registers, and becomes a managed member.";
+        return Ok(page.with(Empty::new(purpose, invite, command)));
+    }
+    let (invitations, pager) = paging.queried(&cx, invitations);
+    let row = |invitation: &Invitation| {
+        let Invitation { id, email, first_name, last_name, .. } = invitation;
+        let names: Vec<_> = [first_name.as_deref(), last_name.as_deref()].into_iter().flatten().collect();
+        let (state, word) =
+            if invitation.is_expired(now) { (State::Care, "Expired") } else { (State::On, "Pending") };
+        Row::new(Text::from(email) + Text::meta(names.join(" ")))
+            .cell(Text::state(state, word))
+            .cell(Text::time(invitation.sent))
+            .cell(Text::time(invitation.expires))
+            .action(sending("Resend…", &path!("{}/resend", id)).about(email).dialog())
+            .action(cx.link("Delete…", &(base.clone() + &path!("/{}/delete", id))).about(email).dialog())
+    };
+    let columns = [
+        Column::new("Email address"),
+        Column::new("State"),
+        Column::tertiary("Sent"),
+        Column::secondary("Expires"),
+    ];
+    let filters = Filters::new(&cx)
+        .search("Email address or name")
+        .facets("status", [("", "All"), ("pending", "Pending"), ("expired", "Expired")]);
+    let table = Table::new("Invitations", columns).rows(invitations.iter().map(row)).pager(pager);
+    Ok(page.action(invite.primary()).with(filters).with(table))
+}
+
+async fn invite(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let form = Form::action("Send invitation")
+        .consequence("An invitee without an account can register, even if the realm has registration off.")
+        .consequence(lifespan(&cx))
+        .fields([
+            Field::text("email", "Email address").required(),
+            Field::text("firstName", "First name").hint("The names are used only if you give both."),
+            Field::text("lastName", "Last name"),
+        ])
+        .api_calls(|body| vec![api_call(organization, "invite-user", body)])
+        .cancel(cx.link("Cancel", &list_of(organization)));
+    let page = question(&cx, organization, format!("Invite an email address to {}.", organization.name));
+    form.serve(&cx, page, async |submission| {
+        let text = |key: &str| submission.body[key].as_str().map(str::to_owned);
+        let input = InvitationInput {
+            email: text("email"),
+            first_name: text("firstName"),
+            last_name: text("lastName"),
+        };
+        sent(
+            &cx,
+            organization,
+            cx.core.invite(&cx.actor, &cx.realm, organization, &input, &emails(&cx)).await,
+        )
+    })
+    .await
+}
+
+async fn invite_user(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let mut page = question(&cx, organization, format!("Invite an existing user to {}.", organization.name));
+    let field = if cx.has(Permission::ViewUsers) {
+        let (users, hint) =
+            choices(&cx, |user| user.email.is_some() && user.membership(&organization.id).is_none()).await?;
+        page = page.with(Filters::new(&cx).search(SEARCH));
+        Field::radios("id", "User", users)
+            .hint(format!("Only users with an email address can be invited. {hint}"))
+    } else {
+        Field::text("id", "User id").hint("Your roles do not allow viewing users, so give the user's id.")
+    };
+    let form = Form::action("Send invitation")
+        .consequence("The user becomes an unmanaged member by accepting.")
+        .consequence(lifespan(&cx))
+        .field(field.required())
+        .api_calls(|body| vec![api_call(organization, "invite-existing-user", body)])
+        .cancel(cx.link("Cancel", &list_of(organization)));
+    form.serve(&cx, page, async |submission| {
+        let id = submission.text("id").into();
+        sent(
+            &cx,
+            organization,
+            cx.core.invite_user(&cx.actor, &cx.realm, organization, &id, &emails(&cx)).await,
+        )
+    })
+    .await
+}
+
+async fn resend(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let Invitation { id, email, sent: at, .. } = invitation(&cx, organization).await?;
+    let form = Form::action("Resend invitation")
+        .consequence(Text::from("The link that was sent at ") + Text::time(at) + " stops working.")
+        .consequence(lifespan(&cx))
+        .cancel(cx.link("Cancel", &list_of(organization)));
+    form.serve(&cx, question(&cx, organization, format!("Send a new invitation to {email}?")), async |_| {
+        sent(
+            &cx,
+            organization,
+            cx.core.resend_invitation(&cx.actor, &cx.realm, organization, &id, &emails(&cx)).await,
+        )
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let invitation = invitation(&cx, organization).await?;
+    let form = Form::destructive("Delete invitation")
+        .consequence("The link in its email stops working. The invitee is not notified.")
+        .cancel(cx.link("Keep it", &list_of(organization)));
+    let page = question(&cx, organization, format!("Delete the invitation of {}?", invitation.email));
+    form.serve(&cx, page, async |_| {
+        cx.core.delete_invitation(&cx.actor, &cx.realm, &invitation).await?;
+        Ok(cx.done(&list_of(organization), "The invitation is deleted."))
+    })
+    .await
+}

@@ -1,0 +1,190 @@
+//! The members of an organization. A managed member's account exists only for it, and is deleted when they leave.
+
+use keyraft_core::admin::organizations::{Members, of_group};
+use keyraft_model::{Organization, User};
+
+use super::{find, frame, page_of, question};
+use crate::admin::{
+    pages::groups::members::{HIDDEN, SEARCH, choices, chosen, full_name, selected},
+    prelude::*,
+};
+
+pub(super) fn routes() -> [Route; 4] {
+    [
+        Route::page("organizations/{org-id}/members", Permission::QueryMembers, list)
+            .api(["GET organizations/{org-id}/members", "GET organizations/{org-id}/members/count"]),
+        Route::action("organizations/{org-id}/members/add", Permission::ManageMembers, add)
+            .fresh()
+            .api(["POST organizations/{org-id}/members"]),
+        Route::action("organizations/{org-id}/members/remove", Permission::ManageMembers, remove)
+            .fresh()
+            .api(["DELETE organizations/{org-id}/members/{member-id}"]),
+        Route::page("organizations/{org-id}/members/{member-id}", Permission::ViewMembers, show).api([
+            "GET organizations/{org-id}/members/{member-id}",
+            "GET organizations/{org-id}/members/{member-id}/groups",
+            "GET organizations/{org-id}/members/{member-id}/organizations",
+        ]),
+    ]
+}
+
+fn list_of(organization: &Organization) -> String {
+    page_of(organization) + "/members"
+}
+
+fn is_managed(organization: &Organization, user: &User) -> bool {
+    user.membership(&organization.id).is_some_and(|membership| membership.managed)
+}
+
+/// The type of a user's membership, as a link to its page.
+pub(super) fn membership_link(cx: &Context, organization: &Organization, user: &User) -> Link {
+    let kind = if is_managed(organization, user) { "Managed" } else { "Unmanaged" };
+    cx.link(kind, &path!("organizations/{}/members/{}", organization.id, user.id))
+}
+
+/// The button that ends a user's membership.
+pub(super) fn remove_link(cx: &Context, organization: &Organization, user: &User) -> Link {
+    cx.link("Remove…", &path!("organizations/{}/members/remove?id={}", organization.id, user.id)).dialog()
+}
+
+/// The admin API's call that adds a member.
+pub(super) fn add_call(organization: &str, user: &str) -> ApiCall {
+    ApiCall::new("POST", path!("organizations/{}/members", organization)).json(&user.into())
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let (organization, paging) = (find(&cx)?, Paging::of(&cx));
+    if !cx.has(Permission::ViewMembers) {
+        return Ok(frame(&cx, organization).with(Notice::warning(HIDDEN)));
+    }
+    let (id, base) = (&organization.id, list_of(organization));
+    let total = cx.core.count_organization_members(&cx.actor, &cx.realm, id).await?;
+    let lede = format!("{} has {}.", organization.name, count(total, "member", "members"));
+    let page = Page { lede, ..frame(&cx, organization) };
+    let add = cx.link("Add members", &format!("{base}/add"));
+    if total == 0 {
+        let purpose =
+            "Members can get the organization in their tokens. Add existing users, or invite new ones.";
+        return Ok(page.with(Empty::new(purpose, add, add_call(id.as_str(), "USER-ID").command(&cx))));
+    }
+    let query = Members {
+        search: cx.search().unwrap_or_default().to_owned(),
+        exact: false,
+        managed: cx.query.filled("type").map(|kind| kind == "managed"),
+    };
+    let range = (paging.offset(), Some(Paging::LIMIT));
+    let users = cx.core.list_organization_members(&cx.actor, &cx.realm, id, &query, range).await?;
+    let (users, pager) = paging.queried(&cx, users);
+    let row = |user: &User| {
+        Row::new(
+            Text::from(cx.link(&user.username, &path!("users/{}", user.id))) + Text::meta(full_name(user)),
+        )
+        .cell(user.email.as_ref())
+        .cell(membership_link(&cx, organization, user))
+        .select(user.id.as_str(), &user.username)
+        .action(remove_link(&cx, organization, user).about(&user.username))
+    };
+    let columns = [Column::new("Username"), Column::secondary("Email address"), Column::new("Membership")];
+    let table = Table::new("Members", columns)
+        .rows(users.iter().map(row))
+        .bulk(cx.link("Remove…", &format!("{base}/remove")));
+    let filters = Filters::new(&cx)
+        .search(SEARCH)
+        .facets("type", [("", "All"), ("managed", "Managed"), ("unmanaged", "Unmanaged")]);
+    Ok(page.action(add.primary()).with(filters).with(table.pager(pager)))
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let organization = find(&cx)?;
+    let record = cx.core.user(&cx.realm, &cx.parameter("member-id").into()).await?;
+    let record = record.filter(|record| record.user.membership(&organization.id).is_some());
+    let record = record.ok_or(Error::NotFound("member"))?;
+    let (user, name) = (&record.user, &organization.name);
+    let lede = if is_managed(organization, user) {
+        format!("{} is a managed member: the account is deleted when it leaves {name}.", user.username)
+    } else {
+        format!("{} is an unmanaged member: the account does not depend on {name}.", user.username)
+    };
+    let own = record.groups.iter().filter(|id| of_group(&cx.realm, id) == Some(organization.id.as_str()));
+    let mut groups: Vec<_> = own.map(|id| (cx.realm.organization_groups.path(id), id)).collect();
+    groups.sort();
+    let (groups, pager) = Paging::of(&cx).slice(&cx, groups);
+    let rows = groups.into_iter().map(|(name, id)| {
+        Row::new(cx.link(name, &path!("organizations/{}/groups/{}/members", organization.id, id)))
+    });
+    let table = Table::new("Groups in the organization", [Column::new("Group")])
+        .rows(rows)
+        .empty("The member is in none of the organization's groups.");
+    let organizations = count(cx.realm.organizations.of_user(user).len(), "organization", "organizations");
+    let facts = Facts::new()
+        .with("User", cx.link(&user.username, &path!("users/{}", user.id)))
+        .with("Name", full_name(user))
+        .with("Email address", user.email.as_ref())
+        .with("Member of", cx.link(organizations, &path!("users/{}/organizations", user.id)));
+    Ok(Page::new(&user.username, lede)
+        .crumb(cx.link("Organizations", "organizations"))
+        .crumb(cx.link(name, &list_of(organization)))
+        .action(remove_link(&cx, organization, user).button())
+        .with(facts)
+        .with(Section::new("Groups").with(table.pager(pager))))
+}
+
+async fn add(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let (users, hint) = choices(&cx, |user| user.membership(&organization.id).is_none()).await?;
+    let form = Form::action("Add members")
+        .consequence("They join at once as unmanaged members, without an email.")
+        .field(Field::checkboxes("users", "Users to add", users).hint(hint).required())
+        .api_calls(|body| {
+            chosen(body, "users").map(|user| add_call(organization.id.as_str(), user)).collect()
+        })
+        .cancel(cx.link("Cancel", &list_of(organization)));
+    let page = question(&cx, organization, format!("Choose users to add to {}.", organization.name))
+        .with(Filters::new(&cx).search(SEARCH));
+    form.serve(&cx, page, async |submission| {
+        let ids = submission.list("users");
+        for &id in &ids {
+            cx.core.join_organization(&cx.actor, &cx.realm, organization, &id.into()).await?;
+        }
+        Ok(cx.done(&list_of(organization), count(ids.len(), "member is added.", "members are added.")))
+    })
+    .await
+}
+
+async fn remove(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let list = list_of(organization);
+    let mut records = selected(&cx).await?;
+    records.retain(|record| record.user.membership(&organization.id).is_some());
+    if records.is_empty() {
+        return Ok(cx.done(&list, "No member was selected."));
+    }
+    let counted = count(records.len(), "member", "members");
+    let managed = records.iter().filter(|record| is_managed(organization, &record.user)).count();
+    let accounts = count(managed, "account", "accounts");
+    let mut form = match managed {
+        0 => Form::action(format!("Remove {counted}")),
+        _ => Form::destructive(format!("Remove {counted} and delete {accounts}")),
+    };
+    for record in &records {
+        let fate = if is_managed(organization, &record.user) {
+            " is a managed member, so the account is deleted and its sessions end."
+        } else {
+            " leaves the organization and its groups, and keeps the account."
+        };
+        form = form.consequence(Text::strong(&record.user.username) + fate);
+    }
+    let form = form.cancel(cx.link("Cancel", &list)).api_calls(|_| {
+        records
+            .iter()
+            .map(|record| ApiCall::new("DELETE", list.clone() + &path!("/{}", record.user.id)))
+            .collect()
+    });
+    let page = question(&cx, organization, format!("Remove {counted} from {}?", organization.name));
+    form.serve(&cx, page, async |_| {
+        for record in &records {
+            cx.core.leave_organization(&cx.actor, &cx.realm, organization, &record.user.id).await?;
+        }
+        Ok(cx.done(&list, count(records.len(), "member is removed.", "members are removed.")))
+    })
+    .await
+}

@@ -1,0 +1,137 @@
+//! Creates, edits and deletes an organization.
+
+use keyraft_core::admin::organizations::{Members, groups_of, identity_providers_of, representation};
+use keyraft_model::Organization;
+
+use super::{find, frame, page_of, question};
+use crate::admin::{pages::groups::members::chosen, prelude::*};
+
+/// The form's list of the verified domains. The representation has a flag on each domain instead.
+const VERIFIED: &str = "verified";
+
+/// The maximum number of managed members that a confirmation counts.
+const MAX_COUNTED: u16 = 1_000;
+
+/// Adds the fields of an organization; `None` for a new one.
+fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
+    let alias = match stored {
+        Some(_) => "Its name in scopes and tokens. It cannot be changed.",
+        None => {
+            "Its name in scopes and tokens, without spaces. It cannot be changed later. If empty, it is the name."
+        }
+    };
+    let domains = stored.into_iter().flat_map(|stored| &stored.domains);
+    let domains: Vec<_> = domains.map(|domain| domain.name.as_str()).collect();
+    let verified = (!domains.is_empty()).then(|| {
+        Field::checkboxes(VERIFIED, "Verified domains", domains)
+            .hint("Mark the domains whose ownership you have checked. Keyraft does not check it.")
+    });
+    form.fields([
+        Field::text("name", "Name").required(),
+        Field::text("alias", "Alias").hint(alias).read_only(stored.is_some()),
+        Field::toggle("enabled", "Enabled")
+            .hint("While it is disabled, its managed members cannot sign in, and no invitation can be sent.")
+            .default("true"),
+        Field::text("description", "Description").when_empty(Value::Null),
+        Field::text("redirectUrl", "Redirect URL")
+            .hint("New members go there after they accept an invitation. If empty, they go to their account.")
+            .when_empty(Value::Null),
+        Field::lines("domains", "Email domains").hint(
+            "Write one on each line, such as example.com or *.example.com. Sign-in does not choose an organization by \
+             its domains.",
+        ),
+    ])
+    .fields(verified)
+    .field(Field::attributes("attributes", "Attributes"))
+    .map_body(|body| Ok(with_domain_objects(body)))
+}
+
+/// Turns the form's two lists of domain names into the representation's list of domains.
+fn with_domain_objects(mut body: Value) -> Value {
+    let is_verified = |name: &str| chosen(&body, VERIFIED).any(|verified| verified == name.to_lowercase());
+    let domains: Value =
+        chosen(&body, "domains").map(|name| json!({"name": name, "verified": is_verified(name)})).collect();
+    if let Some(fields) = body.as_object_mut() {
+        fields.shift_remove(VERIFIED);
+        fields.insert("domains".to_owned(), domains);
+    }
+    body
+}
+
+pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Create organization", "Name a company or team whose users you manage together.")
+        .crumb(cx.link("Organizations", "organizations"));
+    let form =
+        with_fields(Form::action("Create organization"), None).cancel(cx.link("Cancel", "organizations"));
+    form.serve(&cx, page, async |submission| {
+        match cx.core.create_organization(&cx.actor, &cx.realm, &submission.input()?).await {
+            Ok(created) => {
+                Ok(cx.done(&page_of(&created), format!("The organization {} is created.", created.name)))
+            }
+            Err(Error::Invalid { field, rule }) if field == "reserved" => Err(invalid("alias", rule)),
+            Err(error) => Err(error),
+        }
+    })
+    .await
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let (mut current, domains) = (representation(organization, false), &organization.domains);
+    current["domains"] = domains.iter().map(|domain| domain.name.as_str()).collect();
+    current[VERIFIED] =
+        domains.iter().filter(|domain| domain.verified).map(|domain| domain.name.as_str()).collect();
+    let form = with_fields(Form::edit(current), Some(organization));
+    form.serve(&cx, frame(&cx, organization), async |submission| {
+        cx.core.update_organization(&cx.actor, &cx.realm, organization, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+/// Describes what deleting an organization does to its members.
+async fn fate_of_members(cx: &Context, organization: &Organization) -> Result<[String; 2], Error> {
+    if !cx.has(Permission::ViewMembers) {
+        let sentences =
+            ["The accounts of its managed members are deleted.", "Other members keep their accounts."];
+        return Ok(sentences.map(str::to_owned));
+    }
+    let (id, query) = (&organization.id, Members { managed: Some(true), ..Members::default() });
+    let total = cx.core.count_organization_members(&cx.actor, &cx.realm, id).await?;
+    let page = (0, Some(MAX_COUNTED.into()));
+    let managed = cx.core.list_organization_members(&cx.actor, &cx.realm, id, &query, page).await?;
+    let bound = if managed.len() == usize::from(MAX_COUNTED) { "At least " } else { "" };
+    Ok([
+        format!(
+            "{bound}{} deleted.",
+            count(managed.len(), "account of a managed member is", "accounts of managed members are")
+        ),
+        format!(
+            "{}. Unmanaged members keep their accounts.",
+            count(total, "membership ends", "memberships end")
+        ),
+    ])
+}
+
+pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let (name, id) = (&organization.name, &organization.id);
+    let [managed, others] = fate_of_members(&cx, organization).await?;
+    let providers = if cx.has(Permission::ViewOrganizationIdentityProviders) {
+        count(identity_providers_of(&cx.realm, id).count(), "identity provider is", "identity providers are")
+    } else {
+        "Its identity providers are".to_owned()
+    };
+    let form = Form::destructive(format!("Delete {name}"))
+        .consequence(Text::strong(managed))
+        .consequence(others)
+        .consequence(count(groups_of(&cx.realm, id).count(), "group is", "groups are") + " deleted.")
+        .consequence(providers + " unlinked.")
+        .consequence("The links in its invitations stop working.")
+        .cancel(cx.link("Keep it", &page_of(organization)));
+    form.serve(&cx, question(&cx, organization, format!("Delete the organization {name}?")), async |_| {
+        cx.core.delete_organization(&cx.actor, &cx.realm, id).await?;
+        Ok(cx.done("organizations", format!("The organization {name} is deleted.")))
+    })
+    .await
+}

@@ -1,0 +1,172 @@
+//! The validators of an attribute. Their forms are built from the descriptions in the registry.
+
+use keyraft_core::realm::{
+    settings::validators::{Description, descriptions},
+    user_profile::Attribute,
+};
+use keyraft_model::JsonObject;
+
+use super::{
+    BASE, action_route,
+    attributes::{find, frame, page_of},
+    document, edit_route, save, serve, subpage, take, with_entry,
+};
+use crate::admin::{form::provider, prelude::*};
+
+pub(super) fn routes() -> [Route; 4] {
+    [
+        Route::page(format!("{BASE}/attributes/{{attribute}}/validators"), Permission::ViewProfile, list)
+            .api(["GET users/profile"]),
+        edit_route("attributes/{attribute}/validators/{validator}", edit).fresh(),
+        action_route("attributes/{attribute}/validators/{validator}/add", add),
+        action_route("attributes/{attribute}/validators/{validator}/remove", remove).fresh(),
+    ]
+}
+
+fn list_of(attribute: &Attribute) -> String {
+    page_of(&attribute.name) + "/validators"
+}
+
+fn describe(id: &str) -> Option<&'static Description> {
+    descriptions().iter().find(|description| description.id == id)
+}
+
+/// The validator in the path, with its configuration.
+fn configured<'a>(cx: &Context, attribute: &'a Attribute) -> Result<(&'a String, &'a JsonObject), Error> {
+    attribute.validations.get_key_value(cx.parameter("validator")).ok_or(Error::NotFound("validator"))
+}
+
+/// The fields of a validator. Unlike other providers, it stores lists and booleans as JSON.
+fn fields(description: &Description) -> impl Iterator<Item = Field> {
+    description
+        .properties
+        .iter()
+        .map(|property| provider::field("config", property).native().when_empty(Value::Null))
+}
+
+fn question(cx: &Context, attribute: &Attribute, id: &str, lede: impl Into<String>) -> Page {
+    subpage(cx, id, lede).crumb(cx.link(&attribute.name, &list_of(attribute)))
+}
+
+/// Returns the document with a validator set to the `config` of a form's body.
+fn with_validator(cx: &Context, attribute: &Attribute, id: &str, mut body: Value) -> Result<Value, Error> {
+    let config = take(&mut body, "config").unwrap_or_else(|| json!({}));
+    if !config.is_object() {
+        return Err(invalid("config", "Write a JSON object."));
+    }
+    let mut changed = json!(attribute);
+    changed["validations"][id] = config;
+    Ok(with_entry(document(cx)?, "attributes", &attribute.name, changed))
+}
+
+/// Moves Keycloak's message about a validator's configuration to the field that it concerns, in plain words.
+fn at_field(error: Error, attribute: &str, id: &str) -> Error {
+    let start = format!("Validator '{id}' defined for attribute '{attribute}' has incorrect configuration: ");
+    let Error::Invalid { rule, .. } = &error else { return error };
+    // It continues with the quoted validator, key and message.
+    let parts: Vec<_> =
+        rule.split_once(&start).map(|(_, rest)| rest.split('\'').collect()).unwrap_or_default();
+    let [_, _, _, key, _, message, ..] = parts[..] else { return error };
+    let sentence = match (key, message.trim_start_matches("error-validator-config-")) {
+        (_, "invalid-number-value") => "Write a number.",
+        ("min" | "max", "missing-value") => "Give a minimum, a maximum, or both.",
+        ("max", "invalid-value") => "The maximum must not be less than the minimum.",
+        ("pattern", "invalid-value") => {
+            "This regular expression is malformed, or uses syntax that Keyraft does not support."
+        }
+        _ => return error,
+    };
+    invalid(key, sentence)
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let attribute = find(&cx)?;
+    let path = |id: &str, end: &str| list_of(attribute) + &path!("/{}", id) + end;
+    let unusable: Vec<_> = attribute.unusable_validators().collect();
+    let used = attribute.validations.iter().map(|(id, config)| {
+        let rule = if unusable.contains(&id.as_str()) {
+            Text::state(State::Failed, "Unknown or misconfigured. It refuses every change to the attribute.")
+        } else {
+            describe(id).map(|description| &description.help_text).into()
+        };
+        Row::new(cx.link(id, &path(id, "")))
+            .cell(rule)
+            .cell((!config.is_empty()).then(|| Text::code(json!(config).to_string())))
+            .action(cx.link("Remove…", &path(id, "/remove")).about(id).dialog())
+    });
+    let used = Table::new(
+        "Validators",
+        [Column::new("Validator"), Column::new("Rule"), Column::secondary("Configuration")],
+    )
+    .rows(used)
+    .empty("The attribute has no validator.");
+    let unused =
+        descriptions().iter().filter(|description| !attribute.validations.contains_key(&description.id));
+    let unused = unused.map(|Description { id, help_text, .. }| {
+        Row::new(id).cell(help_text).action(cx.link("Add…", &path(id, "/add")).about(id))
+    });
+    let unused = Table::new("Available validators", [Column::new("Validator"), Column::new("Rule")])
+        .rows(unused)
+        .empty("The attribute uses every validator.");
+    let lede = format!(
+        "A value of {} must pass {}.",
+        attribute.name,
+        count(attribute.validations.len(), "validator", "validators")
+    );
+    Ok(Page { lede, ..frame(&cx, attribute) }
+        .with(used)
+        .with_all(cx.has(Permission::ManageRealm).then(|| Section::new("Available validators").with(unused))))
+}
+
+async fn add(cx: Context) -> Result<Reply, Error> {
+    let attribute = find(&cx)?;
+    let description = describe(cx.parameter("validator")).ok_or(Error::NotFound("validator"))?;
+    let (id, list) = (description.id.as_str(), list_of(attribute));
+    if attribute.validations.contains_key(id) {
+        return Ok(cx.done(&list, format!("{} has the validator {id} already.", attribute.name)));
+    }
+    let form = Form::action("Add validator")
+        .consequence("Stored values are checked the next time that a user's profile is validated.")
+        .fields(fields(description))
+        .map_body(|body| with_validator(&cx, attribute, id, body))
+        .cancel(cx.link("Cancel", &list));
+    form.serve(&cx, question(&cx, attribute, id, &description.help_text), async |submission| {
+        save(&cx, &submission).await.map_err(|error| at_field(error, &attribute.name, id))?;
+        Ok(cx.done(&list, format!("The validator {id} is added.")))
+    })
+    .await
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let attribute = find(&cx)?;
+    let (id, config) = configured(&cx, attribute)?;
+    let form =
+        Form::edit(json!({"config": config})).map_body(|body| with_validator(&cx, attribute, id, body));
+    let form = match describe(id).filter(|description| !description.properties.is_empty()) {
+        Some(description) => form.fields(fields(description)),
+        None => form.field(
+            Field::json("config", "Configuration")
+                .hint("A JSON object. This validator describes no settings."),
+        ),
+    };
+    let lede = describe(id)
+        .map_or("Keyraft has no description of this validator.", |description| &description.help_text);
+    form.serve(&cx, question(&cx, attribute, id, lede), async |submission| {
+        save(&cx, &submission).await.map_err(|error| at_field(error, &attribute.name, id))?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn remove(cx: Context) -> Result<Reply, Error> {
+    let attribute = find(&cx)?;
+    let ((id, _), list) = (configured(&cx, attribute)?, list_of(attribute));
+    let mut changed = attribute.clone();
+    changed.validations.shift_remove(id);
+    let form = Form::destructive(format!("Remove {id}"))
+        .consequence("Values that it refused are accepted from then on.")
+        .map_body(|_| Ok(with_entry(document(&cx)?, "attributes", &attribute.name, json!(changed))))
+        .cancel(cx.link("Keep it", &list));
+    let page = question(&cx, attribute, id, format!("Remove the validator {id} from {}?", attribute.name));
+    serve(&cx, form, page, cx.done(&list, format!("The validator {id} is removed."))).await
+}
