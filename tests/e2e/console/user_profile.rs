@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use http::Method;
+use keyraft_harness::Person;
 use serde_json::json;
 
 use super::{Console, MARKUP, administrator};
@@ -127,20 +128,24 @@ async fn profile_forms_keep_what_they_do_not_show() -> Result<()> {
 
 #[tokio::test]
 async fn unreadable_profile_is_replaced_only_by_the_json_editor() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm = keyraft.realm("console-profile-defect", json!({})).await?;
-    let (mut console, api) = (Console::of(&realm).await?, realm.path("/users/profile"));
-    let (standard, broken) = (keyraft.read(&api).await?, r#"{"attributes": "nope"}"#);
-    let component = json!({
-        "name": "profile", "providerId": "declarative-user-profile",
-        "providerType": "org.keycloak.userprofile.UserProfileProvider", "config": {"kc.user.profile.config": [broken]},
-    });
-    realm.create("/components", component).await?;
+    let (keyraft, broken) = (keyraft().await?, r#"{"attributes": "nope"}"#);
+    let component =
+        json!({"providerId": "declarative-user-profile", "config": {"kc.user.profile.config": [broken]}});
+    let components = json!({"org.keycloak.userprofile.UserProfileProvider": [component]});
+    let realm = keyraft.realm("console-profile-defect", json!({"components": components})).await?;
+    // No user can be created in such a realm.
+    let admin = Person {
+        id: String::new(),
+        name: "admin".into(),
+        password: "admin".into(),
+        otp_secret: String::new(),
+    };
+    let mut console = Console::sign_in(&realm, "master", &admin).await?;
 
     let refusal = console.try_submit(&format!("{BASE}/new-attribute"), &[("name", "team")]).await?;
     assert!(refusal.status() == 400 && refusal.text().contains("cannot be read"), "{}", refusal.text());
     assert!(console.open(&format!("{BASE}/json")).await?.text().contains(broken));
-    console.submit(&format!("{BASE}/json"), &[("profile", &standard.to_string())]).await?;
-    assert_eq!(keyraft.read(&api).await?, standard);
+    console.submit(&format!("{BASE}/json"), &[("profile", "{}")]).await?;
+    assert_eq!(keyraft.read(&realm.path("/users/profile")).await?, json!({"groups": []}));
     Ok(())
 }
