@@ -6,6 +6,7 @@
 //! through a `form`, by calling `core` with the administrator's `Actor`.
 
 mod context;
+mod csv;
 mod dispatch;
 mod error;
 mod form;
