@@ -10,6 +10,7 @@ mod sweep;
 #[path = "../fixtures/console_tour.rs"]
 mod tour;
 mod user_profile;
+mod users;
 
 use anyhow::Result;
 use keyraft_harness::{Person, Realm};

@@ -11,6 +11,8 @@ use crate::Oidc;
 
 /// Starts a session of `user` for this browser and sets its cookies. The browser's current session in the realm ends.
 ///
+/// `current_sid` names that session if the caller knows it: the identity cookie may not reach the caller's path.
+///
 /// # Errors
 /// As [`keyraft_core::Core::impersonate`].
 pub async fn sign_in(
@@ -19,10 +21,11 @@ pub async fn sign_in(
     (principal, actor): (&Principal, &Actor),
     origin: &RequestOrigin,
     cookies: &mut CookieJar,
+    current_sid: Option<&str>,
 ) -> Result<(), Error> {
     let issuer = origin.issuer(&realm.settings);
     let current = identity::find(&oidc.core, realm, &issuer, cookies).await?;
-    let current = current.as_ref().map(|identity| identity.session.sid.as_str());
+    let current = current_sid.or(current.as_ref().map(|identity| identity.session.sid.as_str()));
     let (session, now) = oidc.core.impersonate(actor, realm, user, principal, current).await?;
     let signed = identity::sign(&oidc.core, realm, &issuer, &session, now).await?;
     identity::set(realm, &session, &signed, now, cookies);

@@ -1,13 +1,155 @@
 //! The pages of users.
+//!
+//! A user's sessions and organizations are with the pages of those areas, which use [`frame`].
 
-use crate::admin::prelude::*;
+mod bulk;
+mod consents;
+mod credentials;
+mod details;
+mod emails;
+mod export;
+mod federated_identities;
+mod groups;
+mod impersonation;
+mod list;
+mod lockout;
+mod profile;
+
+use keyraft_core::{
+    UserRecord,
+    auth::eligibility::{self, Ineligible},
+    realm::required_actions::Action,
+};
+use keyraft_model::{RequiredAction, UnixMs, User, credential_type};
+
+use self::lockout::Lockout;
+use super::role_mappings::{self, Holder, Tab};
+use crate::admin::{history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let tab = Tab {
+        path: "users/{user-id}/roles".to_owned(),
+        api: "users/{user-id}/role-mappings".to_owned(),
+        view: Permission::ViewUsers,
+        manage: Permission::ManageUsers,
+    };
+    let parts = [
+        list::routes(),
+        export::routes(),
+        bulk::routes(),
+        details::routes(),
+        credentials::routes(),
+        emails::routes(),
+        lockout::routes(),
+        role_mappings::routes(&tab, roles).into(),
+        groups::routes(),
+        consents::routes(),
+        federated_identities::routes(),
+        impersonation::routes(),
+        vec![Route::page("users/{user-id}/history", Permission::ViewUsers, show_history)],
+    ];
+    parts.into_iter().flatten().collect()
+}
+
+/// The path of a user's page, in the console and in the admin API.
+fn user_path(user: &User) -> String {
+    path!("users/{}", user.id)
 }
 
 /// The head and tabs of a user's pages.
-pub(super) async fn frame(cx: &Context, user: &keyraft_core::UserRecord) -> Result<Page, Error> {
-    cx.core.sessions.view().await?;
-    Ok(Page::new(&user.user.username, "A user.").crumb(cx.link("Users", "users")))
+pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Error> {
+    let (user, base) = (&record.user, user_path(&record.user));
+    let lockout = Lockout::of(cx, &cx.core.brute_force_status(&cx.actor, &cx.realm, &user.id).await?);
+    let sign_ins = cx.core.last_sign_ins(&cx.actor, &cx.realm, std::slice::from_ref(&user.id)).await?;
+    let last_sign_in = match sign_ins.get(&user.id) {
+        Some(at) => Text::from("Last sign-in ") + Text::time(*at),
+        None => "No sign-in recorded".into(),
+    };
+    let created = Text::from("Created ") + Text::time(UnixMs(user.created_timestamp));
+    let link = |text: &str, rest: &str| cx.link(text, &format!("{base}/{rest}"));
+    let is_manageable = cx.actor.has_all_permissions_of_user(&cx.realm, record);
+    let may_impersonate = is_manageable
+        && user.service_account_client.is_none()
+        && eligibility::check_user(&cx.realm, record).is_ok();
+    let page = Page::new(&user.username, lede(cx, record, lockout))
+        .detail(Text::join([last_sign_in, created, Text::from("Id ") + Text::id(&user.id)], " · "))
+        .crumb(cx.link("Users", "users"))
+        .action(link("Unlock", "unlock").button().post().only_if(lockout.is_some()))
+        .action(link("Impersonate…", "impersonate").button().only_if(may_impersonate))
+        .action(link("Delete…", "delete").button().dialog().only_if(is_manageable));
+    Ok(page.tabs([
+        cx.link("Details", &base),
+        link("Credentials", "credentials"),
+        link("Roles", "roles"),
+        link("Groups", "groups").count(groups::of_user(cx, record).count()),
+        link("Organizations", "organizations").only_if(cx.realm.organizations_enabled()),
+        link("Sessions", "sessions"),
+        link("Consents", "consents"),
+        link("Identity provider links", "identity-provider-links"),
+        link("History", "history"),
+        cx.link("Events", &path!("events?user={}", user.id)),
+    ]))
+}
+
+/// One sentence on whether the user can sign in.
+fn lede(cx: &Context, record: &UserRecord, lockout: Option<Lockout>) -> String {
+    let (user, name) = (&record.user, &record.user.username);
+    let lacks_password = record
+        .credentials
+        .as_ref()
+        .is_some_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD));
+    match (eligibility::check_user(&cx.realm, record), lockout) {
+        (Err(Ineligible::UserDisabled), _) => format!("{name} is disabled."),
+        (Err(cause), _) => format!("{name} cannot sign in: {cause}."),
+        (Ok(()), Some(lockout)) => format!("{name} is locked out {lockout}."),
+        _ if user.service_account_client.is_some() => format!("{name} is a client's service account."),
+        _ if lacks_password => format!("{name} has no password yet."),
+        _ if user.required_actions.is_empty() => format!("{name} can sign in."),
+        _ => {
+            let actions = count(user.required_actions.len(), "required action", "required actions");
+            format!("{name} can sign in after {actions}.")
+        }
+    }
+}
+
+/// The head of a page that asks one question about a user.
+fn question(cx: &Context, user: &User, title: &str, lede: impl Into<String>) -> Page {
+    Page::new(title, lede).crumb(cx.link("Users", "users")).crumb(cx.link(&user.username, &user_path(user)))
+}
+
+/// The state of a user in a list.
+fn state(cx: &Context, user: &User, lockout: Option<Lockout>) -> Text {
+    match (eligibility::check_account(&cx.realm, user), lockout) {
+        (Err(Ineligible::UserDisabled), _) => Text::enabled(false),
+        (Err(cause), _) => Text::enabled(false) + Text::meta(format!("Because {cause}")),
+        (Ok(()), Some(lockout)) => Text::state(State::Care, "Locked out") + Text::meta(lockout.to_string()),
+        (Ok(()), None) => Text::enabled(true),
+    }
+}
+
+/// Whether the user is the signed-in administrator.
+fn is_caller(cx: &Context, user: &User) -> bool {
+    cx.principal().realm.id == cx.realm.id && cx.principal().user.user.id == user.id
+}
+
+/// A field with the realm's enabled required actions that Keyraft runs.
+fn required_actions(cx: &Context) -> Field {
+    let is_offered = |action: &&RequiredAction| action.enabled && Action::parse(&action.alias).is_some();
+    let choice = |action: &RequiredAction| {
+        Choice::new(&action.alias, if action.name.is_empty() { &action.alias } else { &action.name })
+    };
+    let choices = cx.realm.required_actions.iter().filter(is_offered).map(choice);
+    Field::checkboxes("requiredActions", "Required actions", choices)
+}
+
+async fn roles(cx: Context) -> Result<(Page, Holder), Error> {
+    let record = cx.user().await?;
+    Ok((frame(&cx, &record).await?, Holder::user(&record)))
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let record = cx.user().await?;
+    let id = &record.user.id;
+    let resources = [format!("users/{id}"), format!("attack-detection/brute-force/users/{id}")];
+    history::show(&cx, frame(&cx, &record).await?, &user_path(&record.user), &resources).await
 }

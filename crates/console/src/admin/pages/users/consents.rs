@@ -1,0 +1,97 @@
+//! A user's consents, and the clients that hold offline tokens for the user.
+
+use std::collections::BTreeMap;
+
+use keyraft_cluster::session::Kind;
+use keyraft_model::{ClientUuid, Consent, User};
+
+use super::{frame, question};
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::page("users/{user-id}/consents", Permission::ViewUsers, list)
+            .api(["GET users/{user-id}/consents"]),
+        Route::action("users/{user-id}/consents/{client-uuid}/revoke", Permission::ManageUsers, revoke)
+            .fresh()
+            .api(["DELETE users/{user-id}/consents/{client}"]),
+    ]
+}
+
+/// The access that one client has to a user's account.
+#[derive(Default)]
+struct Grant {
+    consent: Option<Consent>,
+    offline_sessions: usize,
+}
+
+fn list_path(user: &User) -> String {
+    path!("users/{}/consents", user.id)
+}
+
+async fn grants(cx: &Context, user: &User) -> Result<BTreeMap<ClientUuid, Grant>, Error> {
+    let mut grants = BTreeMap::<_, Grant>::new();
+    for consent in cx.core.list_consents(&cx.actor, &cx.realm, &user.id).await? {
+        let grant = grants.entry(consent.client.clone()).or_default();
+        grant.consent = Some(consent);
+    }
+    for session in cx.core.list_user_sessions(&cx.actor, &cx.realm, &user.id, &[Kind::Offline]).await? {
+        for client in session.clients.keys() {
+            grants.entry(client.clone()).or_default().offline_sessions += 1;
+        }
+    }
+    Ok(grants)
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let record = cx.user().await?;
+    let grants = grants(&cx, &record.user).await?;
+    let ids: Vec<_> = grants.keys().cloned().collect();
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let mut named: Vec<_> =
+        grants.iter().filter_map(|(id, grant)| Some((names.get(id)?, id, grant))).collect();
+    named.sort_by_key(|(name, ..)| *name);
+    let (named, pager) = Paging::of(&cx).slice(&cx, named);
+    let row = |(name, id, grant): (&String, &ClientUuid, &Grant)| {
+        let scopes = grant.consent.iter().flat_map(|consent| cx.realm.scopes_of(&consent.scopes));
+        let revoke = cx.link("Revoke…", &path!("users/{}/consents/{}/revoke", record.user.id, id));
+        Row::new(cx.link(name, &path!("clients/{}", id)))
+            .cell(Text::join(scopes.map(|scope| &scope.name), ", "))
+            .cell(grant.offline_sessions.to_string())
+            .cell(grant.consent.as_ref().map(|consent| Text::time(consent.updated)))
+            .action(revoke.about(name).dialog())
+    };
+    let columns = [
+        Column::new("Client"),
+        Column::secondary("Granted client scopes"),
+        Column::number("Offline sessions"),
+        Column::tertiary("Last granted"),
+    ];
+    let table = Table::new("Consents", columns)
+        .rows(named.into_iter().map(row))
+        .empty("This user has given no consent, and no client holds an offline token for them.");
+    Ok(frame(&cx, &record).await?.with(table.pager(pager)))
+}
+
+async fn revoke(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let grant = grants(&cx, &record.user).await?.remove(cx.parameter("client-uuid"));
+    let offline = grant.ok_or(Error::NotFound("consent"))?.offline_sessions;
+    let view = cx.client().await?;
+    let (user, client_id) = (&record.user, &view.client.client_id);
+    let page =
+        question(&cx, user, "Revoke", format!("Revoke the access of {client_id} to {}?", user.username));
+    let form = Form::destructive("Revoke access")
+        .consequence(format!(
+            "The client is removed from the user's sessions, including {}.",
+            count(offline, "offline session", "offline sessions")
+        ))
+        .consequence("If the client requires consent, the user is asked again at the next sign-in.")
+        .api_calls(|_| vec![ApiCall::new("DELETE", path!("users/{}/consents/{}", user.id, client_id))])
+        .cancel(cx.link("Keep it", &list_path(user)));
+    form.serve(&cx, page, async |_| {
+        cx.core.revoke_consent(&cx.actor, &cx.realm, &user.id, &view.client).await?;
+        Ok(cx.done(&list_path(user), format!("The access of {client_id} is revoked.")))
+    })
+    .await
+}

@@ -1,0 +1,197 @@
+//! A user's credentials.
+
+use keyraft_core::{UserRecord, admin::users::NewPassword};
+use keyraft_crypto::Secret;
+use keyraft_model::{
+    Credential, UnixMs, User,
+    credential_type::{OTP, PASSWORD, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+};
+
+use super::{emails, frame, lockout, question, user_path};
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageUsers, ViewUsers};
+    let (base, one) = ("users/{user-id}/credentials", "users/{user-id}/credentials/{credentialId}");
+    vec![
+        Route::page(base, ViewUsers, list)
+            .api(["GET users/{user-id}/credentials", "GET attack-detection/brute-force/users/{userId}"]),
+        Route::action(format!("{base}/password"), ManageUsers, set_password)
+            .fresh()
+            .api(["PUT users/{user-id}/reset-password"]),
+        Route::action(format!("{one}/label"), ManageUsers, label).api([format!("PUT {one}/userLabel")]),
+        Route::action(format!("{one}/move-up"), ManageUsers, move_up).api([
+            format!("POST {one}/moveToFirst"),
+            format!("POST {one}/moveAfter/{{newPreviousCredentialId}}"),
+        ]),
+        Route::action(format!("{one}/delete"), ManageUsers, delete).fresh().api([format!("DELETE {one}")]),
+    ]
+}
+
+/// The path of the list, in the console and in the admin API.
+pub(super) fn list_path(user: &User) -> String {
+    path!("users/{}/credentials", user.id)
+}
+
+fn credential_path(user: &User, credential: &Credential) -> String {
+    path!("users/{}/credentials/{}", user.id, credential.id)
+}
+
+/// The field that makes a new password temporary.
+pub(super) fn temporary() -> Field {
+    Field::toggle("temporary", "Temporary")
+        .hint("The user must change it at the next sign-in.")
+        .default("true")
+}
+
+fn kind(credential: &Credential) -> &str {
+    match credential.kind.as_str() {
+        PASSWORD => "Password",
+        OTP => "OTP",
+        WEBAUTHN => "Security key",
+        WEBAUTHN_PASSWORDLESS => "Passkey",
+        RECOVERY_CODES => "Recovery codes",
+        other => other,
+    }
+}
+
+fn name(credential: &Credential) -> String {
+    match credential.user_label.as_deref().filter(|label| !label.is_empty()) {
+        Some(label) => format!("{} ({label})", kind(credential)),
+        None => kind(credential).to_owned(),
+    }
+}
+
+/// The algorithm of a credential, or the reason why it is not used.
+fn details(credential: &Credential) -> Text {
+    if ![PASSWORD, OTP].contains(&credential.kind.as_str()) {
+        return Text::state(State::Care, "Keyraft cannot verify this type");
+    }
+    let data: Value = serde_json::from_str(&credential.credential_data).unwrap_or_default();
+    Text::join(
+        ["subType", "algorithm"].into_iter().filter_map(|name| data[name].as_str()).map(Text::code),
+        " ",
+    )
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?;
+    let is_manageable = cx.actor.has_all_permissions_of_user(&cx.realm, &record);
+    let is_person = user.service_account_client.is_none();
+    let (shown, pager) = Paging::of(&cx).slice(&cx, held.iter().enumerate().collect());
+    let row = |(index, credential): (usize, &Credential)| {
+        let link = |text: &str, action: &str| {
+            cx.link(text, &format!("{}/{action}", credential_path(user, credential))).about(&name(credential))
+        };
+        Row::new(Text::from(kind(credential)) + credential.user_label.as_ref().map(Text::meta))
+            .cell(details(credential))
+            .cell(Text::time(UnixMs(credential.created_date)))
+            .action(link("Move up", "move-up").post().only_if(index > 0))
+            .action(link("Label…", "label"))
+            .action(link("Delete…", "delete").dialog().only_if(is_manageable))
+    };
+    let columns = [Column::new("Credential"), Column::tertiary("Details"), Column::secondary("Created")];
+    let empty = if is_person {
+        "This user has no credentials. Set a password, or email a link to choose one."
+    } else {
+        "A service account has no credentials. It uses those of its client."
+    };
+    let table =
+        Table::new("Credentials, preferred first", columns).rows(shown.into_iter().map(row)).empty(empty);
+    let set_password = cx.link("Set password", &format!("{}/password", list_path(user)));
+    Ok(frame(&cx, &record)
+        .await?
+        .action(set_password.primary().only_if(is_manageable && is_person))
+        .with(table.pager(pager))
+        .with_all(lockout::failures(&cx, user).await?)
+        .with_all((is_person && cx.has(Permission::ManageUsers)).then(|| emails::section(&cx, user))))
+}
+
+async fn set_password(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let page = question(&cx, user, "Set password", format!("Choose a password for {}.", user.username));
+    let form = Form::action("Set password")
+        .consequence("It replaces the current password. The user's sessions stay active.")
+        .field(Field::text("password", "Password").secret().required())
+        .field(temporary())
+        .api_calls(|body| {
+            let body = json!({"type": PASSWORD, "value": body["password"], "temporary": body["temporary"]});
+            vec![ApiCall::new("PUT", format!("{}/reset-password", user_path(user))).json(&body)]
+        })
+        .cancel(cx.link("Cancel", &list_path(user)));
+    form.serve(&cx, page, async |submission| {
+        let (password, temporary) = (Secret::new(submission.text("password")), submission.is_on("temporary"));
+        cx.core.reset_password(&cx.actor, &cx.realm, &record, NewPassword { password, temporary }).await?;
+        Ok(cx.done(&list_path(user), "The password is set."))
+    })
+    .await
+}
+
+/// The user's credentials, and the position of the one in the path.
+async fn find(cx: &Context, record: &UserRecord) -> Result<(Vec<Credential>, usize), Error> {
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
+    let index = held.iter().position(|credential| credential.id.as_str() == cx.parameter("credentialId"));
+    Ok((held, index.ok_or(Error::NotFound("credential"))?))
+}
+
+async fn label(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (held, index) = find(&cx, &record).await?;
+    let (user, credential) = (&record.user, &held[index]);
+    let page = question(&cx, user, "Label", format!("Label this credential: {}.", name(credential)));
+    let form = Form::action("Save label")
+        .initial(json!({"userLabel": credential.user_label}))
+        .field(Field::text("userLabel", "Label").hint("The user sees it too.").required())
+        .api_calls(|body| {
+            // `curl` would read a body that starts with `@` from a file.
+            let label = body["userLabel"].as_str().filter(|label| !label.starts_with('@')).unwrap_or("LABEL");
+            let path = format!("{}/userLabel", credential_path(user, credential));
+            vec![ApiCall::new("PUT", path).body("text/plain", label)]
+        })
+        .cancel(cx.link("Cancel", &list_path(user)));
+    form.serve(&cx, page, async |submission| {
+        let label = submission.text("userLabel");
+        cx.core.label_credential(&cx.actor, &cx.realm, &user.id, &credential.id, label).await?;
+        Ok(cx.done(&list_path(user), "The label is saved."))
+    })
+    .await
+}
+
+async fn move_up(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (held, index) = find(&cx, &record).await?;
+    let (user, credential) = (&record.user, &held[index]);
+    let behind = index.checked_sub(2).map(|index| &held[index].id);
+    let page = question(&cx, user, "Move up", format!("Move {} up?", name(credential)));
+    let operation = behind.map_or_else(|| "moveToFirst".to_owned(), |id| path!("moveAfter/{}", id));
+    let form = Form::action("Move up")
+        .consequence("The sign-in page prefers credentials in this order.")
+        .api_calls(|_| {
+            vec![ApiCall::new("POST", format!("{}/{operation}", credential_path(user, credential)))]
+        })
+        .cancel(cx.link("Cancel", &list_path(user)));
+    form.serve(&cx, page, async |_| {
+        cx.core.move_credential(&cx.actor, &cx.realm, &user.id, &credential.id, behind).await?;
+        Ok(cx.done(&list_path(user), format!("{} is moved up.", name(credential))))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (held, index) = find(&cx, &record).await?;
+    let (user, credential) = (&record.user, &held[index]);
+    let lede = format!("Delete this credential of {}: {}?", user.username, name(credential));
+    let form = Form::destructive("Delete credential")
+        .consequence("The user can no longer sign in with it. Their sessions stay active.")
+        .consequence(count(held.len() - 1, "other credential remains.", "other credentials remain."))
+        .cancel(cx.link("Keep it", &list_path(user)));
+    form.serve(&cx, question(&cx, user, "Delete credential", lede), async |_| {
+        cx.core.delete_credential(&cx.actor, &cx.realm, &user.id, &credential.id).await?;
+        Ok(cx.done(&list_path(user), "The credential is deleted."))
+    })
+    .await
+}

@@ -1,0 +1,118 @@
+//! Creates, edits and deletes a user.
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::{admin::users::UserPatch, realm::federation};
+use keyraft_model::credential_type;
+
+use super::{credentials, frame, groups, is_caller, profile, question, required_actions, user_path};
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageUsers, ViewUsers};
+    vec![
+        Route::action("users/new", ManageUsers, create).fresh().api(["POST users"]),
+        // Fresh, because a new email address is enough to take over the account.
+        Route::edit("users/{user-id}", ViewUsers, ManageUsers, edit).fresh().api([
+            "GET users/{user-id}",
+            "PATCH users/{user-id}",
+            "PUT users/{user-id}",
+            "GET users/{user-id}/unmanagedAttributes",
+            "GET users/profile/metadata",
+        ]),
+        Route::action("users/{user-id}/delete", ManageUsers, delete).fresh().api(["DELETE users/{user-id}"]),
+    ]
+}
+
+fn account_fields(cx: &Context) -> [Field; 3] {
+    [
+        Field::toggle("enabled", "Enabled").hint("A disabled user cannot sign in or refresh tokens."),
+        Field::toggle("emailVerified", "Email verified")
+            .hint("Changing the email address does not clear this."),
+        required_actions(cx).hint("The user must complete them at the next sign-in."),
+    ]
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Create user", "Add a person who can sign in.").crumb(cx.link("Users", "users"));
+    let password = Field::text("password", "Password").secret();
+    let form = profile::with_fields(Form::action("Create user"), &cx.realm, None)
+        .initial(json!({"enabled": true}))
+        .heading("Password")
+        .field(password.hint("Optional. You can also email the user a link to choose one."))
+        .field(credentials::temporary())
+        .heading("Account")
+        .fields(account_fields(&cx))
+        .fields(groups::initial(&cx))
+        .map_body(|body| profile::move_unmanaged(cx.realm.profile(), None, move_password(body)))
+        .cancel(cx.link("Cancel", "users"));
+    form.serve(&cx, page, async |submission| {
+        let user = cx.core.create_user(&cx.actor, &cx.realm, &submission.input()?).await?;
+        Ok(cx.done(&user_path(&user), format!("The user {} is created.", user.username)))
+    })
+    .await
+}
+
+/// Moves the fields of the initial password into `credentials`.
+fn move_password(mut body: Value) -> Value {
+    let mut take = |name: &str| body.as_object_mut()?.shift_remove(name);
+    if let (temporary, Some(password)) = (take("temporary"), take("password")) {
+        body["credentials"] =
+            json!([{"type": credential_type::PASSWORD, "value": password, "temporary": temporary}]);
+    }
+    body
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (user, user_profile) = (&record.user, cx.realm.profile());
+    let notices = [
+        federation::link(user).map(|_| {
+            "This user is linked to a user federation provider. Keyraft does not write changes to its directory."
+        }),
+        user_profile.defect.as_ref().map(|_| "The realm's user profile cannot be read, so no user can be changed."),
+        (cx.has(Permission::ManageUsers) && !cx.actor.has_all_permissions_of_user(&cx.realm, &record)).then_some(
+            "This user has permissions that you lack, so you cannot change their username, email address or state.",
+        ),
+    ];
+    let page = frame(&cx, &record).await?.with_all(notices.into_iter().flatten().map(Notice::warning));
+    let form = Form::edit(profile::values(user_profile, user)).partial(&[]);
+    let form = profile::with_fields(form, &cx.realm, Some(user))
+        .heading("Account")
+        .fields(account_fields(&cx))
+        .map_body(|body| profile::move_unmanaged(user_profile, Some(user), body));
+    form.serve(&cx, page, async |submission| {
+        let patch = UserPatch(submission.body.as_object().cloned().unwrap_or_default());
+        cx.core.patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (user, name) = (&record.user, &record.user.username);
+    let kinds = [Kind::Online, Kind::Offline];
+    let sessions = cx.core.list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?.len();
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?.len();
+    let mut form = Form::destructive(format!("Delete {name}"))
+        .consequence(count(sessions, "session ends.", "sessions end."))
+        .consequence(format!(
+            "{}, {} and {} are deleted.",
+            count(held, "credential", "credentials"),
+            count(record.roles.len(), "role mapping", "role mappings"),
+            count(record.groups.len(), "group membership", "group memberships"),
+        ))
+        .consequence("This cannot be undone. A new user with the same username gets another id.")
+        .cancel(cx.link(format!("Keep {name}"), &user_path(user)));
+    if is_caller(&cx, user) {
+        form = form.consequence(Text::strong("This is your own account. You lose access to this console."));
+    }
+    if user.service_account_client.is_some() {
+        form = form.consequence("This is a client's service account. The client loses its roles.");
+    }
+    form.serve(&cx, question(&cx, user, "Delete", format!("Delete the user {name}?")), async |_| {
+        cx.core.delete_user(&cx.actor, &cx.realm, user).await?;
+        Ok(cx.done("users", format!("The user {name} is deleted.")))
+    })
+    .await
+}

@@ -1,0 +1,143 @@
+//! The CSV export of the list of users.
+
+use keyraft_core::{
+    auth::eligibility,
+    realm::user_profile::{self, Editor, ROOT},
+};
+use keyraft_model::{
+    UnixMs, User,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, USERNAME},
+};
+use keyraft_web::time::rfc3339;
+
+use super::list::{View, with_filters};
+use crate::admin::{csv, prelude::*, ui::number};
+
+/// The maximum number of users in one file.
+const MAX_USERS: i64 = 10_000;
+
+/// The size after which a file takes no more users.
+const MAX_BYTES: usize = 32 * 1024 * 1024;
+
+/// The number of users that one query reads.
+const BATCH: i64 = 500;
+
+/// The columns before the attributes.
+const FIELDS: [&str; 6] = ["id", USERNAME, "enabled", "emailVerified", "created", "lastSignIn"];
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::action("users/export", Permission::ViewUsers, export).fresh().api(["GET users"])]
+}
+
+async fn export(cx: Context) -> Result<Reply, Error> {
+    let view = View::of(&cx).await?;
+    let lede =
+        if view.is_filtered() { "Export the users that match your filters." } else { "Export all users." };
+    let page = Page::new("Export CSV", lede).crumb(cx.link("Users", "users"));
+    let skip = Field::integer("first", "Users to skip").default("0");
+    let first = |body: &Value| body["first"].as_i64().unwrap_or(0);
+    let form = Form::query("Download CSV")
+        .consequence(format!("The columns are {}.", header(&cx).join(", ")))
+        .consequence(format!(
+            "A file has at most {} users and about {} MiB. If more follow, its name ends with \"incomplete\".",
+            number(MAX_USERS),
+            MAX_BYTES >> 20
+        ))
+        .consequence("A cell that a spreadsheet could run as a formula starts with an apostrophe.")
+        .field(skip.hint("For the next file, write the last number in the name of the previous one."))
+        .api_calls(|body| vec![api_call(&view, first(body))])
+        .cancel(cx.link("Back to the list", &with_filters(&cx, "users")));
+    form.serve(&cx, page, async |submission| download(&cx, &view, first(&submission.body)).await).await
+}
+
+async fn download(cx: &Context, view: &View, first: i64) -> Result<Reply, Error> {
+    if first < 0 {
+        return Err(invalid("first", "Write 0 or more."));
+    }
+    let mut file = csv::line(header(cx));
+    let mut next = first;
+    let is_complete = loop {
+        let users = view.users(cx, next, BATCH).await?;
+        if users.is_empty() || next - first >= MAX_USERS || file.len() >= MAX_BYTES {
+            break users.is_empty();
+        }
+        let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
+        let sign_ins = cx.core.last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
+        for user in &users {
+            file += &csv::line(cells(cx, user, sign_ins.get(&user.id).copied()).iter().map(String::as_str));
+            next += 1;
+        }
+        if (next - first) % BATCH != 0 {
+            break true;
+        }
+    };
+    let suffix = if is_complete { "" } else { "-incomplete" };
+    let name = format!("{}-users-{}-to-{next}{suffix}.csv", cx.realm.name, next.min(first + 1));
+    Ok(Reply::download(&name, "text/csv; charset=utf-8; header=present", file))
+}
+
+/// The attributes that have a column: those that administrators may view.
+fn attributes(cx: &Context) -> impl Iterator<Item = &str> {
+    let profile = cx.realm.profile();
+    let managed = profile.attributes().map(|attribute| attribute.name.as_str());
+    let others = managed.filter(|name| !ROOT.contains(name) && *name != LOCALE);
+    let names = [EMAIL, FIRST_NAME, LAST_NAME, LOCALE].into_iter().chain(others);
+    names.filter(|name| profile.may_view(name, Editor::Admin))
+}
+
+fn has_unmanaged(cx: &Context) -> bool {
+    cx.realm.profile().unmanaged_attribute_policy.is_some()
+}
+
+fn header(cx: &Context) -> Vec<&str> {
+    FIELDS
+        .into_iter()
+        .chain(attributes(cx))
+        .chain(has_unmanaged(cx).then_some("unmanagedAttributes"))
+        .collect()
+}
+
+fn cells(cx: &Context, user: &User, last_sign_in: Option<UnixMs>) -> Vec<String> {
+    let mut cells = vec![
+        user.id.to_string(),
+        user.username.clone(),
+        eligibility::check_account(&cx.realm, user).is_ok().to_string(),
+        user.email_verified.to_string(),
+        rfc3339(UnixMs(user.created_timestamp)),
+        last_sign_in.map(rfc3339).unwrap_or_default(),
+    ];
+    let values = user_profile::values_of(user);
+    cells.extend(attributes(cx).map(|name| values.get(name).map(|list| list.join("##")).unwrap_or_default()));
+    if has_unmanaged(cx) {
+        cells.push(json!(cx.realm.profile().unmanaged(user, Editor::Admin)).to_string());
+    }
+    cells
+}
+
+/// The request that returns the same users as JSON.
+fn api_call(view: &View, first: i64) -> ApiCall {
+    let query = &view.query;
+    let fields = [
+        (USERNAME, &query.username),
+        (EMAIL, &query.email),
+        (FIRST_NAME, &query.first_name),
+        (LAST_NAME, &query.last_name),
+    ];
+    let fields = fields.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
+    let mut pairs =
+        fields.chain(query.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+    let parameters = [
+        (
+            "search",
+            view.by_id.as_ref().map(|user| format!("id:{}", user.id)).or_else(|| query.search.clone()),
+        ),
+        ("enabled", query.enabled.map(|enabled| enabled.to_string())),
+        ("exact", query.exact.map(|exact| exact.to_string())),
+        ("q", pairs.next().map(|(name, value)| format!("\"{name}\":\"{value}\""))),
+        ("first", Some(first.to_string())),
+        ("max", Some(MAX_USERS.to_string())),
+    ];
+    let parameters: Vec<_> =
+        parameters.into_iter().filter_map(|(name, value)| Some(path!("{}={}", name, value?))).collect();
+    ApiCall::new("GET", format!("users?{}", parameters.join("&")))
+}

@@ -1,0 +1,121 @@
+//! The links between a user and their accounts at identity providers.
+
+use keyraft_core::admin::{federated_identities, identity_providers};
+use keyraft_model::{FederatedIdentity, User};
+
+use super::{frame, question};
+use crate::admin::prelude::*;
+
+/// The maximum length of an id or username at an identity provider, in characters.
+const MAX_LENGTH: usize = 255;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageUsers, ViewUsers};
+    let base = "users/{user-id}/identity-provider-links";
+    vec![
+        Route::page(base, ViewUsers, list).api(["GET users/{user-id}/federated-identity"]),
+        Route::action(format!("{base}/new"), ManageUsers, link)
+            .fresh()
+            .api(["POST users/{user-id}/federated-identity/{provider}"]),
+        Route::action(format!("{base}/{{provider}}/delete"), ManageUsers, unlink)
+            .fresh()
+            .api(["DELETE users/{user-id}/federated-identity/{provider}"]),
+    ]
+}
+
+fn list_path(user: &User) -> String {
+    path!("users/{}/identity-provider-links", user.id)
+}
+
+fn not_used() -> Notice {
+    Notice::warning(
+        "Keyraft stores and exports these links, but users cannot sign in through identity providers.",
+    )
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let record = cx.user().await?;
+    let base = list_path(&record.user);
+    let (links, pager) = Paging::of(&cx).slice(&cx, federated_identities::of_user(&cx.realm, &record.user));
+    let row = |link: FederatedIdentity| {
+        let alias = &link.identity_provider;
+        Row::new(cx.link(alias, &path!("identity-providers/{}", alias)))
+            .cell(link.user_name)
+            .cell(link.user_id.map(Text::code))
+            .action(
+                cx.link("Unlink…", &format!("{base}/{}", path!("{}/delete", alias))).about(alias).dialog(),
+            )
+    };
+    let columns = [Column::new("Identity provider"), Column::new("Username"), Column::secondary("User id")];
+    let table = Table::new("Linked accounts", columns)
+        .rows(links.into_iter().map(row))
+        .empty("This user is not linked to an account at an identity provider.");
+    let is_manageable = cx.actor.has_all_permissions_of_user(&cx.realm, &record);
+    let add = cx.link("Link account", &format!("{base}/new")).primary().only_if(is_manageable);
+    Ok(frame(&cx, &record).await?.action(add).with(not_used()).with(table.pager(pager)))
+}
+
+/// The field for the alias. Only an administrator who may view identity providers gets their list.
+fn provider_field(cx: &Context) -> Field {
+    let (key, label) = ("identityProvider", "Identity provider");
+    if cx.has(Permission::ViewIdentityProviders) {
+        Field::select(
+            key,
+            label,
+            identity_providers::all(&cx.realm.settings).into_iter().map(|idp| idp.alias),
+        )
+    } else {
+        Field::text(key, label).hint("Write its alias.")
+    }
+}
+
+async fn link(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let lede = format!("Link {} to an account at an identity provider.", user.username);
+    let form = Form::action("Link account")
+        .fields([
+            provider_field(&cx).required(),
+            Field::text("userId", "User id")
+                .hint("The account's id at the provider, such as its sub claim.")
+                .required(),
+            Field::text("userName", "Username").hint("The account's username at the provider.").required(),
+        ])
+        .api_calls(|body| {
+            let call =
+                |alias: &str| ApiCall::new("POST", path!("users/{}/federated-identity/{}", user.id, alias));
+            Vec::from_iter(body["identityProvider"].as_str().map(|alias| call(alias).json(body)))
+        })
+        .cancel(cx.link("Cancel", &list_path(user)));
+    form.serve(&cx, question(&cx, user, "Link account", lede).with(not_used()), async |submission| {
+        let alias = submission.text("identityProvider");
+        if identity_providers::find(&cx.realm.settings, alias).is_none() {
+            return Err(invalid("identityProvider", "The realm has no identity provider with this alias."));
+        }
+        for key in ["userId", "userName"] {
+            if submission.text(key).chars().count() > MAX_LENGTH {
+                return Err(invalid(key, format!("Use at most {MAX_LENGTH} characters.")));
+            }
+        }
+        cx.core.add_federated_identity(&cx.actor, &cx.realm, &record, alias, &submission.input()?).await?;
+        Ok(cx.done(&list_path(user), format!("The account at {alias} is linked.")))
+    })
+    .await
+}
+
+async fn unlink(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (user, alias) = (&record.user, cx.parameter("provider"));
+    if user.federated_identities().all(|link| link.identity_provider != alias) {
+        return Err(Error::NotFound("link"));
+    }
+    let page = question(&cx, user, "Unlink account", format!("Unlink {} from {alias}?", user.username));
+    let form = Form::destructive("Unlink account")
+        .consequence("Only the link is deleted. Both accounts remain.")
+        .cancel(cx.link("Keep it", &list_path(user)));
+    form.serve(&cx, page, async |_| {
+        cx.core.remove_federated_identity(&cx.actor, &cx.realm, &record, alias).await?;
+        Ok(cx.done(&list_path(user), format!("The account at {alias} is unlinked.")))
+    })
+    .await
+}

@@ -1,0 +1,146 @@
+//! A user's memberships in the realm's groups.
+
+use keyraft_core::{UserRecord, admin::groups::may_join};
+use keyraft_model::{Group, GroupId, User, text};
+
+use super::{frame, question};
+use crate::admin::prelude::*;
+
+/// The maximum number of groups that a form offers at once.
+const MAX_OFFERED: usize = 100;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageUsers, ViewUsers};
+    vec![
+        Route::page("users/{user-id}/groups", ViewUsers, list)
+            .api(["GET users/{user-id}/groups", "GET users/{user-id}/groups/count"]),
+        Route::action("users/{user-id}/groups/join", ManageUsers, join)
+            .fresh()
+            .api(["PUT users/{user-id}/groups/{groupId}"]),
+        Route::action("users/{user-id}/groups/{groupId}/leave", ManageUsers, leave)
+            .api(["DELETE users/{user-id}/groups/{groupId}"]),
+    ]
+}
+
+fn list_path(user: &User) -> String {
+    path!("users/{}/groups", user.id)
+}
+
+/// The realm's groups of which the user is a direct member. Groups of organizations are left out.
+pub(super) fn of_user<'a>(cx: &'a Context, record: &'a UserRecord) -> impl Iterator<Item = &'a Group> {
+    record.groups.iter().filter_map(|id| cx.realm.groups.find(id))
+}
+
+/// The groups whose paths match the search, with those paths, in their order.
+fn matching<'a>(cx: &Context, groups: impl Iterator<Item = &'a Group>) -> Vec<(String, &'a GroupId)> {
+    let mut found: Vec<_> = groups.map(|group| (cx.realm.groups.path(&group.id), &group.id)).collect();
+    found.retain(|(path, _)| cx.search().is_none_or(|search| text::holds(path, search)));
+    found.sort();
+    found
+}
+
+/// The first matching groups to which the administrator may add a user, and whether there are more.
+fn offered<'a>(cx: &'a Context, except: &[GroupId]) -> (Vec<(String, &'a GroupId)>, bool) {
+    let free = matching(cx, cx.realm.groups.iter().filter(|group| !except.contains(&group.id)));
+    let mut allowed = free.into_iter().filter(|(_, id)| may_join(&cx.realm, id, &cx.actor));
+    (allowed.by_ref().take(MAX_OFFERED).collect(), allowed.next().is_some())
+}
+
+/// The field `groups` with the paths of a new user's groups; `None` if there is nothing to choose.
+pub(super) fn initial(cx: &Context) -> Option<Field> {
+    match offered(cx, &cx.realm.default_groups) {
+        (_, true) => {
+            Some(Field::lines("groups", "Groups").hint("Write one path on each line, such as /staff/night."))
+        }
+        (groups, false) if groups.is_empty() => None,
+        (groups, false) => {
+            let field = Field::checkboxes("groups", "Groups", groups.into_iter().map(|(path, _)| path));
+            Some(field.hint("The user also joins the realm's default groups."))
+        }
+    }
+}
+
+/// The field `groups` with the ids of the groups to join. Its page needs [`search`].
+pub(super) fn chooser(cx: &Context, except: &[GroupId]) -> Field {
+    let (groups, has_more) = offered(cx, except);
+    let choices = groups.into_iter().map(|(path, id)| Choice::new(id.as_str(), path));
+    let field = Field::checkboxes("groups", "Groups to join", choices).required();
+    if has_more {
+        field.hint(format!("These are the first {MAX_OFFERED}. Search to see others."))
+    } else {
+        field
+    }
+}
+
+pub(super) fn search(cx: &Context) -> Filters {
+    Filters::new(cx).search("Group name or path")
+}
+
+/// The groups that were selected in [`chooser`].
+pub(super) fn chosen<'a>(cx: &'a Context, body: &Value) -> Vec<&'a Group> {
+    let ids = body["groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    ids.filter_map(|id| cx.realm.groups.find(&GroupId::from(id))).collect()
+}
+
+pub(super) fn join_calls(cx: &Context, user: &User, body: &Value) -> Vec<ApiCall> {
+    let call = |group: &Group| ApiCall::new("PUT", path!("users/{}/groups/{}", user.id, group.id));
+    chosen(cx, body).into_iter().map(call).collect()
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let record = cx.user().await?;
+    let base = list_path(&record.user);
+    let (groups, pager) = Paging::of(&cx).slice(&cx, matching(&cx, of_user(&cx, &record)));
+    let row = |(name, id): (String, &GroupId)| {
+        let leave = cx.link("Leave…", &format!("{base}/{}", path!("{}/leave", id))).about(&name).dialog();
+        Row::new(cx.link(name, &path!("groups/{}", id)))
+            .action(leave.only_if(may_join(&cx.realm, id, &cx.actor)))
+    };
+    let empty = if cx.search().is_some() {
+        "No group of this user matches."
+    } else {
+        "This user is in no group. Members get the roles of a group and of its parents."
+    };
+    let table = Table::new("Groups", [Column::new("Group")]).rows(groups.into_iter().map(row)).empty(empty);
+    let page = frame(&cx, &record).await?.action(cx.link("Join groups", &format!("{base}/join")).primary());
+    Ok(page.with(search(&cx)).with(table.pager(pager)))
+}
+
+async fn join(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let page = question(&cx, user, "Join groups", format!("Choose groups for {}.", user.username));
+    let form = Form::action("Join groups")
+        .field(chooser(&cx, &record.groups))
+        .api_calls(|body| join_calls(&cx, user, body))
+        .cancel(cx.link("Cancel", &list_path(user)));
+    form.serve(&cx, page.with(search(&cx)), async |submission| {
+        let groups = chosen(&cx, &submission.body);
+        for group in &groups {
+            cx.core.join_group(&cx.actor, &cx.realm, &record, group).await?;
+        }
+        Ok(cx.done(
+            &list_path(user),
+            format!("{} joined {}.", user.username, count(groups.len(), "group", "groups")),
+        ))
+    })
+    .await
+}
+
+async fn leave(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let group = of_user(&cx, &record).find(|group| group.id.as_str() == cx.parameter("groupId"));
+    let (user, group) = (&record.user, group.ok_or(Error::NotFound("group membership"))?);
+    let name = cx.realm.groups.path(&group.id);
+    let page = question(&cx, user, "Leave group", format!("Remove {} from {name}?", user.username));
+    let roles: usize = cx.realm.groups.with_ancestors(&group.id).iter().map(|group| group.roles.len()).sum();
+    let roles = count(roles, "role mapping", "role mappings");
+    let form = Form::action("Leave group")
+        .consequence(format!("The user no longer inherits {roles} through this group."))
+        .cancel(cx.link("Cancel", &list_path(user)));
+    form.serve(&cx, page, async |_| {
+        cx.core.leave_group(&cx.actor, &cx.realm, &record, group).await?;
+        Ok(cx.done(&list_path(user), format!("{} left {name}.", user.username)))
+    })
+    .await
+}

@@ -1,0 +1,152 @@
+//! The list of users.
+//!
+//! The unfiltered list reads one page of an index and a stored counter. Matches of a filter are never counted.
+
+use keyraft_core::{
+    admin::users::{UserQuery, search},
+    realm::user_profile::Editor,
+};
+use keyraft_model::{
+    UnixMs, User, UserId,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
+};
+
+use super::{bulk, lockout::Lockout, state, user_path};
+use crate::admin::prelude::*;
+
+/// The query parameters that filter the list.
+const FILTERS: [&str; 4] = ["q", "state", "attribute", "value"];
+
+/// The maximum length of a filter, in characters.
+const MAX_FILTER: usize = 255;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::page("users", Permission::QueryUsers, list).api(["GET users", "GET users/count"])]
+}
+
+/// The users that the filters in the URL select.
+pub(super) struct View {
+    pub(super) query: UserQuery,
+    /// The user whose id is the search text.
+    pub(super) by_id: Option<User>,
+}
+
+impl View {
+    pub(super) async fn of(cx: &Context) -> Result<Self, Error> {
+        cx.require(Permission::ViewUsers)?;
+        let filter = |name: &str| cx.query.get(name).unwrap_or_default().trim();
+        if FILTERS.iter().any(|name| filter(name).chars().count() > MAX_FILTER) {
+            return Err(invalid("", format!("A filter may have {MAX_FILTER} characters.")));
+        }
+        let by_id = match cx.search().filter(|text| !text.contains(char::is_control)) {
+            Some(text) => cx.core.user(&cx.realm, &UserId::from(text)).await?,
+            None => None,
+        };
+        let query = UserQuery {
+            search: cx.search().filter(|_| by_id.is_none()).map(str::to_owned),
+            enabled: match filter("state") {
+                "enabled" => Some(true),
+                "disabled" => Some(false),
+                _ => None,
+            },
+            service_accounts: by_id.is_some(),
+            ..with_attribute(filter("attribute"), filter("value"))
+        };
+        Ok(Self { query, by_id: by_id.map(|record| record.user.clone()) })
+    }
+
+    /// Returns at most `max` users from the offset `first`, by username.
+    pub(super) async fn users(&self, cx: &Context, first: i64, max: i64) -> Result<Vec<User>, Error> {
+        match &self.by_id {
+            Some(user) if first == 0 && search::matches(&self.query, user) => Ok(vec![user.clone()]),
+            Some(_) => Ok(Vec::new()),
+            None => cx.core.list_users(&cx.actor, &cx.realm, &self.query, first, Some(max)).await,
+        }
+    }
+
+    pub(super) fn is_filtered(&self) -> bool {
+        self.query != UserQuery::default()
+    }
+}
+
+/// The search for users with this value of an attribute, or with any value if it is empty.
+fn with_attribute(name: &str, value: &str) -> UserQuery {
+    let mut query = UserQuery { exact: Some(!value.is_empty()), ..UserQuery::default() };
+    let pattern = Some(if value.is_empty() { "%" } else { value }.to_owned());
+    match name {
+        "" => return UserQuery::default(),
+        USERNAME => query.username = pattern,
+        EMAIL => query.email = pattern,
+        FIRST_NAME => query.first_name = pattern,
+        LAST_NAME => query.last_name = pattern,
+        _ => query.attributes.push((name.to_owned(), value.to_owned())),
+    }
+    query
+}
+
+/// Appends the request's filters to a path.
+pub(super) fn with_filters(cx: &Context, path: &str) -> String {
+    let pairs = FILTERS.iter().filter_map(|name| Some(path!("{}={}", name, cx.query.filled(name)?)));
+    let query = pairs.collect::<Vec<_>>().join("&");
+    if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    if !cx.has(Permission::ViewUsers) {
+        let page = Page::new("Users", "Your roles do not let you view any user.");
+        return Ok(page.detail("Ask for the role view-users."));
+    }
+    let (view, paging) = (View::of(&cx).await?, Paging::of(&cx));
+    let total = cx.core.count_users(&cx.actor, &cx.realm, &UserQuery::default()).await?;
+    let page = Page::new("Users", format!("This realm has {}.", count(total, "user", "users")));
+    let create = cx.link("Create user", "users/new");
+    if total == 0 && !view.is_filtered() {
+        let call = ApiCall::new("POST", "users").json(&json!({"username": "alice", "enabled": true}));
+        let purpose = "A user is a person who signs in to this realm's applications.";
+        return Ok(page.with(Empty::new(purpose, create, call.command(&cx))));
+    }
+    let (users, pager) = paging.queried(&cx, view.users(&cx, paging.offset(), Paging::LIMIT).await?);
+    let table = table(&cx, &users).await?.pager(if view.is_filtered() { pager } else { pager.total(total) });
+    let filters = Filters::new(&cx)
+        .search("Name, email or id")
+        .input("attribute", "Attribute", "text")
+        .input("value", "Value", "text")
+        .facets("state", [("", "All"), ("enabled", "Enabled"), ("disabled", "Disabled")]);
+    Ok(page
+        .action(
+            cx.link("Unlock all…", "users/unlock").button().dialog().only_if(cx.realm.brute_force_protected),
+        )
+        .action(cx.link("Export CSV…", &with_filters(&cx, "users/export")).button())
+        .action(create.primary())
+        .with(filters)
+        .with(bulk::links(&cx).fold(table, Table::bulk)))
+}
+
+async fn table(cx: &Context, users: &[User]) -> Result<Table, Error> {
+    let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
+    let statuses = cx.core.brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
+    let sign_ins = cx.core.last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
+    let is_visible = |name: &str| cx.realm.profile().may_view(name, Editor::Admin);
+    let rows = users.iter().zip(&statuses).map(|(user, status)| {
+        let names = [(FIRST_NAME, &user.first_name), (LAST_NAME, &user.last_name)];
+        let names = names.into_iter().filter(|(name, _)| is_visible(name));
+        let names: Vec<_> = names.filter_map(|(_, value)| value.as_deref()).collect();
+        Row::new(Text::from(cx.link(&user.username, &user_path(user))) + Text::meta(names.join(" ")))
+            .select(user.id.as_str(), &user.username)
+            .cell(user.email.as_ref().filter(|_| is_visible(EMAIL)))
+            .cell(state(cx, user, Lockout::of(cx, status)))
+            .cell(sign_ins.get(&user.id).map_or_else(|| "None recorded".into(), |at| Text::time(*at)))
+            .cell(Text::time(UnixMs(user.created_timestamp)))
+            .cell(Text::id(&user.id))
+    });
+    let columns = [
+        Column::new("Username"),
+        Column::secondary("Email"),
+        Column::new("State"),
+        Column::secondary("Last sign-in"),
+        Column::tertiary("Created"),
+        Column::tertiary("Id"),
+    ];
+    let empty = "No user matches. A search finds the start of a name; write *text to find it anywhere.";
+    Ok(Table::new("Users", columns).rows(rows).empty(empty))
+}

@@ -1,0 +1,87 @@
+//! Lockouts by brute force detection.
+
+use std::fmt;
+
+use keyraft_core::admin::login_failures::BruteForceStatus;
+use keyraft_model::{UnixMs, User};
+
+use super::{question, user_path};
+use crate::admin::prelude::*;
+
+/// The limit of unlocking, for the pages that offer it.
+pub(super) const STAYS_DISABLED: &str = "A user that a permanent lockout disabled must also be enabled.";
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::action("users/unlock", Permission::ManageUsers, unlock_all)
+            .api(["DELETE attack-detection/brute-force/users"]),
+        Route::action("users/{user-id}/unlock", Permission::ManageUsers, unlock)
+            .api(["DELETE attack-detection/brute-force/users/{userId}"]),
+    ]
+}
+
+/// A lockout that is in force. It displays as its end.
+#[derive(Clone, Copy)]
+pub(super) struct Lockout(UnixMs);
+
+impl Lockout {
+    pub(super) fn of(cx: &Context, status: &BruteForceStatus) -> Option<Self> {
+        (cx.realm.brute_force_protected && status.is_locked_out).then_some(Self(status.failures.not_before))
+    }
+}
+
+impl fmt::Display for Lockout {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            UnixMs(i64::MAX) => f.write_str("permanently"),
+            end => write!(f, "until {}", keyraft_web::time::minute(end)),
+        }
+    }
+}
+
+/// The user's failed sign-ins; `None` if there are none.
+pub(super) async fn failures(cx: &Context, user: &User) -> Result<Option<Section>, Error> {
+    let failures = cx.core.brute_force_status(&cx.actor, &cx.realm, &user.id).await?.failures;
+    if failures.last_failure == UnixMs(0) {
+        return Ok(None);
+    }
+    let facts = Facts::new()
+        .with("Failures", failures.failures.to_string())
+        .with("Temporary lockouts", failures.temporary_lockouts.to_string())
+        .with("Last failure", Text::time(failures.last_failure))
+        .with("From IP address", failures.last_ip_address);
+    let clear = cx.link("Clear failures", &format!("{}/unlock", user_path(user))).button().post();
+    Ok(Some(Section::new("Failed sign-ins").action(clear).with(facts)))
+}
+
+pub(super) fn api_call(user: &User) -> ApiCall {
+    ApiCall::new("DELETE", path!("attack-detection/brute-force/users/{}", user.id))
+}
+
+async fn unlock(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let form = Form::action(format!("Unlock {}", user.username))
+        .consequence("The count of failed sign-ins starts again at 0.")
+        .api_calls(|_| vec![api_call(user)])
+        .cancel(cx.link("Cancel", &user_path(user)));
+    form.serve(&cx, question(&cx, user, "Unlock", format!("Unlock {}?", user.username)), async |_| {
+        cx.core.clear_login_failures(&cx.actor, &cx.realm, Some(&user.id)).await?;
+        let rest = if user.enabled { "" } else { " The user is still disabled." };
+        Ok(cx.done(&user_path(user), format!("{} is unlocked.{rest}", user.username)))
+    })
+    .await
+}
+
+async fn unlock_all(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Unlock all", "Unlock all users of this realm?").crumb(cx.link("Users", "users"));
+    let form = Form::action("Unlock all users")
+        .consequence("Every count of failed sign-ins starts again at 0, also for accounts under attack.")
+        .consequence(STAYS_DISABLED)
+        .cancel(cx.link("Cancel", "users"));
+    form.serve(&cx, page, async |_| {
+        cx.core.clear_login_failures(&cx.actor, &cx.realm, None).await?;
+        Ok(cx.done("users", "All users are unlocked."))
+    })
+    .await
+}

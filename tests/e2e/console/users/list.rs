@@ -1,0 +1,110 @@
+//! The list of users: filters, lockouts, bulk actions and the CSV export.
+
+use anyhow::Result;
+use http::Method;
+use serde_json::{Value, json};
+
+use super::{Console, MARKUP, each, set_profile};
+use crate::{keyraft, shop::Shop};
+
+#[tokio::test]
+async fn list_is_filtered_paged_and_exported() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-user-list", json!({})).await?;
+    set_profile(&realm, json!([])).await?;
+    let mut console = Console::of(&realm).await?;
+    let users: Vec<Value> =
+        (0..520).map(|n| json!({"username": format!("u{n:03}"), "enabled": true})).collect();
+    keyraft.admin(Method::POST, &realm.path("/partialImport"), Some(json!({"users": users}))).await?;
+    let ann = json!({
+        "username": "ann", "email": "mail@example.com", "firstName": "=1+1", "lastName": MARKUP,
+        "attributes": {"floor": ["3"]},
+    });
+    let ann = realm.create("/users", ann).await?;
+
+    let first = console.open("users").await?;
+    assert_eq!(first.texts(".lede"), ["This realm has 522 users."]);
+    assert!(first.0.body.len() <= 60_000, "{} bytes", first.0.body.len());
+    assert_eq!(console.follow(&first, "Next").await?.texts("tbody th a")[0], "u023");
+    let by_id = format!("q={ann}");
+    let filters = [
+        "q=an",
+        "q=mail@",
+        &by_id,
+        "state=disabled",
+        "attribute=floor&value=3",
+        "attribute=floor",
+        "attribute=email&value=mail@example.com",
+    ];
+    for filter in filters {
+        assert_eq!(console.open(&format!("users?{filter}")).await?.texts("tbody th a"), ["ann"], "{filter}");
+    }
+    for filter in [&format!("{by_id}&state=enabled"), "attribute=floor&value=4", "q=zz%00"] {
+        assert!(!console.open(&format!("users?{filter}")).await?.has("tbody"), "{filter}");
+    }
+    assert_eq!(console.get(&format!("users?q={}", "a".repeat(256))).await?.status(), 400);
+
+    let disabled = console.open("users?state=disabled").await?;
+    let export = console.follow(&disabled, "Export CSV…").await?;
+    let file = console.post(&export, &[]).await?.ok()?.0.body;
+    let lines: Vec<_> = file.split_terminator("\r\n").collect();
+    assert_eq!(lines.len(), 2, "{file}");
+    assert!(lines[1].starts_with(&format!(r#""{ann}","ann","false""#)), "{file}");
+    assert!(lines[1].contains(r#""mail@example.com","'=1+1","""'><x-markup>&amp;""#), "{file}");
+    assert_eq!(console.submit("users/export", &[]).await?.0.body.lines().count(), 523);
+    assert_eq!(console.submit("users/export", &[("first", "22")]).await?.0.body.lines().count(), 501);
+    assert_eq!(console.try_submit("users/export", &[("first", "-1")]).await?.status(), 400);
+    Ok(())
+}
+
+#[tokio::test]
+async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({"bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600});
+    let realm = keyraft.realm("console-bulk", settings).await?;
+    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let bulk = |action: &str| format!("users/bulk/{action}?id={}&id={}&id=gone", alice.id, bob.id);
+    let read = async |path: String| keyraft.read(&realm.path(&path)).await;
+
+    for unlock in [format!("users/{}/unlock", alice.id), "users/unlock".to_owned(), bulk("unlock")] {
+        shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", "wrong")]).await?;
+        assert_eq!(console.open("users").await?.texts("tbody .state"), ["Locked out", "Enabled", "Enabled"]);
+        let credentials = console.open(&format!("users/{}/credentials", alice.id)).await?.text();
+        assert!(credentials.contains("alice is locked out until") && credentials.contains("Failed sign-ins"));
+        console.submit(&unlock, &[]).await?;
+        assert_eq!(
+            read(format!("/attack-detection/brute-force/users/{}", alice.id)).await?["disabled"],
+            false
+        );
+    }
+
+    shop.sign_in(&bob).await?;
+    let preview = console.open(&bulk("sign-out")).await?;
+    assert_eq!(preview.texts(".lede, tbody th"), ["Sign out 2 users?", "alice", "bob"]);
+    assert!(preview.text().contains("1 selected user no longer exists."));
+    assert_eq!(read(format!("/users/{}/sessions", bob.id)).await?[0]["username"], "bob");
+    assert_eq!(console.post(&preview, &[]).await?.texts("tbody .state"), ["Done", "Done"]);
+    assert_eq!(read(format!("/users/{}/sessions", bob.id)).await?, json!([]));
+
+    console.submit(&bulk("disable"), &[]).await?;
+    assert_eq!(each(&realm, "/users?enabled=false", "username").await?, ["alice", "bob"]);
+    console.submit(&bulk("enable"), &[]).await?;
+    assert!(each(&realm, "/users?enabled=false", "username").await?.is_empty());
+    let group = realm.create("/groups", json!({"name": MARKUP})).await?;
+    console.submit(&bulk("add-to-group"), &[("groups", &group)]).await?;
+    assert_eq!(each(&realm, &format!("/groups/{group}/members"), "username").await?, ["alice", "bob"]);
+    for action in ["VERIFY_EMAIL", "CONFIGURE_TOTP"] {
+        console.submit(&bulk("require-action"), &[("requiredActions", action)]).await?;
+    }
+    assert_eq!(
+        read(format!("/users/{}", bob.id)).await?["requiredActions"],
+        json!(["VERIFY_EMAIL", "CONFIGURE_TOTP"])
+    );
+
+    let others: Vec<_> = (0..23).map(|n| format!("id={n}")).collect();
+    assert_eq!(console.get(&format!("{}&{}", bulk("delete"), others.join("&"))).await?.status(), 400);
+    console.submit(&bulk("delete"), &[]).await?;
+    assert_eq!(each(&realm, "/users", "username").await?, ["root"]);
+    Ok(())
+}
