@@ -232,7 +232,7 @@ async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() ->
     let realm = keyraft.realm("console-impersonation", json!({})).await?;
     let (alice, root) =
         (realm.person("alice").await?, administrator(&realm, "root", &["realm-admin"]).await?);
-    let support = administrator(&realm, "support", &["impersonation"]).await?;
+    let support = administrator(&realm, "support", &["impersonation", "query-users"]).await?;
     let mut console = Console::as_user(&realm, &support).await?;
     let page = format!("users/{}/impersonate", alice.id);
     let sessions = async |id: &str| each(&realm, &format!("/users/{id}/sessions"), "username").await;
@@ -257,6 +257,12 @@ async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() ->
         "{}",
         elsewhere.text()
     );
+
+    // On another port, the page offers a link instead of a redirect. The link is not followed.
+    let other_port = format!("{}:1", keyraft.url().rsplit_once(':').unwrap_or_default().0);
+    realm.change(json!({"attributes": {"frontendUrl": other_port}})).await?;
+    assert!(console.submit(&page, &[]).await?.href("Open the account page")?.starts_with(&other_port));
+    assert_eq!(sessions(&alice.id).await?.len(), 2);
     Ok(())
 }
 

@@ -38,7 +38,7 @@ impl View {
         if FILTERS.iter().any(|name| filter(name).chars().count() > MAX_FILTER) {
             return Err(invalid("", format!("A filter may have {MAX_FILTER} characters.")));
         }
-        let by_id = match cx.search().filter(|text| !text.contains(char::is_control)) {
+        let by_id = match cx.search() {
             Some(text) => cx.core.user(&cx.realm, &UserId::from(text)).await?,
             None => None,
         };
