@@ -39,7 +39,7 @@ async fn list_is_filtered_paged_and_exported() -> Result<()> {
     for filter in filters {
         assert_eq!(console.open(&format!("users?{filter}")).await?.texts("tbody th a"), ["ann"], "{filter}");
     }
-    for filter in [&format!("{by_id}&state=enabled"), "attribute=floor&value=4", "q=zz%01"] {
+    for filter in [&format!("{by_id}&state=enabled"), "attribute=floor&value=4", "q=%25"] {
         assert!(!console.open(&format!("users?{filter}")).await?.has("tbody"), "{filter}");
     }
     assert_eq!(console.get(&format!("users?q={}", "a".repeat(256))).await?.status(), 400);
