@@ -1,8 +1,11 @@
 //! The admin console without scripts: each test uses its pages, and checks the result through the admin API.
 
 mod agent;
+mod client_policies;
 mod coverage;
 mod groups;
+mod history;
+mod keys;
 mod organizations;
 mod roles;
 mod sign_in;

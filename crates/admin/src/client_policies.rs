@@ -4,6 +4,7 @@ use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
     admin::{components, input::Input},
+    realm::settings::registration_policies::HELP_TEXTS,
 };
 use keyraft_model::client_policy::PolicyList;
 use serde_json::{Value, json};
@@ -63,22 +64,10 @@ pub(crate) async fn set_profiles(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::NoContent)
 }
 
-/// The client registration policies in Keycloak's order, with their help texts.
-const PROVIDERS: [(&str, &str); 8] = [
-    ("allowed-client-templates", "A client may only have client scopes that are allowed"),
-    ("registration-web-origins", "Scripts of these origins may register clients"),
-    ("client-disabled", "A new client is disabled until an administrator enables it"),
-    ("scope", "A new client gets no full scope"),
-    ("max-clients", "No client is registered where the realm has that many"),
-    ("allowed-protocol-mappers", "A client may only have kinds of protocol mappers that are allowed"),
-    ("trusted-hosts", "Clients are registered from trusted hosts, and lead to trusted hosts"),
-    ("consent-required", "A new client asks people for their consent"),
-];
-
 /// `GET client-registration-policy/providers`.
 pub(crate) async fn registration_providers(cx: Context) -> Result<Reply, Error> {
     let known = components::of_type(REGISTRATION).unwrap_or_default();
-    let shown = PROVIDERS.iter().filter_map(|(id, help)| {
+    let shown = HELP_TEXTS.iter().filter_map(|(id, help)| {
         let provider = known.iter().find(|provider| provider.id == *id)?;
         let properties = provider.properties.iter().map(|of| registration_property(&cx, property(of)));
         let properties = properties.collect::<Value>();

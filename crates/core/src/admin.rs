@@ -28,6 +28,7 @@ pub(crate) mod merge;
 pub(crate) mod merge_patch;
 pub mod organizations;
 pub mod realms;
+pub mod revisions;
 pub mod role_lists;
 pub mod roles;
 pub(crate) mod session_lists;

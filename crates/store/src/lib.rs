@@ -48,6 +48,7 @@ pub mod realm_lists;
 pub mod realm_parts;
 pub mod realms;
 pub mod required_actions;
+pub mod revisions;
 pub mod role_lists;
 pub mod roles;
 pub mod server_state;
@@ -94,6 +95,7 @@ pub fn statements() -> Vec<Sql> {
         realm_parts::ALL,
         realms::ALL,
         required_actions::ALL,
+        revisions::ALL,
         role_lists::ALL,
         roles::ALL,
         server_state::ALL,

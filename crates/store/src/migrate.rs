@@ -48,6 +48,7 @@ const FILES: &[(&str, &str)] = &[
     ("0010", include_str!("../../../migrations/0010_told_names.sql")),
     ("0011", include_str!("../../../migrations/0011_attributes_by_value.sql")),
     ("0012", include_str!("../../../migrations/0012_shortlists.sql")),
+    ("0013", include_str!("../../../migrations/0013_revisions.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -244,6 +244,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
         count_up(tx, realm, id, -1).await?;
     }
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
+    crate::revisions::delete_of_user(tx, realm, id).await?;
     tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
     Ok(true)
 }

@@ -11,6 +11,7 @@ pub(super) mod duration;
 mod field;
 mod posted;
 pub(super) mod provider;
+mod revision;
 mod serve;
 mod value;
 mod view;

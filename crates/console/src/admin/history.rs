@@ -1,16 +1,136 @@
-//! The history of an object.
+//! The history of an object: its revisions, and the admin events of the changes made through the admin API.
 
+mod entry;
+pub(super) mod paths;
+pub(super) mod sentence;
+
+use std::{cmp::Reverse, collections::HashSet};
+
+use askama::Template;
+use keyraft_core::admin::revisions::{RETENTION_DAYS, ResourceEvents};
+use keyraft_model::UnixMs;
+
+pub(super) use self::entry::author_name;
+use self::entry::{Authors, Entry};
 use super::prelude::*;
+
+/// The number of entries on a page.
+const PAGE_SIZE: u8 = 25;
+
+/// The number of revisions among which [`latest`] looks for those that the caller may see.
+const LATEST_AMONG: u8 = 100;
+
+/// Entries under the headings of their days, newest first.
+#[derive(Template)]
+#[template(path = "console/timeline.html")]
+pub(super) struct Timeline {
+    days: Vec<(String, Vec<Entry>)>,
+    /// The sentence that replaces a timeline without entries.
+    empty: &'static str,
+    links: Vec<Link>,
+}
+
+impl Timeline {
+    fn new(entries: Vec<Entry>, empty: &'static str) -> Self {
+        let mut days: Vec<(String, Vec<Entry>)> = Vec::new();
+        for entry in entries {
+            match days.last_mut() {
+                Some((day, of_day)) if *day == entry.day() => of_day.push(entry),
+                _ => days.push((entry.day(), vec![entry])),
+            }
+        }
+        Self { days, empty, links: Vec::new() }
+    }
+}
 
 /// Adds the history of an object to its page.
 ///
-/// `object` is its path in the console, such as `clients/{id}`, and `resources` are its paths in the admin API.
+/// `object` is its path in the console, such as `clients/{id}`, and `resources` are its paths in the admin API. Both
+/// include everything below them. The empty resource is the realm itself.
 pub(super) async fn show(
     cx: &Context,
     page: Page,
     object: &str,
     resources: &[String],
 ) -> Result<Page, Error> {
-    let _ = (cx.core.sessions.view().await?, object, resources);
-    Ok(page)
+    let cursor = cx.query.get("before").and_then(|before| before.parse().ok()).map(UnixMs);
+    let (before, size) = (cursor.unwrap_or(UnixMs(i64::MAX)), usize::from(PAGE_SIZE));
+    let revisions = cx.core.list_revisions(&cx.actor, &cx.realm, object, before, PAGE_SIZE + 1).await?;
+    let ResourceEvents { mut events, searched_to } =
+        if cx.has(Permission::ViewEvents) && !resources.is_empty() {
+            cx.core.list_resource_events(&cx.actor, &cx.realm, resources, before, size + 1).await?
+        } else {
+            ResourceEvents::default()
+        };
+    let listed: HashSet<_> = revisions.iter().flat_map(|revision| &revision.events).collect();
+    events.retain(|event| !listed.contains(&event.id));
+
+    let mut entries: Vec<_> = revisions.iter().map(|revision| Entry::of_revision(cx, revision)).collect();
+    let mut authors = Authors::default();
+    for event in events.iter().take(size + 1) {
+        entries.push(Entry::of_event(cx, event, authors.name(cx, &event.auth_details).await?));
+    }
+    entries.sort_by_key(|entry| Reverse(entry.time));
+    let times: Vec<_> = entries.iter().map(|entry| entry.time).collect();
+    let next = next_page(&times, size, searched_to, before);
+    entries.retain(|entry| next.is_none_or(|next| entry.time >= next));
+
+    let is_paged = cursor.is_some() || next.is_some();
+    let empty = if is_paged { "No change is recorded in this period." } else { "No change is recorded yet." };
+    let link =
+        |text, before: &str| cx.link(text, &cx.here_with(&[("before", before)])).button().current(false);
+    let links = [cursor.map(|_| link("Newest", "")), next.map(|next| link("Older", &next.0.to_string()))];
+    let timeline = Timeline { links: links.into_iter().flatten().collect(), ..Timeline::new(entries, empty) };
+    Ok(page.with(Section::new("History").with(Paragraph::new(scope(cx))).with(timeline)))
+}
+
+/// Returns the time before which the next page starts, given the times of the entries from newest to oldest.
+///
+/// A page ends where the search for admin events stopped, and never between entries of the same millisecond.
+fn next_page(times: &[UnixMs], size: usize, searched_to: Option<UnixMs>, before: UnixMs) -> Option<UnixMs> {
+    let end = times.get(size).copied().max(searched_to)?;
+    let after_end = UnixMs(end.0.saturating_add(1));
+    Some(if after_end < before { after_end } else { end })
+}
+
+/// States which changes the history lists.
+fn scope(cx: &Context) -> Text {
+    let kept = Text::from(format!("Changes made in the console are kept for {RETENTION_DAYS} days. "));
+    if !cx.has(Permission::ViewEvents) {
+        kept + "Changes made through the admin API are not listed, because you may not view events."
+    } else if cx.realm.settings.event_settings().admin_events_enabled {
+        kept + "Changes made through the admin API come from the admin events."
+    } else {
+        kept + "Changes made through the admin API are not listed, because this realm "
+            + cx.link("stores no admin events", "settings/events")
+            + "."
+    }
+}
+
+/// Returns the realm's latest revisions whose forms the caller may open, without their values.
+pub(super) async fn latest(cx: &Context, limit: usize) -> Result<Timeline, Error> {
+    let mut revisions = Vec::new();
+    if cx.has(Permission::AnyAdmin) {
+        revisions = cx.core.list_revisions(&cx.actor, &cx.realm, "", UnixMs(i64::MAX), LATEST_AMONG).await?;
+    }
+    let visible = revisions.iter().filter(|revision| paths::may_open(cx, &revision.form));
+    let entries = visible.take(limit).map(|revision| Entry::of_revision(cx, revision).without_changes());
+    Ok(Timeline::new(entries.collect(), "No change was made in the console yet."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn page_ends_between_milliseconds_and_always_advances() {
+        let next = |times: &[i64], searched_to: Option<i64>| {
+            let times: Vec<_> = times.iter().copied().map(UnixMs).collect();
+            next_page(&times, 2, searched_to.map(UnixMs), UnixMs(10)).map(|next| next.0)
+        };
+        assert_eq!(next(&[9, 5], None), None);
+        assert_eq!(next(&[9, 5, 5], None), Some(6));
+        assert_eq!(next(&[9, 5, 4], Some(7)), Some(8));
+        assert_eq!(next(&[9, 9, 9], None), Some(9));
+    }
 }

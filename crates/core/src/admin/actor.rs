@@ -32,7 +32,7 @@ pub use self::{
     principal::Principal,
     privileges::Privileges,
 };
-use crate::{Core, Error, RealmView, UserRecord, realm::authz};
+use crate::{Core, Error, RealmView, UserRecord, admin::revisions::Stage, realm::authz};
 
 /// The caller of an operation, with its permissions in one realm. It has none in any other realm.
 #[derive(Clone, Debug)]
@@ -47,6 +47,8 @@ pub struct Actor {
     /// The privilege of each admin role of that realm. Composite roles are not resolved here.
     admin_roles: Arc<HashMap<RoleId, Privilege>>,
     request: RequestInfo,
+    /// The revision that the next audited write commits.
+    pub(super) stage: Stage,
 }
 
 #[derive(Clone, Debug)]
@@ -111,8 +113,8 @@ impl Actor {
     }
 
     fn new(kind: Kind, realm: RealmId) -> Self {
-        let (roles, held, admin_roles, request) = Default::default();
-        Self { kind, realm, roles, held, admin_roles, request }
+        let (roles, held, admin_roles, request, stage) = Default::default();
+        Self { kind, realm, roles, held, admin_roles, request, stage }
     }
 
     /// Attaches the request that the actor sent.
@@ -132,7 +134,7 @@ impl Actor {
         Some(AuthDetails { ip_address: self.request.ip.clone(), ..details.clone() })
     }
 
-    fn acts_in(&self, realm: &RealmView) -> bool {
+    pub(super) fn acts_in(&self, realm: &RealmView) -> bool {
         matches!(self.kind, Kind::System) || self.realm == realm.id
     }
 

@@ -2,7 +2,7 @@
 //!
 //! An operation describes its event with [`Actor::audit`] and passes it to `Core::write_audited`, so that no change is
 //! stored without its event, and no event without its change. An operation that changes no row calls `Core::write_audit` after
-//! it has succeeded.
+//! it has succeeded. The same transaction writes the revision that the console staged on the actor.
 
 mod representation;
 
@@ -11,13 +11,13 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, ResourceType};
-use keyraft_store::{Error as StoreError, Tx, admin_events};
+use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType};
+use keyraft_store::{Error as StoreError, Tx, admin_events, revisions};
 use serde_json::Value;
 
 use crate::{
     Core, Error, RealmView,
-    admin::{actor::Actor, input::Input},
+    admin::{actor::Actor, input::Input, revisions::Stage},
 };
 
 /// The admin events of one operation. It is empty if the realm stores none, or if the actor causes none.
@@ -28,6 +28,8 @@ pub(crate) struct Audit {
     /// Whether the realm stores representations.
     with_representation: bool,
     is_written: AtomicBool,
+    /// The realm of the operation, and the revision of its actor.
+    stage: Option<(RealmId, Stage)>,
 }
 
 /// The position of a generated `id` among the fields of a recorded representation.
@@ -57,6 +59,14 @@ impl AuditSettings {
 }
 
 impl Actor {
+    /// The audit of an operation that has no admin event. It writes only the actor's staged revision.
+    pub(crate) fn without_event(&self, realm: &RealmView) -> Audit {
+        Audit {
+            stage: self.acts_in(realm).then(|| (realm.id.clone(), self.stage.clone())),
+            ..Audit::default()
+        }
+    }
+
     /// Starts the admin event of an operation. `path` is its path in the admin API, below the realm.
     pub(crate) fn audit(
         &self,
@@ -78,7 +88,7 @@ impl Actor {
         path: impl Display,
     ) -> Audit {
         let Some(auth_details) = self.auth_details().filter(|_| settings.enabled) else {
-            return Audit::default();
+            return self.without_event(realm);
         };
         let path = self.request().resource_path.clone().unwrap_or_else(|| path.to_string());
         let event = AdminEvent {
@@ -90,7 +100,11 @@ impl Actor {
             resource_path: Some(path).filter(|path| !path.is_empty()),
             ..AdminEvent::default()
         };
-        Audit { events: vec![event], with_representation: settings.with_representation, ..Audit::default() }
+        Audit {
+            events: vec![event],
+            with_representation: settings.with_representation,
+            ..self.without_event(realm)
+        }
     }
 }
 
@@ -232,6 +246,8 @@ impl Core {
         T: Send + 'static,
         E: From<StoreError> + Send + 'static,
     {
+        let taken = audit.stage.as_ref().and_then(|(_, stage)| stage.take(events));
+        let revision = audit.stage.as_ref().map(|(realm, _)| realm).zip(taken.as_ref());
         let with_events = |tx: Tx| {
             let work = body(tx.clone());
             async move {
@@ -239,10 +255,19 @@ impl Core {
                 for event in events {
                     admin_events::insert(&tx, event).await?;
                 }
+                if let Some((realm, revision)) = revision {
+                    revisions::insert(&tx, realm, revision).await?;
+                }
                 Ok::<_, E>(value)
             }
         };
-        let value = self.store.write(with_events).await?;
+        let written = self.store.write(with_events).await;
+        match &audit.stage {
+            Some((_, stage)) if written.is_ok() => stage.commit(taken, events),
+            Some((_, stage)) => stage.roll_back(taken),
+            None => {}
+        }
+        let value = written?;
         audit.is_written.store(true, Ordering::Relaxed);
         Ok(value)
     }

@@ -100,7 +100,7 @@ impl Core {
         }
         crate::admin::merge::fits("userLabel", label, 255)?;
         let of = &realm.id;
-        self.write(async |tx| {
+        self.write_audited(&actor.without_event(realm), async |tx| {
             let listed = credentials::list(&tx, of, user).await?;
             let found = listed.into_iter().find(|held| held.value.id == *id);
             let found = found.ok_or(Error::NotFound("credential"))?;
@@ -128,7 +128,10 @@ impl Core {
         if !self.credentials(of, user).await?.iter().any(|held| held.id == *id) {
             return Err(Error::NotFound("credential"));
         }
-        self.write(async |tx| credentials::reorder(&tx, of, user, id, behind).await).await?;
+        self.write_audited(&actor.without_event(realm), async |tx| {
+            credentials::reorder(&tx, of, user, id, behind).await
+        })
+        .await?;
         Ok(())
     }
 }

@@ -4,7 +4,6 @@ use crate::{
     Core, Error, RealmView,
     admin::{
         actor::{Actor, Permission, Resource},
-        audit::Audit,
         input::AttributesInput,
         merge::fits,
     },
@@ -30,7 +29,7 @@ impl Core {
         for key in input.0.keys() {
             fits("key", key, MAX_NAME)?;
         }
-        self.change_realm(&Audit::default(), view, |realm| {
+        self.change_realm(&actor.without_event(view), view, |realm| {
             let mut texts = realm.localization_texts(locale).unwrap_or_default();
             for (key, text) in &input.0 {
                 match text {
@@ -56,7 +55,7 @@ impl Core {
         key: &str,
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageRealm, Resource::Realm)?;
-        self.change_realm(&Audit::default(), view, |realm| {
+        self.change_realm(&actor.without_event(view), view, |realm| {
             let mut texts = realm.localization_texts(locale).unwrap_or_default();
             texts.shift_remove(key).ok_or(Error::NotFound("localization text"))?;
             realm.set_localization_texts(locale, Some(&texts));
@@ -76,7 +75,7 @@ impl Core {
         locale: &str,
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageRealm, Resource::Realm)?;
-        self.change_realm(&Audit::default(), view, |realm| {
+        self.change_realm(&actor.without_event(view), view, |realm| {
             realm.localization_texts(locale).ok_or(Error::NotFound("locale"))?;
             realm.set_localization_texts(locale, None);
             Ok(())

@@ -6,6 +6,7 @@
 
 mod conditions;
 mod context;
+mod descriptions;
 mod engine;
 mod executors;
 mod proposal;
@@ -18,6 +19,7 @@ mod updater;
 mod violation;
 
 pub use context::{Authorization, ClientChange, Context, Effects, Event, Parameters, ResponseType};
+pub use descriptions::{Description, descriptions, global_profiles};
 pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;
 pub use executors::selected_flows;

@@ -10,6 +10,7 @@ mod leaves;
 mod permissions;
 mod races;
 mod realms;
+mod revisions;
 mod rows;
 mod settings;
 mod support;

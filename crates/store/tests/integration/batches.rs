@@ -158,13 +158,14 @@ async fn managed_members_are_found_across_pages() {
 }
 
 /// Tables and their rows. In `role_composite`, more than a batch share the first key column.
-const OF_REALM: [(&str, &str); 6] = [
+const OF_REALM: [(&str, &str); 7] = [
     ("usr_role", "u, 'x'"),
     ("usr_naming", "u, n, '', '', ''"),
     ("role_composite", "'x', u"),
     ("org_invitation", "u, 'o', u, '', '', 1, '{}'"),
     ("event", "u, n % 2, n, 'LOGIN', '', '', '', '{}'"),
     ("admin_event", "u, n % 2, n, '{}'"),
+    ("revision", "u, 'users/', u, 0, u, n % 2, n, '{}'"),
 ];
 
 async fn full_realm(db: &Db, id: &str, number: usize) -> RealmId {
@@ -209,6 +210,7 @@ async fn old_events_are_deleted_even_if_more_than_a_batch_share_one_time() {
 
         assert_eq!(events::delete_before(db, id, UnixMs(1)).await.expect("deletes"), 550);
         assert_eq!(admin_events::delete_before(db, id, UnixMs(2)).await.expect("deletes"), 1_100);
+        assert_eq!(keyraft_store::revisions::delete_before(db, UnixMs(1)).await.expect("deletes"), 550);
 
         assert_eq!((count(db, "event", "r").await, count(db, "admin_event", "r").await), (550, 0));
     }

@@ -3,7 +3,9 @@
 //! Only the fields that the user changed are applied, so two administrators can edit different fields of one object. A
 //! field that both changed is a conflict, and nothing is saved until the user has seen both values.
 
-use keyraft_core::Error;
+use std::collections::HashSet;
+
+use keyraft_core::{Error, admin::revisions::FieldChange};
 use serde_json::{Map, Value};
 
 use super::{
@@ -36,6 +38,30 @@ impl Entry<'_> {
     pub(super) fn is_changed(&self) -> bool {
         self.text != self.stored
     }
+
+    /// The lines that the change removes and adds, in words.
+    pub(super) fn change(&self) -> FieldChange {
+        let (before, after) = (self.field.describe(&self.stored), self.field.describe(&self.text));
+        let only_in = |lines: &[String], other: &[String]| -> Vec<String> {
+            let other: HashSet<_> = other.iter().collect();
+            lines.iter().filter(|line| !other.contains(line)).cloned().collect()
+        };
+        let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
+        let is_reordered = removed.is_empty() && added.is_empty();
+        let (removed, added) = if is_reordered { (before, after) } else { (removed, added) };
+        FieldChange {
+            key: self.field.key.clone(),
+            label: self.field.label.clone(),
+            texts: None,
+            removed,
+            added,
+        }
+    }
+
+    /// The texts of this field before and after some recorded changes.
+    fn texts_in<'c>(&self, changes: &'c [FieldChange]) -> Option<&'c (String, String)> {
+        changes.iter().find(|change| change.key == self.field.key && !self.field.is_secret)?.texts.as_ref()
+    }
 }
 
 /// The state of a form's fields.
@@ -57,6 +83,27 @@ impl<'a> Draft<'a> {
             Entry { field, stored, text, is_conflict }
         };
         Self { form, entries: form.all_fields().map(entry).collect() }
+    }
+
+    /// Fills in the values from before some changes.
+    pub(super) fn revert(&mut self, changes: &[FieldChange]) {
+        for entry in self.entries.iter_mut().filter(|entry| !entry.field.is_read_only) {
+            if let Some((before, _)) = entry.texts_in(changes) {
+                entry.text.clone_from(before);
+            }
+        }
+    }
+
+    /// Applies changes that were saved after this request read the stored values.
+    pub(super) fn catch_up(&mut self, changes: &[FieldChange]) {
+        for entry in &mut self.entries {
+            let Some((_, after)) = entry.texts_in(changes) else { continue };
+            if !entry.is_changed() {
+                entry.text.clone_from(after);
+            }
+            entry.stored.clone_from(after);
+            entry.is_conflict = entry.is_changed();
+        }
     }
 
     pub(super) fn changes(&self) -> impl Iterator<Item = &Entry<'a>> {

@@ -3,13 +3,14 @@
 use std::pin::Pin;
 
 use http::StatusCode;
-use keyraft_core::Error;
+use keyraft_core::{Error, admin::revisions::Revision};
 
 use super::{
     Form, Kind, Submission,
     draft::Draft,
     field::Control,
     posted::Posted,
+    revision::{self, LastEdit},
     view::{self, Outcome},
 };
 use crate::admin::{
@@ -41,33 +42,86 @@ impl Form<'_> {
         F: FnOnce(Submission) -> R + Send,
         R: Future<Output = Result<Reply, Error>> + Send,
     {
-        Ok(self.run(cx, page, Box::new(|submission| Box::pin(save(submission)))).await)
+        self.run(cx, page, Box::new(|submission| Box::pin(save(submission)))).await
     }
 
-    async fn run(&self, cx: &Context, page: Page, save: Save<'_>) -> Reply {
-        let draft = Draft::new(self, cx.posted.as_ref());
-        let outcome = match &cx.posted {
-            None => Outcome::Shown,
-            Some(posted) => match self.validate(cx, &draft, posted) {
-                Ok(submission) => match save(submission).await {
-                    Ok(reply) => return reply,
-                    Err(error) => failed(cx, &error),
-                },
+    async fn run(&self, cx: &Context, page: Page, save: Save<'_>) -> Result<Reply, Error> {
+        let mut draft = Draft::new(self, cx.posted.as_ref());
+        let is_editable = self.kind == Kind::Edit
+            && !self.is_read_only
+            && cx.route.write.is_some_and(|write| cx.has(write));
+        let read = if is_editable { LastEdit::read(cx).await } else { Ok(LastEdit::default()) };
+        // A form can be shown while the database is unavailable, but not saved.
+        let (mut last, unread) = match read {
+            Ok(last) => (last, None),
+            Err(error) => (LastEdit::default(), Some(error)),
+        };
+        let outcome = match (&cx.posted, unread) {
+            (None, _) if is_editable => revision::to_revert(cx).await?.map_or(Outcome::Shown, |revision| {
+                draft.revert(&revision.changes);
+                Outcome::Reverting(Box::new(revision))
+            }),
+            (None, _) => Outcome::Shown,
+            (Some(_), Some(error)) => failed(cx, &error),
+            (Some(posted), None) => match self.validate(cx, &draft, posted, &last) {
+                Ok(submission) => {
+                    let revision = revision::of(cx, self, &draft, &page.title, &last);
+                    match self.save(cx, revision, save, submission).await {
+                        Ok(reply) => return Ok(reply),
+                        Err((error, id)) if is_editable => lost_or_failed(cx, &error, &id, &mut last).await,
+                        Err((error, _)) => failed(cx, &error),
+                    }
+                }
                 Err(outcome) => outcome,
             },
         };
-        page.status(outcome.status()).with(view::render(cx, self, &draft, &outcome)).into()
+        if matches!(outcome, Outcome::Conflict)
+            && last.may_be_missing_from(cx, &draft)
+            && let Some(edit) = last.0.as_ref().filter(|edit| revision::is_of_this_form(cx, edit))
+        {
+            draft.catch_up(&edit.changes);
+        }
+        Ok(page.status(outcome.status()).with(view::render(cx, self, &draft, &outcome, &last)).into())
+    }
+
+    /// Saves a submission with its revision. An error comes with the id of that revision.
+    async fn save(
+        &self,
+        cx: &Context,
+        revision: Revision,
+        save: Save<'_>,
+        submission: Submission,
+    ) -> Result<Reply, (Error, String)> {
+        if self.kind != Kind::Query {
+            cx.actor.stage_revision(revision.clone());
+        }
+        let reply = save(submission).await.map_err(|error| (error, revision.id.clone()))?;
+        let is_refusal = matches!(&reply, Reply::Page(page) if !page.status.is_success());
+        if self.kind != Kind::Query
+            && !is_refusal
+            && let Err(error) = revision::record(cx, self.kind, revision, &reply).await
+        {
+            // The change is stored, so the user must not be told that it failed.
+            tracing::warn!(%error, route = cx.route.path, "failed to record a console revision");
+        }
+        Ok(reply)
     }
 
     /// Returns the submission to save, or the reason to show the form again.
-    fn validate(&self, cx: &Context, draft: &Draft<'_>, posted: &Posted) -> Result<Submission, Outcome> {
+    fn validate(
+        &self,
+        cx: &Context,
+        draft: &Draft<'_>,
+        posted: &Posted,
+        last: &LastEdit,
+    ) -> Result<Submission, Outcome> {
         if self.is_read_only {
             return Err(failed(cx, &Error::Denied("this form is read-only")));
         }
         if is_htmx(&cx.headers) || posted.fields.has(PREVIEW) {
             return Err(Outcome::Preview);
         }
-        if draft.entries.iter().any(|entry| entry.is_conflict) {
+        if draft.entries.iter().any(|entry| entry.is_conflict) || last.may_be_missing_from(cx, draft) {
             return Err(Outcome::Conflict);
         }
         let (body, mut problems) = draft.body();
@@ -76,6 +130,7 @@ impl Form<'_> {
                 problems.push(Problem::at(&field.key, "Choose a file that is not empty."));
             }
         }
+        problems.extend(revision::check_reason(posted));
         if !problems.is_empty() {
             return Err(Outcome::Failed(StatusCode::BAD_REQUEST, problems));
         }
@@ -93,6 +148,14 @@ impl Form<'_> {
         }
         Ok(Submission { body, files: posted.files.clone() })
     }
+}
+
+/// Explains a failed edit. If another revision took its number, that is the cause, whatever the operation made of it.
+async fn lost_or_failed(cx: &Context, error: &Error, id: &str, last: &mut LastEdit) -> Outcome {
+    let Ok(now) = LastEdit::read(cx).await else { return failed(cx, error) };
+    let is_taken = now.number() > last.number() && now.0.as_ref().is_some_and(|edit| edit.id != id);
+    *last = now;
+    if is_taken { Outcome::Conflict } else { failed(cx, error) }
 }
 
 fn failed(cx: &Context, error: &Error) -> Outcome {

@@ -2,17 +2,20 @@
 
 use askama::Template;
 use http::StatusCode;
-use keyraft_web::csrf;
+use keyraft_core::admin::revisions::{FieldChange, Revision};
+use keyraft_web::{csrf, time};
 
 use super::{
     Form, Kind, api,
     draft::{Draft, Entry},
     field::{Choice, Control, Field},
+    revision::{self, LastEdit},
     value,
 };
 use crate::admin::{
     context::Context,
     error::Problem,
+    history::author_name,
     ui::{Code, Link, Text, count},
 };
 
@@ -20,12 +23,14 @@ use crate::admin::{
 pub(super) enum Outcome {
     /// It was opened.
     Shown,
+    /// It was opened with the values from before this revision.
+    Reverting(Box<Revision>),
     /// The user asked for the preview.
     Preview,
     /// The user has not seen the changes yet.
     Review,
     Unchanged,
-    /// A changed field was also changed by another request.
+    /// Another request changed the same field, or saved the object at the same time.
     Conflict,
     /// The user must sign in again first.
     StaleSignIn,
@@ -35,7 +40,9 @@ pub(super) enum Outcome {
 impl Outcome {
     pub(super) fn status(&self) -> StatusCode {
         match self {
-            Self::Shown | Self::Preview | Self::Review | Self::Unchanged => StatusCode::OK,
+            Self::Shown | Self::Reverting(_) | Self::Preview | Self::Review | Self::Unchanged => {
+                StatusCode::OK
+            }
             Self::Conflict => StatusCode::CONFLICT,
             Self::StaleSignIn => StatusCode::FORBIDDEN,
             Self::Failed(status, _) => *status,
@@ -50,7 +57,12 @@ pub(super) struct FormView {
     kind: Kind,
     action: String,
     csrf_token: String,
+    /// The URL of the form with its stored values.
+    discard: String,
     baseline: String,
+    /// The number of the object's last edit.
+    revision: i64,
+    reason: String,
     fingerprint: String,
     /// The class and the sentence of the notice above the form.
     notice: Option<(&'static str, String)>,
@@ -60,7 +72,7 @@ pub(super) struct FormView {
     errors: Vec<(Option<String>, String)>,
     consequences: Vec<Text>,
     groups: Vec<(String, Vec<FieldView>)>,
-    changes: Vec<Change>,
+    changes: Vec<FieldChange>,
     api_call: Option<Code>,
     submit: String,
     cancel: Option<Link>,
@@ -68,13 +80,6 @@ pub(super) struct FormView {
     has_file: bool,
     has_fields: bool,
     is_api_call_open: bool,
-}
-
-/// The lines that a change of one field removes and adds.
-struct Change {
-    label: String,
-    removed: Vec<String>,
-    added: Vec<String>,
 }
 
 #[derive(Template)]
@@ -111,6 +116,10 @@ impl FieldView {
         };
         // A stored value that the field does not offer stays available, so that saving does not replace it.
         let mut unknown = values(&entry.stored);
+        // So does a reverted one, which the browser would otherwise replace by the first option.
+        if entry.field.control == Control::Select && entry.is_changed() {
+            unknown.push(entry.text.clone());
+        }
         unknown.retain(|value| field.choices.iter().all(|choice| choice.value != *value));
         let label = |value: &str| if value.is_empty() { "Not set".to_owned() } else { value.to_owned() };
         let choices =
@@ -139,20 +148,6 @@ impl FieldView {
     }
 }
 
-impl Change {
-    fn of(entry: &Entry<'_>) -> Self {
-        let (before, after) = (entry.field.describe(&entry.stored), entry.field.describe(&entry.text));
-        let only_in = |lines: &[String], other: &[String]| -> Vec<String> {
-            let other: std::collections::HashSet<_> = other.iter().collect();
-            lines.iter().filter(|line| !other.contains(line)).cloned().collect()
-        };
-        let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
-        let is_reordered = removed.is_empty() && added.is_empty();
-        let (removed, added) = if is_reordered { (before, after) } else { (removed, added) };
-        Self { label: entry.field.label.clone(), removed, added }
-    }
-}
-
 /// The error to show at a field.
 fn error_of(entry: &Entry<'_>, outcome: &Outcome) -> Option<String> {
     if entry.is_conflict {
@@ -173,13 +168,38 @@ fn is_at(problem: &Problem, field: &Field) -> bool {
     problem.field == field.key || problem.field == field.name()
 }
 
-fn notice(outcome: &Outcome, has_conflict: bool) -> Option<(&'static str, String)> {
+fn conflict_notice(cx: &Context, last: &LastEdit) -> String {
+    let cause = last.unseen(cx).map_or_else(
+        || "Another change was saved while you were editing.".to_owned(),
+        |edit| {
+            let (author, time) = (author_name(cx, &edit.author), time::readable(edit.time));
+            format!("{author} saved a change at {time}, while you were editing.")
+        },
+    );
+    cause + " Look at both versions, then save."
+}
+
+fn revert_notice(cx: &Context, revision: &Revision, draft: &Draft<'_>) -> String {
+    let (author, time) = (author_name(cx, &revision.author), time::minute(revision.time));
+    let next =
+        if draft.changes().next().is_some() { "Save to restore them." } else { "They are stored already." };
+    let is_whole = revision.changes.iter().all(|change| change.texts.is_some());
+    let rest = if is_whole { "" } else { " Secrets and very large values are not restored." };
+    format!("These are the values from before the change by {author} at {time}. {next}{rest}")
+}
+
+fn notice(
+    cx: &Context,
+    draft: &Draft<'_>,
+    outcome: &Outcome,
+    last: &LastEdit,
+) -> Option<(&'static str, String)> {
+    if matches!(outcome, Outcome::Conflict) || draft.entries.iter().any(|entry| entry.is_conflict) {
+        return Some(("notice error", conflict_notice(cx, last)));
+    }
     let (class, sentence) = match outcome {
-        _ if has_conflict => (
-            "notice error",
-            "Another change was saved while you were editing. Look at both versions, then save.",
-        ),
         Outcome::Shown | Outcome::Preview | Outcome::Conflict => return None,
+        Outcome::Reverting(revision) => return Some(("notice warn", revert_notice(cx, revision, draft))),
         Outcome::Review => ("notice warn", "Nothing is saved yet. Check what saving will change, then save."),
         Outcome::Unchanged => ("notice warn", "You have not changed anything."),
         Outcome::StaleSignIn => {
@@ -194,7 +214,13 @@ fn notice(outcome: &Outcome, has_conflict: bool) -> Option<(&'static str, String
 }
 
 /// Renders a form with the state of its fields.
-pub(super) fn render(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, outcome: &Outcome) -> FormView {
+pub(super) fn render(
+    cx: &Context,
+    form: &Form<'_>,
+    draft: &Draft<'_>,
+    outcome: &Outcome,
+    last: &LastEdit,
+) -> FormView {
     let is_read_only = form.is_read_only || !cx.route.write.is_some_and(|write| cx.has(write));
     let view = |(index, entry)| FieldView::new(index, entry, error_of(entry, outcome), is_read_only);
     let fields: Vec<_> = draft.entries.iter().enumerate().map(view).collect();
@@ -213,16 +239,19 @@ pub(super) fn render(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, outcome: 
         kind: form.kind,
         action: cx.url(&cx.here_with(&[])),
         csrf_token: csrf::token(&cx.session.ticket.csrf),
+        discard: cx.url(&cx.here_with(&[(revision::REVERT, "")])),
         baseline: draft.baseline(),
+        revision: last.number(),
+        reason: revision::reason(cx.posted.as_ref()).to_owned(),
         fingerprint: draft.fingerprint(),
-        notice: notice(outcome, draft.entries.iter().any(|entry| entry.is_conflict)),
+        notice: notice(cx, draft, outcome, last),
         sign_in: matches!(outcome, Outcome::StaleSignIn).then(|| cx.fresh_sign_in_url("home")),
         errors,
         consequences: form.consequences.clone(),
         groups: groups
             .map(|group| (group.heading.clone(), fields.by_ref().take(group.fields.len()).collect()))
             .collect(),
-        changes: draft.changes().map(Change::of).collect(),
+        changes: draft.changes().map(Entry::change).collect(),
         api_call: api::commands(cx, form, draft, is_read_only)
             .map(|commands| Code::new("the API call", commands)),
         submit: form.submit.clone(),

@@ -1,7 +1,130 @@
-//! The pages of client policies.
+//! Client policies with their conditions, and client profiles with their executors.
 
+mod entries;
+mod list;
+mod parts;
+
+use keyraft_core::realm::client_policies::global_profiles;
+
+use self::list::{List, POLICIES, PROFILES, name_of};
+use super::settings;
 use crate::admin::prelude::*;
 
+const BASE: &str = "settings/client-policies";
+
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let mut routes =
+        vec![Route::page(BASE, Permission::ViewRealm, policies).api([POLICIES.operation("GET")])];
+    routes
+        .push(Route::page(PROFILES.base(), Permission::ViewRealm, profiles).api([PROFILES.operation("GET")]));
+    for list in [&POLICIES, &PROFILES] {
+        let json = Route::edit(list.json_path(), Permission::ViewRealm, Permission::ManageRealm, move |cx| {
+            as_json(cx, list)
+        });
+        routes.push(json.fresh().api([list.operation("GET"), list.operation("PUT")]));
+        routes.extend(entries::routes(list));
+        routes.extend(parts::routes(list));
+    }
+    routes
+}
+
+/// The head of a list's page, and its entries unless they do not parse.
+fn overview(cx: &Context, list: &List, lede: impl FnOnce(&[Value]) -> String) -> (Page, Option<Vec<Value>>) {
+    let (page, entries) = match list.entries(cx) {
+        Ok(entries) => (settings::frame(cx, lede(&entries)), Some(entries)),
+        Err(error) => {
+            let page = settings::frame(
+                cx,
+                format!("The client {} cannot be read, so requests are refused.", list.kind.name()),
+            );
+            let cause = if let Error::Invalid { rule, .. } = error { rule } else { error.to_string() };
+            (page.with(Notice::error(cause)), None)
+        }
+    };
+    let other =
+        if list.is_policies() { cx.link("Profiles", &PROFILES.base()) } else { cx.link("Policies", BASE) };
+    let create = cx.link(format!("Create {}", list.noun), &list.new_path()).primary();
+    let page = page.action(other.button()).action(cx.link("JSON", &list.json_path()).button()).action(
+        create.only_if(entries.as_ref().is_some_and(|entries| !entries.is_empty() || !list.is_policies())),
+    );
+    (page, entries)
+}
+
+fn header(cx: &Context, list: &List, entry: &Value) -> Text {
+    let description = entry["description"].as_str().unwrap_or_default();
+    Text::from(cx.link(name_of(entry), &list.path(name_of(entry)))) + Text::meta(description)
+}
+
+async fn policies(cx: Context) -> Result<Page, Error> {
+    let (page, policies) = overview(&cx, &POLICIES, |policies| {
+        let enabled = policies.iter().filter(|policy| policy["enabled"] == true).count();
+        count(enabled, "client policy is", "client policies are") + " enabled."
+    });
+    let Some(policies) = policies else { return Ok(page) };
+    if policies.is_empty() {
+        let purpose = "A policy selects requests by its conditions, and applies profiles to them, such as one that requires PKCE.";
+        let command = POLICIES
+            .api_call(&[json!({"name": "pkce", "profiles": ["oauth-2-1-for-public-client"]})])
+            .command(&cx);
+        return Ok(page.with(Empty::new(purpose, cx.link("Create policy", &POLICIES.new_path()), command)));
+    }
+    let (policies, pager) = Paging::of(&cx).slice(&cx, policies);
+    let profiles = PROFILES.with_global(&cx).unwrap_or_default();
+    let row = |policy: &Value| {
+        let link = |name: &str| match profiles.iter().find(|profile| name_of(profile) == name) {
+            Some(profile) => {
+                Text::from(cx.link(name, &PROFILES.path(name))) + parts::warning(&PROFILES, profile)
+            }
+            None => Text::state(State::Failed, format!("{name} is missing")),
+        };
+        Row::new(header(&cx, &POLICIES, policy))
+            .cell(Text::enabled(policy["enabled"] == true) + parts::warning(&POLICIES, policy))
+            .cell(POLICIES.parts_of(policy).len().to_string())
+            .cell(Text::join(list::profiles_of(policy).map(link), ", "))
+    };
+    let columns = [
+        Column::new("Name"),
+        Column::new("State"),
+        Column::number("Conditions"),
+        Column::secondary("Profiles"),
+    ];
+    Ok(page.with(Table::new("Client policies", columns).rows(policies.iter().map(row)).pager(pager)))
+}
+
+async fn profiles(cx: Context) -> Result<Page, Error> {
+    let (page, own) = overview(&cx, &PROFILES, |own| {
+        let own = count(own.len(), "client profile", "client profiles");
+        format!("This realm has {own} of its own, and {} global ones.", global_profiles().len())
+    });
+    if own.is_none() {
+        return Ok(page);
+    }
+    let (profiles, pager) = Paging::of(&cx).slice(&cx, PROFILES.with_global(&cx)?);
+    let row = |profile: &Value| {
+        let kind = if PROFILES.is_global(name_of(profile)) { "Global" } else { "This realm" };
+        Row::new(header(&cx, &PROFILES, profile))
+            .cell(Text::from(kind) + parts::warning(&PROFILES, profile))
+            .cell(PROFILES.parts_of(profile).len().to_string())
+    };
+    let columns = [Column::new("Name"), Column::new("Defined by"), Column::number("Executors")];
+    Ok(page.with(Table::new("Client profiles", columns).rows(profiles.iter().map(row)).pager(pager)))
+}
+
+/// Edits a whole list, even one that does not parse.
+async fn as_json(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let name = list.kind.name();
+    let stored = cx.realm.stored_policy_list(list.kind).and_then(|stored| stored.get(name));
+    let form = Form::edit(json!({name: stored.cloned().unwrap_or_else(|| json!([]))}))
+        .field(Field::json(name, format!("Client {name}")).hint("A list, as in the admin API.").required());
+    let page = list.page(
+        &cx,
+        format!("Client {name}"),
+        format!("Saving replaces all of the realm's client {name}."),
+    );
+    form.serve(&cx, page, async |submission| {
+        let entries = submission.body[name].as_array().ok_or_else(|| invalid(name, "Write a JSON list."))?;
+        list.save(&cx, entries).await?;
+        Ok(cx.saved())
+    })
+    .await
 }

@@ -1,7 +1,211 @@
-//! The pages of keys.
+//! The realm's keys and their providers.
 
+pub(super) mod components;
+mod rotation;
+
+use keyraft_core::realm::keys::RealmKey;
+use keyraft_model::{Component, UnixMs, component::KEY_PROVIDER};
+
+use self::components::Kind;
+use super::settings;
 use crate::admin::prelude::*;
 
+static PROVIDERS: Kind = Kind {
+    provider_type: KEY_PROVIDER,
+    noun: "key provider",
+    list: "settings/keys",
+    base: "settings/keys/providers",
+    offered: &[
+        ("rsa-generated", "Generates an RSA key that signs tokens"),
+        ("ecdsa-generated", "Generates an elliptic curve key that signs tokens"),
+        ("eddsa-generated", "Generates an Ed25519 key that signs tokens"),
+        ("rsa", "Imports an RSA key that signs tokens"),
+        ("hmac-generated", "Generates a secret that signs the tokens that only Keyraft reads"),
+        ("aes-generated", "Generates an AES secret"),
+        ("rsa-enc-generated", "Generates an RSA key that is published for encryption"),
+        ("ecdh-generated", "Generates an elliptic curve key that is published for encryption"),
+        ("rsa-enc", "Imports an RSA key that is published for encryption"),
+    ],
+    fields: Vec::new,
+    refine,
+    on_delete,
+};
+
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let mut routes = vec![
+        Route::page("settings/keys", Permission::ViewRealm, list).api(["GET keys", "GET components"]),
+        Route::page("settings/keys/providers/{id}/key", Permission::ViewRealm, public_parts),
+        Route::action("settings/keys/providers/{id}/rotate", Permission::ManageRealm, rotation::rotate)
+            .fresh(),
+    ];
+    routes.extend(components::routes(&PROVIDERS));
+    routes
+}
+
+fn key_of<'a>(cx: &'a Context, component: &Component) -> Option<&'a RealmKey> {
+    cx.realm.keys.iter().find(|key| key.component.id == component.id)
+}
+
+/// The active keys for an algorithm, the one in use first.
+fn active<'a>(cx: &'a Context, algorithm: &'a str) -> impl Iterator<Item = &'a RealmKey> {
+    cx.realm.keys.iter().filter(move |key| key.enabled && key.active && key.algorithm == algorithm)
+}
+
+/// The value of the facet that lists a key.
+fn status(key: &RealmKey) -> &'static str {
+    match (key.enabled, key.active) {
+        (false, _) => "disabled",
+        (true, false) => "passive",
+        (true, true) => "active",
+    }
+}
+
+fn state(cx: &Context, key: &RealmKey) -> Text {
+    let is_first =
+        active(cx, &key.algorithm).next().is_some_and(|first| first.component.id == key.component.id);
+    match (key.enabled, key.active) {
+        (false, _) => Text::state(State::Off, "Disabled"),
+        (true, false) => Text::state(State::Off, "Passive"),
+        (true, true) if is_first => Text::state(State::On, "Active"),
+        (true, true) => Text::state(State::On, "Active") + Text::meta("Another key takes precedence"),
+    }
+}
+
+fn expiry(cx: &Context, key: &RealmKey) -> Option<Text> {
+    let end = UnixMs(key.material.certificate_end()?.saturating_mul(1_000));
+    Some(if end < cx.now() {
+        Text::state(State::Care, "Expired") + " " + Text::time(end)
+    } else {
+        Text::time(end)
+    })
+}
+
+fn refine(cx: &Context, stored: Option<&Component>, mut property: Value) -> Option<Value> {
+    let hint = match property["name"].as_str().unwrap_or_default() {
+        "ecGenerateCertificate"
+            if stored.is_none_or(|stored| stored.config("ecGenerateCertificate").is_none()) =>
+        {
+            return None;
+        }
+        "priority" => "Of the active keys for an algorithm, the one with the highest priority signs.",
+        "enabled" => "A disabled key is not published, and the tokens that it signed are refused.",
+        "active" => "A key that is not active is passive: it verifies tokens, but signs none.",
+        "privateKey" if stored.is_some() => {
+            "Leave it empty to keep the key. With a new key, replace or clear the certificate."
+        }
+        "privateKey" => "Paste the key in PEM format.",
+        "certificate" => "In PEM format. Without one, a self-signed certificate is generated.",
+        "algorithm" => {
+            if let Some(key) = stored.and_then(|stored| key_of(cx, stored)) {
+                property["defaultValue"] = json!(key.algorithm);
+            }
+            ""
+        }
+        name if stored.is_some() && (name.ends_with("Size") || name.ends_with("CurveKey")) => {
+            "Changing this replaces the key, and the tokens that it signed are refused. A revert does not bring it back."
+        }
+        _ => "",
+    };
+    property["helpText"] = json!(hint);
+    if let Some(options) = property.get_mut("options").and_then(Value::as_array_mut) {
+        // Keyraft does not generate these.
+        options.retain(|option| option != "1024" && option != "Ed448");
+    }
+    Some(property)
+}
+
+fn on_delete(cx: &Context, component: &Component) -> Vec<String> {
+    let Some(key) = key_of(cx, component) else { return vec!["It has no usable key.".to_owned()] };
+    let others = active(cx, &key.algorithm).filter(|other| other.component.id != component.id).count();
+    let mut consequences = vec![format!("The key {} is destroyed and cannot be restored.", key.kid)];
+    if key.enabled && key.signing.is_some() {
+        consequences.push("Every token that it signed is refused from now on.".to_owned());
+    }
+    consequences.push(format!(
+        "{} for {}.",
+        count(others, "active key remains", "active keys remain"),
+        key.algorithm
+    ));
+    consequences
+}
+
+fn row(cx: &Context, component: &Component) -> Row {
+    let (path, name) = (PROVIDERS.path(component), components::name(component));
+    let row = Row::new(Text::from(cx.link(name, &path)) + Text::meta(&component.provider_id));
+    let Some(key) = key_of(cx, component) else {
+        return row.cell("").cell(Text::state(State::Failed, "No usable key")).cell("").cell("").cell("");
+    };
+    let is_public = key.material.secret().is_none();
+    row.cell(
+        Text::from(&key.algorithm) + Text::meta(if key.signing.is_some() { "Signing" } else { "Encryption" }),
+    )
+    .cell(state(cx, key))
+    .cell(key.priority.to_string())
+    .cell(Text::id(&key.kid))
+    .cell(expiry(cx, key))
+    .action(cx.link("Public key", &format!("{path}/key")).about(name).only_if(is_public))
+    .action(cx.link("Rotate…", &format!("{path}/rotate")).about(name).only_if(rotation::is_possible(key)))
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let with = |wanted: &str| cx.realm.keys.iter().filter(|key| status(key) == wanted).count();
+    let lede = format!(
+        "{}, {} passive and {} disabled.",
+        count(with("active"), "key is active", "keys are active"),
+        with("passive"),
+        with("disabled")
+    );
+    let wanted = cx.query.get("status").unwrap_or_default();
+    let mut providers = PROVIDERS.all(&cx);
+    providers.retain(|component| wanted.is_empty() || key_of(&cx, component).map(status) == Some(wanted));
+    providers.sort_by_cached_key(|component| {
+        key_of(&cx, component)
+            .map(|key| (!key.enabled, !key.active, &key.algorithm, std::cmp::Reverse(key.priority)))
+    });
+    let (providers, pager) = Paging::of(&cx).slice(&cx, providers);
+    let columns = [
+        Column::new("Provider"),
+        Column::secondary("Algorithm"),
+        Column::new("State"),
+        Column::tertiary("Priority"),
+        Column::secondary("Key ID"),
+        Column::tertiary("Certificate expires"),
+    ];
+    let facets = [("", "All"), ("active", "Active"), ("passive", "Passive"), ("disabled", "Disabled")];
+    Ok(settings::frame(&cx, lede)
+        .action(cx.link("Add key provider", "settings/keys/providers/new").primary())
+        .with(Filters::new(&cx).facets("status", facets))
+        .with(Table::new("Keys", columns).rows(providers.into_iter().map(|one| row(&cx, one))).pager(pager)))
+}
+
+/// Wraps Base64 as in RFC 7468.
+fn pem(label: &str, base64: &str) -> String {
+    let lines: Vec<_> = base64.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----", lines.join("\n"))
+}
+
+async fn public_parts(cx: Context) -> Result<Page, Error> {
+    let component = PROVIDERS.find(&cx)?;
+    let key = key_of(&cx, component).ok_or(Error::NotFound("key"))?;
+    let public_key = key.material.public_key_base64().ok().flatten().ok_or(Error::NotFound("public key"))?;
+    let certificate = key.material.certificate().map(keyraft_crypto::encoding::base64).map(|certificate| {
+        Section::new("Certificate").with(Code::new("the certificate", pem("CERTIFICATE", &certificate)))
+    });
+    let facts = Facts::new()
+        .with("Key ID", Text::code(&key.kid))
+        .with("State", state(&cx, key))
+        .with("Certificate expires", expiry(&cx, key))
+        .with(
+            "JWKS URL",
+            Text::code(cx.origin.issuer(&cx.realm.settings) + "/protocol/openid-connect/certs"),
+        );
+    Ok(PROVIDERS
+        .page(
+            &cx,
+            components::name(component),
+            format!("This is the public part of the {} key.", key.algorithm),
+        )
+        .with(facts)
+        .with(Section::new("Public key").with(Code::new("the public key", pem("PUBLIC KEY", &public_key))))
+        .with_all(certificate))
 }

@@ -17,7 +17,6 @@ use crate::{
     Core, Error, RealmView,
     admin::{
         actor::{Actor, Permission, Resource},
-        audit::Audit,
         input::{Input, List},
         merge::invalid,
     },
@@ -198,7 +197,7 @@ impl Core {
             return refuse(format!("Proposed profile name '{name}' is duplicated as a global profile"));
         }
         let profiles = proposed.iter().map(profile).collect::<Result<Vec<_>, _>>()?;
-        self.change_realm(&Audit::default(), realm, |realm| {
+        self.change_realm(&actor.without_event(realm), realm, |realm| {
             realm.set_client_profiles(&profiles);
             stored::profiles(realm).map(drop).or_else(refuse)
         })
@@ -225,7 +224,7 @@ impl Core {
         let profiles = realm.client_profile_names();
         let policies =
             proposed.iter().map(|input| policy(input, &profiles)).collect::<Result<Vec<_>, _>>()?;
-        self.change_realm(&Audit::default(), realm, |realm| {
+        self.change_realm(&actor.without_event(realm), realm, |realm| {
             realm.set_client_policies(&policies);
             stored::policies(realm).or_else(refuse)?;
             for problem in unenforced(realm) {

@@ -27,3 +27,15 @@ pub const POLICIES: &[Provider] = &[
         ]],
     ),
 ];
+
+/// The client registration policies in Keycloak's order, with their help texts.
+pub const HELP_TEXTS: [(&str, &str); 8] = [
+    ("allowed-client-templates", "A client may only have client scopes that are allowed"),
+    ("registration-web-origins", "Scripts of these origins may register clients"),
+    ("client-disabled", "A new client is disabled until an administrator enables it"),
+    ("scope", "A new client gets no full scope"),
+    ("max-clients", "No client is registered where the realm has that many"),
+    ("allowed-protocol-mappers", "A client may only have kinds of protocol mappers that are allowed"),
+    ("trusted-hosts", "Clients are registered from trusted hosts, and lead to trusted hosts"),
+    ("consent-required", "A new client asks people for their consent"),
+];

@@ -264,10 +264,10 @@ fn admin_expiration(realm: &Realm) -> Option<i64> {
     realm.attribute(realm_attribute::ADMIN_EVENTS_EXPIRATION)?.parse().ok().filter(|secs| *secs > 0)
 }
 
-/// Deletes expired events.
+/// Deletes expired events and revisions.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
-    let mut outcome = Ok(());
+    let mut outcome = crate::admin::revisions::prune(&core, now).await;
     // Both `eventsExpiration` and `adminEventsExpiration`.
     for realm in core.list_realms_mentioning("ventsExpiration").await? {
         // A realm that fails in every round must not block the realms after it.

@@ -71,6 +71,11 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
     denied! { lab;
         read list_events(realm, Filter::default(), &[], (0, 1));
         read list_admin_events(realm, &AdminFilter::default(), (0, 1));
+        read list_resource_events(realm, &[], keyraft_model::UnixMs(0), 1);
+        read list_revisions(realm, "", keyraft_model::UnixMs(0), 1);
+        read revision(realm, "id");
+        read last_edit(realm, "settings");
+        read record_revision(realm, keyraft_core::admin::revisions::Revision::default());
         write clear_events(realm);
         write clear_admin_events(realm);
         write update_event_settings(realm, &EventSettingsInput::default());

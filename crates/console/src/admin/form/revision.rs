@@ -1,0 +1,213 @@
+//! Turns a submission into a revision, and compares a form with the last edit of its object.
+
+use keyraft_core::{
+    Error,
+    admin::revisions::{Author, FieldChange, MAX_TEXT, Number, Revision},
+};
+use keyraft_model::{DurationMs, UserId};
+
+use super::{
+    Form, Kind,
+    draft::{Draft, Entry},
+    field::Control,
+    posted::Posted,
+};
+use crate::admin::{
+    context::Context,
+    error::Problem,
+    history::{paths, sentence},
+    reply::Reply,
+    route::Parameters,
+};
+
+/// The name of the hidden field that holds the number of the object's last edit when the form was shown.
+const SHOWN: &str = "_revision";
+
+/// The name of the field for the author's reason.
+const REASON: &str = "_reason";
+
+/// The query parameter that names the revision to revert.
+pub(super) const REVERT: &str = "revert";
+
+/// The age from which an edit is certain to be in what a request reads.
+const SETTLED: DurationMs = DurationMs::from_secs(60);
+
+/// The maximum length of a stored form path with its query, in bytes.
+const MAX_FORM: usize = 2_000;
+
+/// The endings of names whose values are not recorded from a map or JSON field.
+const SECRET_NAMES: [&str; 6] =
+    ["secret", "password", "credential", "privatekey", "private.key", "secretdata"];
+
+/// The last edit of a form's object.
+#[derive(Default)]
+pub(super) struct LastEdit(pub(super) Option<Revision>);
+
+impl LastEdit {
+    pub(super) async fn read(cx: &Context) -> Result<Self, Error> {
+        let object = paths::object(&cx.route.path, &cx.path);
+        cx.core.last_edit(&cx.actor, &cx.realm, &object).await.map(Self)
+    }
+
+    pub(super) fn number(&self) -> i64 {
+        self.0.as_ref().and_then(|edit| edit.number.as_ref()).map_or(0, |number| number.value)
+    }
+
+    /// Returns it if it was saved after the submitted form was shown.
+    pub(super) fn unseen(&self, cx: &Context) -> Option<&Revision> {
+        let shown: i64 = cx.posted.as_ref()?.fields.get(SHOWN)?.parse().ok()?;
+        self.0.as_ref().filter(|_| self.number() > shown)
+    }
+
+    /// Whether the draft may be based on values from before an unseen edit, so that saving it could undo that edit.
+    pub(super) fn may_be_missing_from(&self, cx: &Context, draft: &Draft<'_>) -> bool {
+        let Some(edit) = self.unseen(cx) else { return false };
+        let is_read = |change: &FieldChange| {
+            let Some((_, after)) = &change.texts else { return false };
+            draft.entries.iter().any(|entry| entry.field.key == change.key && entry.stored == *after)
+        };
+        let is_visible = is_of_this_form(cx, edit) && edit.changes.iter().any(is_read);
+        !is_visible && cx.now().since(edit.time) < SETTLED
+    }
+}
+
+/// The path of this form. An edit keeps its query, which may select what it edits.
+fn form_path(cx: &Context, kind: Kind) -> String {
+    let (path, here) = (paths::canonical(&cx.path), cx.here_with(&[(REVERT, "")]));
+    match here.split_once('?') {
+        Some((_, query)) if kind == Kind::Edit && here.len() <= MAX_FORM => format!("{path}?{query}"),
+        _ => path,
+    }
+}
+
+pub(super) fn is_of_this_form(cx: &Context, revision: &Revision) -> bool {
+    revision.form == form_path(cx, Kind::Edit)
+}
+
+/// Returns the revision that the URL asks to revert, which must be an edit by this form in this realm.
+pub(super) async fn to_revert(cx: &Context) -> Result<Option<Revision>, Error> {
+    let Some(id) = cx.query.get(REVERT) else { return Ok(None) };
+    let found = cx.core.revision(&cx.actor, &cx.realm, id).await?;
+    let found = found.filter(|revision| is_of_this_form(cx, revision) && !revision.changes.is_empty());
+    found.ok_or(Error::NotFound("revision")).map(Some)
+}
+
+/// The reason that the user typed.
+pub(super) fn reason(posted: Option<&Posted>) -> &str {
+    posted.and_then(|posted| posted.fields.get(REASON)).unwrap_or_default().trim()
+}
+
+pub(super) fn check_reason(posted: &Posted) -> Option<Problem> {
+    let is_too_long = reason(Some(posted)).chars().count() > MAX_TEXT;
+    is_too_long.then(|| Problem::at(REASON, format!("Write a reason of at most {MAX_TEXT} characters.")))
+}
+
+/// Whether a line of a map or of JSON gives a value to a name that suggests a secret.
+fn names_a_secret(line: &str) -> bool {
+    line.rsplit(['=', ':']).skip(1).any(|name| {
+        let name = name.trim_end_matches([' ', '"']).to_lowercase();
+        SECRET_NAMES.iter().any(|ending| name.ends_with(ending))
+    })
+}
+
+fn recorded(entry: &Entry<'_>) -> FieldChange {
+    let mut change = entry.change();
+    let is_free_form = matches!(entry.field.control, Control::Pairs { .. } | Control::Json);
+    let has_secret = is_free_form && entry.stored.lines().chain(entry.text.lines()).any(names_a_secret);
+    if has_secret {
+        (change.removed, change.added) = (Vec::new(), vec!["A new value".to_owned()]);
+    } else if !entry.field.is_secret {
+        change.texts = Some((entry.stored.clone(), entry.text.clone()));
+    }
+    change
+}
+
+/// The user that a page is about.
+fn user_of(parameters: &Parameters) -> Option<UserId> {
+    ["user-id", "member-id"].iter().find_map(|name| parameters.get(*name)).map(|id| id.as_str().into())
+}
+
+/// Describes a submission before it is saved. `title` is the name of the edited object.
+pub(super) fn of(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, title: &str, last: &LastEdit) -> Revision {
+    let principal = cx.principal();
+    let mut revision = Revision {
+        id: keyraft_crypto::random::uuid(),
+        path: paths::canonical(&cx.path),
+        form: form_path(cx, form.kind),
+        user: user_of(&cx.parameters),
+        author: Author {
+            id: principal.user.user.id.clone(),
+            username: principal.user.user.username.clone(),
+            realm: principal.realm.name.clone(),
+            ip_address: cx.actor.request().ip.clone(),
+        },
+        time: cx.now(),
+        sentence: sentence::of_action(&form.submit),
+        reason: reason(cx.posted.as_ref()).to_owned(),
+        ..Revision::default()
+    };
+    if form.kind == Kind::Edit {
+        let labels: Vec<_> = draft.changes().map(|entry| entry.field.label.as_str()).collect();
+        let verb = if cx.query.has(REVERT) { "reverted" } else { "changed" };
+        let object = paths::object(&cx.route.path, &cx.path);
+        revision.sentence = sentence::of_edit(verb, &labels, title);
+        revision.changes = draft.changes().map(recorded).collect();
+        revision.number = Some(Number { object, value: last.number() + 1 });
+    }
+    revision
+}
+
+/// Completes the revision of a saved form with what only the reply tells: its message, and the created object.
+pub(super) async fn record(
+    cx: &Context,
+    kind: Kind,
+    mut revision: Revision,
+    reply: &Reply,
+) -> Result<(), Error> {
+    if let Some(user) = &revision.user
+        && cx.core.user(&cx.realm, user).await?.is_none()
+    {
+        // The revisions about a deleted user are gone, so this one must not identify the user either.
+        let (path, sentence) = ("users".to_owned(), "deleted a user".to_owned());
+        let form = cx.route.path.clone();
+        revision = Revision { path, form, sentence, user: None, reason: String::new(), ..revision };
+        cx.actor.stage_revision(revision.clone());
+    } else if let Reply::Done { url, message } = reply
+        && kind != Kind::Edit
+    {
+        let Some(target) = url.strip_prefix(&cx.url("")) else {
+            return record_elsewhere(cx, kind, revision, url).await;
+        };
+        revision.result.clone_from(message);
+        let parameters = paths::resolve(target).map(|(_, parameters)| parameters).unwrap_or_default();
+        if parameters.values().any(|value| cx.parameters.values().all(|own| own != value)) {
+            revision.path = paths::canonical(target);
+            revision.user = revision.user.or_else(|| user_of(&parameters));
+        }
+    }
+    cx.core.record_revision(&cx.actor, &cx.realm, revision).await
+}
+
+/// Records a form that leads out of the realm. The creation of a realm starts the history of that realm's settings.
+async fn record_elsewhere(cx: &Context, kind: Kind, revision: Revision, url: &str) -> Result<(), Error> {
+    let console = cx.origin.console_path(&cx.principal().realm.settings);
+    let name = url.strip_prefix(&console).and_then(|rest| paths::segments(rest).into_iter().next());
+    if let Some(name) = name.filter(|_| kind == Kind::Action && cx.path.starts_with("realms/"))
+        && let Some(realm) = cx.core.realm(&name).await?
+    {
+        let revision = Revision { path: "settings".to_owned(), ..revision };
+        return cx.core.record_revision(&cx.actor_in(&realm).await?, &realm, revision).await;
+    }
+    cx.core.record_revision(&cx.actor, &cx.realm, revision).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secret_is_recognized_by_its_name_only() {
+        let lines = ["clientSecret = x", r#"{"a": 1, "bindCredential": ["x"]}"#, "grant = password", "a = b"];
+        assert_eq!(lines.map(names_a_secret), [true, true, false, false]);
+    }
+}

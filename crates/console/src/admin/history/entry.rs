@@ -1,0 +1,122 @@
+//! One entry of a timeline, with only what the caller may see.
+
+use std::collections::HashMap;
+
+use keyraft_core::admin::revisions::{Author, FieldChange, Revision};
+use keyraft_model::{AdminEvent, AuthDetails, Operation, RealmId, UnixMs, UserId};
+use keyraft_web::time::rfc3339;
+
+use super::paths;
+use crate::admin::prelude::*;
+
+/// A revision or an admin event.
+pub(super) struct Entry {
+    pub(super) time: UnixMs,
+    pub(super) sentence: Text,
+    /// The message and the reason of a revision.
+    pub(super) notes: Vec<String>,
+    pub(super) changes: Vec<FieldChange>,
+    /// The origin of the change, and the link that reverts it.
+    pub(super) meta: Text,
+}
+
+impl Entry {
+    pub(super) fn of_revision(cx: &Context, revision: &Revision) -> Self {
+        let author = Text::strong(author_name(cx, &revision.author));
+        let mut meta = Text::from("Console");
+        // Only admin events reveal an administrator's IP address in the admin API.
+        if cx.has(Permission::ViewEvents) {
+            meta = meta + " · " + &revision.author.ip_address;
+        }
+        if !paths::may_open(cx, &revision.form) {
+            let sentence = author + " made a change on a page that your roles do not include.";
+            return Self { time: revision.time, sentence, notes: Vec::new(), changes: Vec::new(), meta };
+        }
+        if revision.changes.iter().any(|change| change.texts.is_some())
+            && paths::may_submit(cx, &revision.form)
+        {
+            let separator = if revision.form.contains('?') { '&' } else { '?' };
+            let target = format!("{}{separator}{}", revision.form, path!("revert={}", revision.id));
+            meta = meta + " · " + cx.link("Revert…", &target);
+        }
+        let reason = (!revision.reason.is_empty()).then(|| format!("Reason: {}", revision.reason));
+        let result = Some(revision.result.clone()).filter(|result| !result.is_empty());
+        Self {
+            time: revision.time,
+            sentence: author + format!(" {}.", revision.sentence),
+            notes: result.into_iter().chain(reason).collect(),
+            changes: revision.changes.clone(),
+            meta,
+        }
+    }
+
+    pub(super) fn of_event(cx: &Context, event: &AdminEvent, author: Text) -> Self {
+        let verb = match Operation::from_name(&event.operation_type) {
+            Some(Operation::Create) => " created ",
+            Some(Operation::Update) => " updated ",
+            Some(Operation::Delete) => " deleted ",
+            Some(Operation::Action) | None => " ran ",
+        };
+        let resource = event.resource_path.as_ref().map_or_else(|| "the realm".into(), Text::code);
+        // A bulk action of the console has its revision elsewhere.
+        let is_console = event.auth_details.client_id == cx.principal().client.client.id;
+        let origin = if is_console { "Admin event" } else { "Admin API" };
+        Self {
+            time: event.time,
+            sentence: author + verb + resource + ".",
+            notes: Vec::new(),
+            changes: Vec::new(),
+            meta: Text::from(format!("{origin} · {} · ", event.auth_details.ip_address))
+                + Text::id(&event.id),
+        }
+    }
+
+    pub(super) fn without_changes(self) -> Self {
+        Self { changes: Vec::new(), ..self }
+    }
+
+    pub(super) fn datetime(&self) -> String {
+        rfc3339(self.time)
+    }
+
+    pub(super) fn day(&self) -> String {
+        self.datetime().chars().take(10).collect()
+    }
+
+    pub(super) fn clock(&self) -> String {
+        self.datetime().chars().skip(11).take(5).collect()
+    }
+}
+
+/// The author's username, with their realm if it is not the administered one.
+pub(in crate::admin) fn author_name(cx: &Context, author: &Author) -> String {
+    if author.realm == cx.realm.name {
+        author.username.clone()
+    } else {
+        format!("{} ({})", author.username, author.realm)
+    }
+}
+
+/// The names of the authors of admin events, each looked up once.
+#[derive(Default)]
+pub(super) struct Authors(HashMap<(RealmId, UserId), Text>);
+
+impl Authors {
+    /// Returns the username if the caller may view that user, and otherwise the id.
+    pub(super) async fn name(&mut self, cx: &Context, by: &AuthDetails) -> Result<Text, Error> {
+        let key = (by.realm_id.clone(), by.user_id.clone());
+        if let Some(name) = self.0.get(&key) {
+            return Ok(name.clone());
+        }
+        let mut name = Text::from("The user ") + Text::id(&by.user_id);
+        if let Some(realm) = cx.core.realm_by_id(&by.realm_id).await?
+            && cx.actor_in(&realm).await?.has(Permission::ViewUsers)
+            && let Some(record) = cx.core.user(&realm, &by.user_id).await?
+        {
+            let (username, realm) = (record.user.username.clone(), realm.name.clone());
+            name = Text::strong(author_name(cx, &Author { username, realm, ..Author::default() }));
+        }
+        self.0.insert(key, name.clone());
+        Ok(name)
+    }
+}

@@ -1,0 +1,56 @@
+//! Derives the object of a revision, and the permission to see it, from console paths.
+
+use percent_encoding::percent_decode_str;
+
+use crate::admin::{
+    context::{Context, path},
+    route::{self, Parameters, Route},
+};
+
+/// Returns the decoded segments of a path, without its query.
+pub(in crate::admin) fn segments(path: &str) -> Vec<String> {
+    let page = path.split(['?', '#']).next().unwrap_or_default();
+    page.split('/').map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned()).collect()
+}
+
+/// Returns the route of a path below the realm, with the values of its parameters.
+pub(in crate::admin) fn resolve(path: &str) -> Option<(&'static Route, Parameters)> {
+    let segments = segments(path);
+    route::find(&segments).map(|route| (route, route.parameters(&segments)))
+}
+
+/// Removes the query of a path, and encodes it as `path!` does.
+pub(in crate::admin) fn canonical(path: &str) -> String {
+    segments(path).iter().map(|segment| path!("{}", segment)).collect::<Vec<_>>().join("/")
+}
+
+/// Whether the caller may open a form. Nobody may open one that this release does not have.
+pub(in crate::admin) fn may_open(cx: &Context, form: &str) -> bool {
+    resolve(form).is_some_and(|(route, _)| cx.has(route.view))
+}
+
+/// Whether the caller may submit a form.
+pub(super) fn may_submit(cx: &Context, form: &str) -> bool {
+    resolve(form).and_then(|(route, _)| route.write).is_some_and(|write| cx.has(write))
+}
+
+/// Returns the object whose edits are numbered together: the path up to the first parameter of its route.
+///
+/// All settings are one object, because they are stored as one.
+pub(in crate::admin) fn object(route: &str, path: &str) -> String {
+    let first = route.split('/').position(|part| route::parameter(part).is_some());
+    let last = first.filter(|_| !route.starts_with("settings/")).unwrap_or(0);
+    canonical(path).split('/').take(last + 1).collect::<Vec<_>>().join("/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forms_of_one_stored_entity_share_their_object() {
+        assert_eq!(object("clients/{client-uuid}/tokens", "clients/%61b/tokens"), "clients/ab");
+        assert_eq!(object("settings/client-policies/{name}", "settings/client-policies/a"), "settings");
+        assert_eq!(object("authentication/otp-policy", "authentication/otp-policy"), "authentication");
+    }
+}

@@ -1,0 +1,139 @@
+//! The pages of one policy or profile.
+
+use super::{
+    list::{List, PROFILES, name_of, policies_with, profiles_of},
+    parts,
+};
+use crate::admin::{history, prelude::*};
+
+/// The maximum length of a new name, which becomes a part of URLs.
+const MAX_NAME: usize = 255;
+
+pub(super) fn routes(list: &'static List) -> [Route; 4] {
+    use Permission::{ManageRealm, ViewRealm};
+    let (entry, put) = (format!("{}/{{name}}", list.base()), list.operation("PUT"));
+    [
+        Route::action(list.new_path(), ManageRealm, move |cx| create(cx, list)).fresh().api([&put]),
+        Route::edit(&entry, ViewRealm, ManageRealm, move |cx| edit(cx, list)).fresh().api([&put]),
+        Route::action(format!("{entry}/delete"), ManageRealm, move |cx| delete(cx, list)).fresh().api([&put]),
+        Route::page(format!("{entry}/history"), ViewRealm, move |cx| show_history(cx, list)),
+    ]
+}
+
+fn lede(cx: &Context, list: &List, entry: &Value) -> String {
+    let (name, parts) = (name_of(entry), list.parts_of(entry).len());
+    if !list.is_policies() {
+        let policies = count(policies_with(cx, name).len(), "policy applies", "policies apply");
+        format!("{name} has {}, and {policies} it.", count(parts, "executor", "executors"))
+    } else if entry["enabled"] != true {
+        format!("{name} is disabled.")
+    } else if parts == 0 {
+        format!("{name} has no condition yet.")
+    } else {
+        let profiles = count(profiles_of(entry).count(), "profile", "profiles");
+        format!("{name} applies {profiles} under {}.", count(parts, "condition", "conditions"))
+    }
+}
+
+/// The head and tabs of an entry's pages.
+pub(super) fn frame(cx: &Context, list: &List, entry: &Value) -> Page {
+    let (name, path) = (name_of(entry), list.path(name_of(entry)));
+    let (is_own, parts) =
+        (!list.is_global(name), if list.is_policies() { "Conditions" } else { "Executors" });
+    list.page(cx, name, lede(cx, list, entry))
+        .detail(if is_own {
+            ""
+        } else {
+            "This global profile is the same in every realm, and cannot be changed."
+        })
+        .action(cx.link("Delete…", &format!("{path}/delete")).button().dialog().only_if(is_own))
+        .tabs([
+            cx.link("Settings", &path),
+            cx.link(parts, &format!("{path}/{}", list.parts)).count(list.parts_of(entry).len()),
+            cx.link("History", &format!("{path}/history")).only_if(is_own),
+        ])
+}
+
+fn fields(cx: &Context, list: &List) -> Vec<Field> {
+    let mut fields = vec![Field::text("description", "Description")];
+    if list.is_policies() {
+        let profiles = PROFILES.with_global(cx).unwrap_or_default();
+        let choice = |profile: &Value| {
+            let hint = if parts::refuses(&PROFILES, profile) { parts::WARNING } else { "" };
+            Choice::from(name_of(profile)).hint(hint)
+        };
+        let modes =
+            [("DEFAULT", "One condition matches and none fails"), ("STRICT", "Every condition matches")];
+        let risk = if cx.realm.name == "master" {
+            "In master, it also applies to admin-cli and to this console."
+        } else {
+            ""
+        };
+        fields.extend([
+            Field::toggle("enabled", "Enabled").hint(risk),
+            Field::select("mode", "Applies if", modes).default("DEFAULT"),
+            Field::checkboxes("profiles", "Profiles", profiles.iter().map(choice)),
+        ]);
+    }
+    fields
+}
+
+async fn create(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let (existing, title) = (list.entries(&cx)?, format!("Create {}", list.noun));
+    let form = Form::action(&title)
+        .field(Field::text("name", "Name").required())
+        .fields(fields(&cx, list))
+        .cancel(cx.link("Cancel", &list.overview()))
+        .map_body(|body| {
+            let name = name_of(&body);
+            if name.chars().count() > MAX_NAME || name.chars().all(|letter| letter == '.') {
+                Err(invalid(
+                    "name",
+                    format!("Write a name of at most {MAX_NAME} characters, and not only dots."),
+                ))
+            } else if list.is_global(name) || existing.iter().any(|entry| name_of(entry) == name) {
+                Err(Error::Conflict { what: "name", name: name.to_owned() })
+            } else {
+                Ok(body)
+            }
+        });
+    let page = list.page(&cx, &title, format!("Name the {}. You add its {} next.", list.noun, list.parts));
+    let apply = |body: &Value| existing.iter().chain([body]).cloned().collect();
+    let done = |body: &Value| {
+        let next = format!("{}/{}", list.path(name_of(body)), list.parts);
+        cx.done(&next, format!("The {} {} is created.", list.noun, name_of(body)))
+    };
+    list.serve(&cx, (page, form), &apply, &done).await
+}
+
+async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let entry = list.find(&cx)?;
+    let form = Form::edit(entry.clone()).fields(fields(&cx, list)).read_only(list.is_global(name_of(&entry)));
+    list.serve(&cx, (frame(&cx, list, &entry), form), &|body| list.replaced(&cx, Some(body)), &|_| cx.saved())
+        .await
+}
+
+async fn delete(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let entry = list.find_own(&cx)?;
+    let (name, noun) = (name_of(&entry), list.noun);
+    let effect = match policies_with(&cx, name).len() {
+        _ if list.is_policies() => "Its profiles stay, but it no longer applies them.".to_owned(),
+        0 => "No policy applies it.".to_owned(),
+        policies => count(policies, "policy applies", "policies apply") + " it. Remove it there first.",
+    };
+    let form = Form::destructive(format!("Delete {name}"))
+        .consequence(format!(
+            "This also deletes {}.",
+            count(list.parts_of(&entry).len(), list.part, list.parts)
+        ))
+        .consequence(effect)
+        .cancel(cx.link("Keep it", &list.path(name)));
+    let page = list.page(&cx, name, format!("Delete the {noun} {name}?"));
+    let done = |_: &Value| cx.done(&list.overview(), format!("The {noun} {name} is deleted."));
+    list.serve(&cx, (page, form), &|_| list.replaced(&cx, None), &done).await
+}
+
+async fn show_history(cx: Context, list: &'static List) -> Result<Page, Error> {
+    let entry = list.find(&cx)?;
+    history::show(&cx, frame(&cx, list, &entry), &list.path(name_of(&entry)), &[]).await
+}

@@ -1,0 +1,185 @@
+//! Reads and replaces a realm's policies or profiles. The admin API stores each of them as one list.
+
+use keyraft_core::{
+    admin::input::Input as _,
+    realm::client_policies::{ClientPoliciesInput, ClientProfilesInput, global_profiles},
+};
+use keyraft_model::client_policy::PolicyList;
+
+use super::BASE;
+use crate::admin::prelude::*;
+
+/// The policies or the profiles, with their words.
+pub(super) struct List {
+    pub(super) kind: PolicyList,
+    /// The name of an entry.
+    pub(super) noun: &'static str,
+    /// The name of an entry's part, which is also the field with the part's provider id.
+    pub(super) part: &'static str,
+    /// The entry's field that lists its parts.
+    pub(super) parts: &'static str,
+}
+
+pub(super) static POLICIES: List =
+    List { kind: PolicyList::Policies, noun: "policy", part: "condition", parts: "conditions" };
+
+pub(super) static PROFILES: List =
+    List { kind: PolicyList::Profiles, noun: "profile", part: "executor", parts: "executors" };
+
+pub(super) fn name_of(entry: &Value) -> &str {
+    entry["name"].as_str().unwrap_or_default()
+}
+
+/// The names of the profiles that a policy applies.
+pub(super) fn profiles_of(policy: &Value) -> impl Iterator<Item = &str> {
+    policy["profiles"].as_array().into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// The names of the policies that apply a profile.
+pub(super) fn policies_with(cx: &Context, profile: &str) -> Vec<String> {
+    let policies = POLICIES.entries(cx).unwrap_or_default();
+    let using = policies.iter().filter(|policy| profiles_of(policy).any(|name| name == profile));
+    using.map(|policy| name_of(policy).to_owned()).collect()
+}
+
+impl List {
+    pub(super) fn is_policies(&self) -> bool {
+        self.kind == PolicyList::Policies
+    }
+
+    pub(super) fn is_global(&self, name: &str) -> bool {
+        !self.is_policies() && global_profiles().iter().any(|profile| profile.name == name)
+    }
+
+    /// The path below which each entry has its pages.
+    pub(super) fn base(&self) -> String {
+        format!("{BASE}/{}", self.kind.name())
+    }
+
+    /// The path of the page that lists the entries.
+    pub(super) fn overview(&self) -> String {
+        if self.is_policies() { BASE.to_owned() } else { self.base() }
+    }
+
+    pub(super) fn path(&self, name: &str) -> String {
+        format!("{}/{}", self.base(), path!("{}", name))
+    }
+
+    /// The path of the form that creates an entry. It is not below [`Self::base`], where any name may occur.
+    pub(super) fn new_path(&self) -> String {
+        format!("{BASE}/new-{}", self.noun)
+    }
+
+    pub(super) fn json_path(&self) -> String {
+        format!("{}-json", self.base())
+    }
+
+    pub(super) fn operation(&self, method: &str) -> String {
+        format!("{method} client-policies/{}", self.kind.name())
+    }
+
+    /// A page below the list.
+    pub(super) fn page(&self, cx: &Context, title: impl Into<String>, lede: impl Into<String>) -> Page {
+        let list = cx.link(format!("Client {}", self.kind.name()), &self.overview());
+        Page::new(title, lede).crumb(cx.link("Realm settings", "settings")).crumb(list)
+    }
+
+    /// The realm's own entries.
+    pub(super) fn entries(&self, cx: &Context) -> Result<Vec<Value>, Error> {
+        let entries = match self.kind {
+            PolicyList::Policies => {
+                cx.realm.client_policies().map(|all| all.iter().map(|one| json!(one)).collect())
+            }
+            PolicyList::Profiles => {
+                cx.realm.client_profiles().map(|all| all.iter().map(|one| json!(one)).collect())
+            }
+        };
+        entries.map_err(|cause| invalid("", format!("Correct the JSON first: {cause}.")))
+    }
+
+    /// The realm's own entries, followed by the global ones.
+    pub(super) fn with_global(&self, cx: &Context) -> Result<Vec<Value>, Error> {
+        let global = global_profiles().iter().filter(|_| !self.is_policies()).map(|profile| json!(profile));
+        Ok(self.entries(cx)?.into_iter().chain(global).collect())
+    }
+
+    /// The entry in the path.
+    pub(super) fn find(&self, cx: &Context) -> Result<Value, Error> {
+        let found = self.with_global(cx)?.into_iter().find(|entry| name_of(entry) == cx.parameter("name"));
+        found.ok_or(Error::NotFound(self.noun))
+    }
+
+    /// The entry in the path, which must be one that can be changed.
+    pub(super) fn find_own(&self, cx: &Context) -> Result<Value, Error> {
+        if self.is_global(cx.parameter("name")) {
+            return Err(Error::Denied("a global profile cannot be changed"));
+        }
+        self.find(cx)
+    }
+
+    pub(super) fn parts_of<'a>(&self, entry: &'a Value) -> &'a [Value] {
+        entry[self.parts].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// The realm's entries, with the one in the path replaced or removed.
+    pub(super) fn replaced(&self, cx: &Context, new: Option<&Value>) -> Vec<Value> {
+        let entries = self.entries(cx).unwrap_or_default().into_iter();
+        entries
+            .filter_map(
+                |entry| if name_of(&entry) == cx.parameter("name") { new.cloned() } else { Some(entry) },
+            )
+            .collect()
+    }
+
+    pub(super) fn api_call(&self, entries: &[Value]) -> ApiCall {
+        ApiCall::new("PUT", format!("client-policies/{}", self.kind.name()))
+            .json(&json!({self.kind.name(): entries}))
+    }
+
+    /// Replaces the list. A profile that a policy applies must stay, or that policy would refuse every request.
+    pub(super) async fn save(&self, cx: &Context, entries: &[Value]) -> Result<(), Error> {
+        let body = [(self.kind.name().to_owned(), json!(entries))].into_iter().collect();
+        if self.is_policies() {
+            return cx
+                .core
+                .set_client_policies(&cx.actor, &cx.realm, &ClientPoliciesInput::from_object(body)?)
+                .await;
+        }
+        let is_removed = |name: &&str| entries.iter().all(|entry| name_of(entry) != *name);
+        for name in cx.realm.client_profile_names().into_iter().filter(is_removed) {
+            if let Some(policy) = policies_with(cx, name).first() {
+                return Err(invalid(
+                    "",
+                    format!("The policy {policy} applies {name}. Remove it from the policy first."),
+                ));
+            }
+        }
+        if entries
+            .iter()
+            .flat_map(|entry| self.parts_of(entry))
+            .any(|executor| executor["configuration"].is_null())
+        {
+            return Err(invalid(
+                "profiles",
+                "Give every executor a configuration in the JSON, even if it is {}.",
+            ));
+        }
+        cx.core.set_client_profiles(&cx.actor, &cx.realm, &ClientProfilesInput::from_object(body)?).await
+    }
+
+    /// Serves a form whose body `apply` turns into the new list. `done` is the reply once that is saved.
+    pub(super) async fn serve<'a>(
+        &'a self,
+        cx: &'a Context,
+        (page, form): (Page, Form<'a>),
+        apply: &'a (dyn Fn(&Value) -> Vec<Value> + Sync),
+        done: &(dyn Fn(&Value) -> Reply + Sync),
+    ) -> Result<Reply, Error> {
+        let form = form.api_calls(move |body| vec![self.api_call(&apply(body))]);
+        form.serve(cx, page, async |submission| {
+            self.save(cx, &apply(&submission.body)).await?;
+            Ok(done(&submission.body))
+        })
+        .await
+    }
+}

@@ -1,0 +1,192 @@
+//! The conditions of a policy, and the executors of a profile.
+//!
+//! A part has no id. Its path has its position and its provider, so that a stale link cannot reach another provider.
+
+use keyraft_core::realm::{
+    client_policies::{Description, descriptions},
+    support::Support,
+};
+
+use super::{
+    entries::frame,
+    list::{List, name_of},
+};
+use crate::admin::{form::provider, prelude::*};
+
+/// The mark of an entry with a part that Keyraft does not run.
+pub(super) const WARNING: &str = "Partly not built: refuses requests";
+
+pub(super) fn routes(list: &'static List) -> [Route; 5] {
+    use Permission::{ManageRealm, ViewRealm};
+    let (base, put) = (format!("{}/{{name}}/{}", list.base(), list.parts), list.operation("PUT"));
+    let part = format!("{base}/{{index}}/{{provider}}");
+    [
+        Route::page(&base, ViewRealm, move |cx| show(cx, list)),
+        Route::page(format!("{base}/new"), ManageRealm, move |cx| choose(cx, list)),
+        Route::action(format!("{base}/new/{{provider}}"), ManageRealm, move |cx| add(cx, list))
+            .fresh()
+            .api([&put]),
+        Route::edit(&part, ViewRealm, ManageRealm, move |cx| edit(cx, list)).fresh().api([&put]),
+        Route::action(format!("{part}/delete"), ManageRealm, move |cx| remove(cx, list)).fresh().api([&put]),
+    ]
+}
+
+fn id_of<'a>(list: &List, part: &'a Value) -> &'a str {
+    part[list.part].as_str().unwrap_or_default()
+}
+
+fn describe(list: &List, id: &str) -> Option<Description> {
+    descriptions(list.kind).into_iter().find(|description| description.id == id)
+}
+
+/// Keyraft's support for a part as it is configured.
+fn support(list: &List, part: &Value) -> Support {
+    let Some(description) = describe(list, id_of(list, part)) else { return Support::Refuses };
+    let is_set = |value: &Value| !(value.is_null() || value == false || value == "false" || value == "");
+    let is_refused = |(key, support): &(&str, Support)| {
+        *support == Support::Refuses && is_set(&part["configuration"][key])
+    };
+    if description.keys.iter().any(is_refused) { Support::Refuses } else { description.support }
+}
+
+pub(super) fn refuses(list: &List, entry: &Value) -> bool {
+    list.parts_of(entry).iter().any(|part| support(list, part) == Support::Refuses)
+}
+
+pub(super) fn warning(list: &List, entry: &Value) -> Option<Text> {
+    refuses(list, entry).then(|| Text::meta(WARNING))
+}
+
+fn state(support: Support) -> Text {
+    match support {
+        Support::Run => Text::state(State::On, "Runs"),
+        Support::Harmless(_) => Text::state(State::Off, "No effect"),
+        Support::Refuses => Text::state(State::Care, "Not built: refuses requests"),
+    }
+}
+
+fn base(cx: &Context, list: &List) -> String {
+    format!("{}/{}", list.path(cx.parameter("name")), list.parts)
+}
+
+fn fields(description: &Description) -> Vec<Field> {
+    let field = |property: &Value| {
+        let name = property["name"].as_str().unwrap_or_default();
+        let field = provider::field("configuration", property).native().when_empty(Value::Null);
+        if description.keys.contains(&(name, Support::Refuses)) {
+            field.hint("Not built: with this set, the requests that it concerns are refused.")
+        } else if property["type"] == "Map" {
+            // Keycloak stores a map as JSON text.
+            Field::json(field.key, field.label).hint(field.hint).joined_by("").when_empty(Value::Null)
+        } else {
+            field
+        }
+    };
+    description.properties.iter().map(field).collect()
+}
+
+/// A page about one provider.
+fn page(cx: &Context, list: &List, id: &str, lede: impl Into<String>) -> Page {
+    list.page(cx, id, lede).crumb(cx.link(cx.parameter("name"), &base(cx, list)))
+}
+
+fn described(cx: &Context, list: &List, description: &Description) -> Page {
+    page(cx, list, description.id, description.help).detail(state(description.support))
+}
+
+/// The realm's entries after `change` was applied to the parts of one.
+fn with_parts(cx: &Context, list: &List, entry: &Value, change: impl FnOnce(&mut Vec<Value>)) -> Vec<Value> {
+    let (mut entry, mut parts) = (entry.clone(), list.parts_of(entry).to_vec());
+    change(&mut parts);
+    entry[list.parts] = parts.into();
+    list.replaced(cx, Some(&entry))
+}
+
+/// The part in the path, with its position.
+fn find<'a>(cx: &Context, list: &List, entry: &'a Value) -> Result<(usize, &'a Value), Error> {
+    let index: Option<usize> = cx.parameter("index").parse().ok();
+    let found = index.and_then(|index| Some((index, list.parts_of(entry).get(index)?)));
+    found.filter(|(_, part)| id_of(list, part) == cx.parameter("provider")).ok_or(Error::NotFound(list.part))
+}
+
+async fn show(cx: Context, list: &'static List) -> Result<Page, Error> {
+    let (entry, base) = (list.find(&cx)?, base(&cx, list));
+    let is_own = !list.is_global(name_of(&entry));
+    let row = |(index, part): (usize, &Value)| {
+        let (id, description) = (id_of(list, part), describe(list, id_of(list, part)));
+        let path = format!("{base}/{}", path!("{}/{}", index, id));
+        let link = cx.link(id, &path).only_if(description.is_some());
+        let settings =
+            part["configuration"].as_object().into_iter().flatten().filter(|(_, value)| **value != false);
+        Row::new(Text::from(link) + Text::meta(description.map_or("", |description| description.help)))
+            .cell(state(support(list, part)))
+            .cell(Text::join(settings.map(|(key, value)| Text::code(format!("{key}: {value}"))), ", "))
+            .action(cx.link("Remove…", &format!("{path}/delete")).dialog().about(id).only_if(is_own))
+    };
+    let (parts, pager) = Paging::of(&cx).slice(&cx, list.parts_of(&entry).iter().enumerate().collect());
+    let columns = [Column::new("Provider"), Column::new("State"), Column::tertiary("Configuration")];
+    let table = Table::new(provider::words(list.parts), columns)
+        .rows(parts.into_iter().map(row))
+        .empty(format!("This {} has no {} yet.", list.noun, list.part));
+    let add = cx.link(format!("Add {}", list.part), &format!("{base}/new")).primary().only_if(is_own);
+    Ok(frame(&cx, list, &entry).action(add).with(table.pager(pager)))
+}
+
+async fn choose(cx: Context, list: &'static List) -> Result<Page, Error> {
+    list.find_own(&cx)?;
+    let row = |description: Description| {
+        Row::new(cx.link(description.id, &format!("{}/new/{}", base(&cx, list), description.id)))
+            .cell(description.help)
+            .cell(state(description.support))
+    };
+    let table =
+        Table::new("Providers", [Column::new("Provider"), Column::secondary("Effect"), Column::new("State")]);
+    let page = page(&cx, list, &format!("Add {}", list.part), "Choose a provider.");
+    Ok(page.with(table.rows(descriptions(list.kind).into_iter().map(row))))
+}
+
+async fn add(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let entry = list.find_own(&cx)?;
+    let description = describe(list, cx.parameter("provider")).ok_or(Error::NotFound("provider"))?;
+    let form = Form::action(format!("Add {}", list.part))
+        .initial(json!({list.part: description.id, "configuration": {}}))
+        .fields(fields(&description))
+        .cancel(cx.link("Cancel", &base(&cx, list)));
+    let apply = |body: &Value| with_parts(&cx, list, &entry, |parts| parts.push(body.clone()));
+    let done =
+        |_: &Value| cx.done(&base(&cx, list), format!("{} is added to {}.", description.id, name_of(&entry)));
+    list.serve(&cx, (described(&cx, list, &description), form), &apply, &done).await
+}
+
+async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let entry = list.find(&cx)?;
+    let (index, part) = find(&cx, list, &entry)?;
+    let description = describe(list, id_of(list, part)).ok_or(Error::NotFound("provider"))?;
+    let page = described(&cx, list, &description);
+    if description.properties.is_empty() {
+        return Ok(page.with(Paragraph::new("It has no settings.")).into());
+    }
+    let mut current = part.clone();
+    if let Some(pairs) = current.pointer_mut("/configuration/attributes").filter(|pairs| pairs.is_array()) {
+        *pairs = pairs.to_string().into();
+    }
+    let form = Form::edit(current).fields(fields(&description)).read_only(list.is_global(name_of(&entry)));
+    let apply = |body: &Value| with_parts(&cx, list, &entry, |parts| parts[index] = body.clone());
+    list.serve(&cx, (page, form), &apply, &|_| cx.saved()).await
+}
+
+async fn remove(cx: Context, list: &'static List) -> Result<Reply, Error> {
+    let entry = list.find_own(&cx)?;
+    let (index, part) = find(&cx, list, &entry)?;
+    let (id, name) = (id_of(list, part), name_of(&entry));
+    let form = Form::destructive(format!("Remove {id}"))
+        .consequence(format!(
+            "{name} keeps {}.",
+            count(list.parts_of(&entry).len() - 1, list.part, list.parts)
+        ))
+        .cancel(cx.link("Keep it", &base(&cx, list)));
+    let page = page(&cx, list, id, format!("Remove {id} from {name}?"));
+    let apply = |_: &Value| with_parts(&cx, list, &entry, |parts| drop(parts.remove(index)));
+    let done = |_: &Value| cx.done(&base(&cx, list), format!("{id} is removed from {name}."));
+    list.serve(&cx, (page, form), &apply, &done).await
+}

@@ -1,0 +1,202 @@
+//! Stores revisions: the changes made in the admin console.
+
+use keyraft_model::{RealmId, UnixMs, UserId};
+use serde::{Deserialize, Serialize};
+
+use crate::{Db, Error, Source, Tx, doc, events, source::args, sql::statements};
+
+statements! {
+    INSERT = "INSERT INTO revision (realm_id, id, path, series, num, usr_id, at_ms, pos, doc) \
+              SELECT id, CAST($2 AS TEXT), CAST($3 AS TEXT), CAST($4 AS TEXT), CAST($5 AS BIGINT), CAST($6 AS TEXT), \
+              CAST($7 AS BIGINT), CAST($8 AS BIGINT), CAST($9 AS TEXT) FROM realm WHERE id = $1 \
+              AND (CAST($6 AS TEXT) = '' OR EXISTS (SELECT 1 FROM usr WHERE usr.realm_id = $1 AND usr.id = $6))";
+    UPDATE = "UPDATE revision SET path = $3, usr_id = $4, doc = $5 WHERE realm_id = $1 AND id = $2 \
+              AND (CAST($4 AS TEXT) = '' OR EXISTS (SELECT 1 FROM usr WHERE usr.realm_id = $1 AND usr.id = $4))";
+    FIND = "SELECT doc FROM revision WHERE realm_id = $1 AND id = $2";
+    FIND_LAST = "SELECT doc FROM revision WHERE realm_id = $1 AND series = $2 ORDER BY num DESC LIMIT 1";
+    NEWEST = "SELECT doc FROM revision WHERE realm_id = $1 AND at_ms < $2 ORDER BY at_ms DESC, pos DESC LIMIT $3";
+    /// The sum keeps the planner from reading the whole realm in the order of `revision_by_time`.
+    NEWEST_BELOW = "SELECT doc FROM revision WHERE realm_id = $1 AND path >= $2 AND path < $3 AND at_ms + 0 < $4 \
+                    ORDER BY at_ms + 0 DESC, pos DESC LIMIT $5";
+    DELETE_OF_USER = "DELETE FROM revision WHERE realm_id = $1 AND usr_id = $2";
+    DELETE_BEFORE = "DELETE FROM revision WHERE (realm_id, id) IN (SELECT realm_id, id FROM revision \
+                     WHERE at_ms >= $1 AND at_ms < $2 ORDER BY at_ms LIMIT $3) RETURNING at_ms";
+}
+
+/// The number of rows that one statement deletes.
+const BATCH: u16 = 500;
+
+/// The length at which a path is cut in an index, in characters.
+const MAX_KEY: usize = 500;
+
+/// One submitted form of the admin console.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Revision {
+    /// A random UUID.
+    pub id: String,
+    /// The console path that it is listed under.
+    pub path: String,
+    /// The console path of its form, with the query of an edit.
+    pub form: String,
+    /// The position of an edit among those of its object.
+    pub number: Option<Number>,
+    /// The user that it is about, and is deleted with.
+    pub user: Option<UserId>,
+    /// The administrator who submitted the form.
+    pub author: Author,
+    /// The time of the request.
+    pub time: UnixMs,
+    /// The sentence without its subject, such as "changed Name of editor".
+    pub sentence: String,
+    /// The message that the author was shown.
+    pub result: String,
+    /// The author's reason.
+    pub reason: String,
+    /// The changed fields of an edit.
+    pub changes: Vec<FieldChange>,
+    /// The ids of the admin events that the same submission wrote.
+    pub events: Vec<String>,
+}
+
+/// The position of an edit. It is unique, so only one of two simultaneous edits commits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Number {
+    /// The console path of the edited object.
+    pub object: String,
+    /// One more than that of the previous edit.
+    pub value: i64,
+}
+
+/// The author of a revision, with the names at that time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Author {
+    /// The user id.
+    pub id: UserId,
+    /// The username.
+    pub username: String,
+    /// The name of the user's realm.
+    pub realm: String,
+    /// The IP address of the request.
+    pub ip_address: String,
+}
+
+/// The change of one form field.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FieldChange {
+    /// The field's key in its form.
+    pub key: String,
+    /// The field's label.
+    pub label: String,
+    /// The field's text before and after; `None` for a secret, or if it is too large.
+    pub texts: Option<(String, String)>,
+    /// The removed lines, in words.
+    pub removed: Vec<String>,
+    /// The added lines, in words.
+    pub added: Vec<String>,
+}
+
+impl Revision {
+    fn user_key(&self) -> &str {
+        self.user.as_ref().map_or("", UserId::as_str)
+    }
+}
+
+fn key(path: &str) -> String {
+    path.chars().take(MAX_KEY).collect()
+}
+
+/// Inserts a revision, unless its realm or its user no longer exists.
+///
+/// # Errors
+/// [`Error::Conflict`] if its number is taken; [`Error::Unavailable`].
+pub async fn insert(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(), Error> {
+    let (series, number) = match &revision.number {
+        Some(number) => (key(&number.object), number.value),
+        None => (revision.id.clone(), 0),
+    };
+    let args = args![
+        realm.as_str(),
+        &revision.id,
+        key(&revision.path) + "/",
+        series,
+        number,
+        revision.user_key(),
+        revision.time.0,
+        events::next_pos(),
+        doc::write(revision)?,
+    ];
+    tx.exec(INSERT, args).await.map(drop)
+}
+
+/// Replaces a revision, apart from its number and time, unless its user no longer exists.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn update(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(), Error> {
+    let (path, doc) = (key(&revision.path) + "/", doc::write(revision)?);
+    tx.exec(UPDATE, args![realm.as_str(), &revision.id, path, revision.user_key(), doc]).await.map(drop)
+}
+
+/// Returns the revision with that id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<Revision>, Error> {
+    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| doc::read(FIND, &row, 0)).transpose()
+}
+
+/// Returns the edit of an object that has the highest number.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn last_edit(on: &impl Source, realm: &RealmId, object: &str) -> Result<Option<Revision>, Error> {
+    let row = on.row(FIND_LAST, args![realm.as_str(), key(object)]).await?;
+    row.map(|row| doc::read(FIND_LAST, &row, 0)).transpose()
+}
+
+/// Returns the newest revisions older than `before`: those at or below a path, or all of the realm if it is empty.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list(
+    on: &impl Source,
+    realm: &RealmId,
+    path: &str,
+    before: UnixMs,
+    limit: i64,
+) -> Result<Vec<Revision>, Error> {
+    let (sql, rows) = if path.is_empty() {
+        (NEWEST, on.rows(NEWEST, args![realm.as_str(), before.0, limit]).await?)
+    } else {
+        // `0` is the character after the slash.
+        let args = args![realm.as_str(), key(path) + "/", key(path) + "0", before.0, limit];
+        (NEWEST_BELOW, on.rows(NEWEST_BELOW, args).await?)
+    };
+    rows.iter().map(|row| doc::read(sql, row, 0)).collect()
+}
+
+/// Deletes the revisions about a user.
+pub(crate) async fn delete_of_user(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
+    tx.exec(DELETE_OF_USER, args![realm.as_str(), user.as_str()]).await.map(drop)
+}
+
+/// Deletes the revisions of all realms that are older than `before`, in batches, and returns their number.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the next call deletes the remaining rows.
+pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
+    let (mut deleted, mut from) = (0, i64::MIN);
+    loop {
+        let args = args![from, before.0, i64::from(BATCH)];
+        let rows = db.rows_autocommit(DELETE_BEFORE.uncached(), args).await?;
+        for row in &rows {
+            (deleted, from) = (deleted + 1, from.max(row.int(DELETE_BEFORE, 0)?));
+        }
+        if rows.len() < usize::from(BATCH) {
+            return Ok(deleted);
+        }
+    }
+}
