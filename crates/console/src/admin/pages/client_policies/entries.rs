@@ -98,7 +98,7 @@ async fn create(cx: Context, list: &'static List) -> Result<Reply, Error> {
             }
         });
     let page = list.page(&cx, &title, format!("Name the {}. You add its {} next.", list.noun, list.parts));
-    let apply = |body: &Value| existing.iter().chain([body]).cloned().collect();
+    let apply = |body: &Value| existing.iter().chain([body]).cloned().collect::<Vec<_>>();
     let done = |body: &Value| {
         let next = format!("{}/{}", list.path(name_of(body)), list.parts);
         cx.done(&next, format!("The {} {} is created.", list.noun, name_of(body)))

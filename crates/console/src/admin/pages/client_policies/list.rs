@@ -88,10 +88,10 @@ impl List {
     pub(super) fn entries(&self, cx: &Context) -> Result<Vec<Value>, Error> {
         let entries = match self.kind {
             PolicyList::Policies => {
-                cx.realm.client_policies().map(|all| all.iter().map(|one| json!(one)).collect())
+                cx.realm.settings.client_policies().map(|all| all.iter().map(|one| json!(one)).collect())
             }
             PolicyList::Profiles => {
-                cx.realm.client_profiles().map(|all| all.iter().map(|one| json!(one)).collect())
+                cx.realm.settings.client_profiles().map(|all| all.iter().map(|one| json!(one)).collect())
             }
         };
         entries.map_err(|cause| invalid("", format!("Correct the JSON first: {cause}.")))
