@@ -16,7 +16,6 @@ use crate::admin::{
     context::Context,
     error::Problem,
     history::{paths, sentence},
-    reply::Reply,
     route::Parameters,
 };
 
@@ -157,12 +156,12 @@ pub(super) fn of(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, title: &str, 
     revision
 }
 
-/// Completes the revision of a saved form with what only the reply tells: its message, and the created object.
+/// Completes the revision of a saved form with the URL and message of its redirect, which name a created object.
 pub(super) async fn record(
     cx: &Context,
     kind: Kind,
     mut revision: Revision,
-    reply: &Reply,
+    redirect: Option<(&str, &str)>,
 ) -> Result<(), Error> {
     if let Some(user) = &revision.user
         && cx.core.user(&cx.realm, user).await?.is_none()
@@ -172,13 +171,13 @@ pub(super) async fn record(
         let form = cx.route.path.clone();
         revision = Revision { path, form, sentence, user: None, reason: String::new(), ..revision };
         cx.actor.stage_revision(revision.clone());
-    } else if let Reply::Done { url, message } = reply
+    } else if let Some((url, message)) = redirect
         && kind != Kind::Edit
     {
         let Some(target) = url.strip_prefix(&cx.url("")) else {
             return record_elsewhere(cx, kind, revision, url).await;
         };
-        revision.result.clone_from(message);
+        message.clone_into(&mut revision.result);
         let parameters = paths::resolve(target).map(|(_, parameters)| parameters).unwrap_or_default();
         if parameters.values().any(|value| cx.parameters.values().all(|own| own != value)) {
             revision.path = paths::canonical(target);

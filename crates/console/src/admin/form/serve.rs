@@ -96,10 +96,14 @@ impl Form<'_> {
             cx.actor.stage_revision(revision.clone());
         }
         let reply = save(submission).await.map_err(|error| (error, revision.id.clone()))?;
+        let redirect = match &reply {
+            Reply::Done { url, message } => Some((url.as_str(), message.as_str())),
+            Reply::Page(_) | Reply::Response(_) => None,
+        };
         let is_refusal = matches!(&reply, Reply::Page(page) if !page.status.is_success());
         if self.kind != Kind::Query
             && !is_refusal
-            && let Err(error) = revision::record(cx, self.kind, revision, &reply).await
+            && let Err(error) = revision::record(cx, self.kind, revision, redirect).await
         {
             // The change is stored, so the user must not be told that it failed.
             tracing::warn!(%error, route = cx.route.path, "failed to record a console revision");
