@@ -42,6 +42,7 @@ mod realm_info;
 pub mod realm_request;
 mod revocation;
 mod router;
+pub mod server_info;
 mod session_iframe;
 #[cfg(test)]
 mod tests;

@@ -1,21 +1,7 @@
 //! Keycloak's feature list, in which those that Keyraft has are enabled.
 
+use keyraft_oidc::server_info::{Feature, features};
 use serde_json::{Value, json};
-
-struct Feature {
-    is_built: bool,
-    name: &'static str,
-    kind: &'static str,
-    dependencies: Vec<&'static str>,
-}
-
-fn features() -> impl Iterator<Item = Feature> {
-    include_str!("features.txt").lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
-        let mut words = line.split(' ');
-        let (is_built, name, kind) = (words.next()? == "+", words.next()?, words.next()?);
-        Some(Feature { is_built, name, kind, dependencies: words.collect() })
-    })
-}
 
 /// The `features` field.
 pub(super) fn all() -> Value {

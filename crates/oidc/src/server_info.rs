@@ -1,0 +1,130 @@
+//! The features and providers of this server, for `GET /admin/serverinfo` and the admin console.
+//!
+//! Providers are read from the registries that the server itself uses.
+
+use keyraft_core::{
+    admin::{
+        components,
+        flows::{self, catalog as steps},
+        identity_providers,
+    },
+    realm::{
+        client_policies,
+        policies::password,
+        settings::{self, mappers::MAPPERS, registration_policies, required_actions, validators},
+        support::Support,
+    },
+    services::events::LISTENERS,
+};
+use keyraft_crypto::keys::Algorithm;
+use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
+
+use crate::grants::GrantType;
+
+/// The identity providers that Keycloak groups as "User-defined". The others are "Social".
+const USER_DEFINED: [&str; 6] =
+    ["jwt-authorization-grant", "keycloak-oidc", "kubernetes", "oauth2", "oidc", "saml"];
+
+/// One of Keycloak's features.
+#[derive(Debug)]
+pub struct Feature {
+    /// Whether Keyraft has it.
+    pub is_built: bool,
+    /// Keycloak's name, such as `DEVICE_FLOW`.
+    pub name: &'static str,
+    /// Keycloak's type, such as `PREVIEW`.
+    pub kind: &'static str,
+    /// The features that it depends on.
+    pub dependencies: Vec<&'static str>,
+}
+
+/// Lists Keycloak's features.
+pub fn features() -> impl Iterator<Item = Feature> {
+    let lines = include_str!("server_info/features.txt").lines();
+    lines.filter(|line| !line.starts_with('#')).filter_map(|line| {
+        let mut words = line.split(' ');
+        let (is_built, name, kind) = (words.next()? == "+", words.next()?, words.next()?);
+        Some(Feature { is_built, name, kind, dependencies: words.collect() })
+    })
+}
+
+/// The providers of one of Keycloak's service provider interfaces.
+#[derive(Debug)]
+pub struct Spi {
+    /// Keycloak's name, such as `authenticator`.
+    pub name: &'static str,
+    /// Provider ids, each with whether it runs. The configuration of the others is only stored.
+    pub providers: Vec<(&'static str, bool)>,
+}
+
+impl Spi {
+    fn running(name: &'static str, ids: impl IntoIterator<Item = &'static str>) -> Self {
+        Self { name, providers: ids.into_iter().map(|id| (id, true)).collect() }
+    }
+
+    fn stored(name: &'static str, ids: impl IntoIterator<Item = &'static str>) -> Self {
+        Self { name, providers: ids.into_iter().map(|id| (id, false)).collect() }
+    }
+
+    fn of(name: &'static str, registry: &[settings::Provider]) -> Self {
+        Self { name, providers: registry.iter().map(|row| (row.id, row.support == Support::Run)).collect() }
+    }
+}
+
+/// Lists the providers by SPI.
+///
+/// One that would refuse requests is left out, except for those that a stock realm contains or that the admin API
+/// manages: mappers, required actions, identity and storage providers.
+pub fn providers() -> Vec<Spi> {
+    let [authenticators, client_authenticators, form_actions] =
+        steps::by_kind().map(|all| running_steps(all).map(|provider| provider.id.as_str()));
+    let signatures = Algorithm::ALL.map(Algorithm::as_str);
+    let identity = |is_social| identity_providers(is_social).map(|provider| provider.id.as_str());
+    let identity_mappers = identity_providers::mapper_types().iter().map(|mapper| mapper.id.as_str());
+    let mut validators = Spi::of("validator", validators::VALIDATORS);
+    validators.providers.extend(validators::INTERNAL.iter().map(|(id, _)| (*id, true)));
+    vec![
+        Spi::running("authenticator", authenticators),
+        Spi::running("client-authenticator", client_authenticators),
+        Spi::running("client-policy-condition", client_policies::condition_ids()),
+        Spi::running("client-policy-executor", client_policies::executor_ids()),
+        Spi::of("client-registration-policy", registration_policies::POLICIES),
+        Spi::running("clientSignature", signatures),
+        Spi::running("eventsListener", LISTENERS.into_iter().filter(|id| *id != "email")),
+        Spi::running("form-action", form_actions),
+        Spi::running("form-authenticator", steps::form_ids()),
+        Spi::stored("identity-provider-mapper", identity_mappers),
+        Spi::stored("identity_provider", identity(false)),
+        Spi::running("keys", component_ids(KEY_PROVIDER).filter(|id| *id != "java-keystore")),
+        Spi::stored("ldap-mapper", component_ids("org.keycloak.storage.ldap.mappers.LDAPStorageMapper")),
+        Spi::running("login-protocol", ["openid-connect"]),
+        Spi::running("oauth2-grant-type", GrantType::ALL.map(GrantType::as_str)),
+        Spi::running("password-hashing", password::HASH_ALGORITHMS),
+        Spi::running("password-policy", password::NAMES),
+        Spi::of("protocol-mapper", MAPPERS),
+        Spi::of("required-action", required_actions::ACTIONS),
+        Spi::running("signature", signatures),
+        Spi::stored("social", identity(true)),
+        Spi::stored("storage", component_ids("org.keycloak.storage.UserStorageProvider")),
+        Spi::running("userProfile", component_ids(USER_PROFILE_PROVIDER)),
+        validators,
+    ]
+}
+
+/// Lists the social identity providers, or the others.
+pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::Provider> {
+    identity_providers::providers()
+        .iter()
+        .filter(move |provider| USER_DEFINED.contains(&provider.id.as_str()) != is_social)
+}
+
+/// Leaves out the steps of flows that would refuse a login.
+pub fn running_steps(all: &'static [steps::Provider]) -> impl Iterator<Item = &'static steps::Provider> {
+    all.iter().filter(|provider| {
+        flows::providers::find(&provider.id).is_some_and(|row| row.support != Support::Refuses)
+    })
+}
+
+fn component_ids(provider_type: &str) -> impl Iterator<Item = &'static str> + use<> {
+    components::of_type(provider_type).unwrap_or_default().iter().map(|provider| provider.id.as_str())
+}
