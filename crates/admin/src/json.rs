@@ -2,7 +2,7 @@
 
 mod schema;
 
-pub(crate) use keyraft_core::transfer::json::{Fault, Object, lenient_object, list, object, ordered, value};
+pub(crate) use keyraft_core::transfer::json::{Fault, Object, lenient_object, list, object, ordered};
 pub(crate) use schema::{schema, schemas};
 
 /// Returns the string field `name`.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     context::Context,
     error::Error,
-    json::{self, Fault, Object},
+    json::{self, Fault},
     reply::Reply,
 };
 
@@ -32,15 +32,10 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
 
 /// `POST partialImport`.
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
-    let representation = read_body(&cx)?;
-    let if_exists = match json::text(&representation, "ifResourceExists") {
-        None | Some("FAIL") => IfExists::Fail,
-        Some("SKIP") => IfExists::Skip,
-        Some("OVERWRITE") => IfExists::Overwrite,
-        Some(_) => return Err(unreadable("unknown_error")),
-    };
-    let imported =
-        cx.core.import_partially(&cx.actor, &cx.realm, &PartialImport(representation), if_exists).await;
+    let document = read_body(&cx)?;
+    let if_exists = IfExists::from_name(json::text(&document.0, "ifResourceExists").unwrap_or("FAIL"))
+        .ok_or_else(|| unreadable("unknown_error"))?;
+    let imported = cx.core.import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
     let done = imported.map_err(map_core_error)?;
     let count = |action: Action| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({
@@ -51,32 +46,15 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     })))
 }
 
-/// Reads the body, ignoring unknown fields at the top level only.
-fn read_body(cx: &Context) -> Result<Object, Error> {
+fn read_body(cx: &Context) -> Result<PartialImport, Error> {
     cx.require_media_type("application/json")?;
-    let read = json::object(&cx.body, "{*}").map_err(|fault| match fault {
+    PartialImport::read(&cx.body).map_err(|fault| match fault {
         Fault::Broken => unreadable("invalid_request"),
         Fault::Empty if cx.body.starts_with(b"null") => Error::malformed(),
         Fault::Empty | Fault::Mismatch | Fault::TooLarge | Fault::Unrecognized { .. } => {
             unreadable("unknown_error")
         }
-    })?;
-    let mut representation = Object::new();
-    for (name, class) in [
-        ("users", "[UserRepresentation]"),
-        ("clients", "[ClientRepresentation]"),
-        ("groups", "[GroupRepresentation]"),
-        ("identityProviders", "[IdentityProviderRepresentation]"),
-        ("identityProviderMappers", "[IdentityProviderMapperRepresentation]"),
-        ("roles", "RolesRepresentation"),
-        ("ifResourceExists", "t"),
-    ] {
-        let Some(value) = read.get(name).filter(|value| !value.is_null()) else { continue };
-        let fits =
-            json::value(value.to_string().as_bytes(), class).map_err(|_| unreadable("unknown_error"))?;
-        representation.insert(name.to_owned(), fits);
-    }
-    Ok(representation)
+    })
 }
 
 fn unreadable(error: &'static str) -> Error {

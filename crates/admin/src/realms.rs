@@ -24,7 +24,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let mut representation = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
     nulls::strip(&mut representation);
-    let name =
+    let report =
         cx.core.create_realm(&cx.actor, RealmDocument(representation)).await.map_err(
             |error| match error {
                 CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
@@ -32,7 +32,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
                 other => other.into(),
             },
         )?;
-    Ok(cx.created(&name))
+    Ok(cx.created(&report.realm))
 }
 
 /// `GET ~`. A caller who may not view the settings gets only an outline.

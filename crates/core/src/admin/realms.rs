@@ -20,7 +20,7 @@ use crate::{
         roles::taken,
     },
     realm::{authz, policies::password::PasswordPolicy},
-    transfer::import::{self, preview::Preview},
+    transfer::import::{self, Report, preview::Preview},
 };
 use check::{check, is_ssl_required, no_reserved};
 pub use input::{RealmDocument, RealmInput, RealmPatch};
@@ -75,14 +75,14 @@ pub fn check_update(preview: &Preview, body: &JsonObject) -> Result<(), Error> {
 }
 
 impl Core {
-    /// Creates a realm and returns its name. Its creator gets the admin roles for it that they do not already hold.
+    /// Creates a realm and returns the import report. Its creator gets the admin roles for it that they do not hold.
     ///
     /// As in Keycloak, there is no admin event.
     ///
     /// # Errors
     /// [`Error::Denied`]; [`Error::Conflict`] (`new realm`); [`Error::Invalid`] with Keycloak's message or the JSON path
     /// of the invalid value.
-    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<String, Error> {
+    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<Report, Error> {
         if !actor.may_create_realms() {
             return Err(Error::Denied("the caller may not create realms"));
         }
@@ -114,9 +114,9 @@ impl Core {
             let is_name = realms::find_by_name(&self.store, &name).await?.is_some();
             return Err(if is_name { conflict() } else { Error::Conflict { what: "realm id", name } });
         }
-        created?;
+        let (_, report) = created?;
         self.grant_roles_to_creator(&name, actor).await?;
-        Ok(name)
+        Ok(Report { realm: name, ..report })
     }
 
     /// Grants the roles of `<realm>-realm` to the administrator who created the realm.

@@ -29,6 +29,9 @@ use crate::{
 /// The timeout of the whole SMTP conversation for one message.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
+/// The maximum length of an SMTP reply that an administrator sees, in characters.
+const MAX_REPLY: usize = 500;
+
 /// The settings that determine where the SMTP secrets are sent and how they are protected in transit.
 const SECRET_DESTINATION: [&str; 7] = ["host", "port", "user", "ssl", "starttls", "authType", "authTokenUrl"];
 
@@ -92,6 +95,17 @@ pub enum MailError {
         "Error when attempting to send the email to the server. More information is available in the server log."
     )]
     Transport(#[source] Option<Cause>),
+}
+
+impl MailError {
+    /// The SMTP reply with which the server refused the message.
+    ///
+    /// Any other cause is only logged, because it would reveal which ports are open and what listens on them.
+    pub fn smtp_reply(&self) -> Option<String> {
+        let Self::Transport(Some(cause)) = self else { return None };
+        let error = cause.downcast_ref::<lettre::transport::smtp::Error>()?;
+        error.status().map(|_| error.to_string().chars().take(MAX_REPLY).collect())
+    }
 }
 
 /// The error of the outbound guard or of the SMTP conversation.

@@ -30,6 +30,34 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct PartialImport(pub JsonObject);
 
+impl PartialImport {
+    /// Reads a document. Unknown fields are ignored at the top level only, so that a whole realm file is accepted.
+    ///
+    /// # Errors
+    /// The first fault. Its position does not refer to `bytes`.
+    pub fn read(bytes: &[u8]) -> Result<Self, json::Fault> {
+        let read = json::object(bytes, "{*}")?;
+        let mut representation = JsonObject::new();
+        for (name, class) in [
+            ("users", "[UserRepresentation]"),
+            ("clients", "[ClientRepresentation]"),
+            ("groups", "[GroupRepresentation]"),
+            ("identityProviders", "[IdentityProviderRepresentation]"),
+            ("identityProviderMappers", "[IdentityProviderMapperRepresentation]"),
+            ("roles", "RolesRepresentation"),
+            ("ifResourceExists", "t"),
+        ] {
+            let Some(value) = read.get(name).filter(|value| !value.is_null()) else { continue };
+            let fits = json::value(value.to_string().as_bytes(), class).map_err(|fault| match fault {
+                json::Fault::Broken | json::Fault::Empty => json::Fault::Mismatch,
+                other => other,
+            })?;
+            representation.insert(name.to_owned(), fits);
+        }
+        Ok(Self(representation))
+    }
+}
+
 /// The treatment of an entity that already exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfExists {
@@ -39,6 +67,18 @@ pub enum IfExists {
     Skip,
     /// Delete it and create the imported one.
     Overwrite,
+}
+
+impl IfExists {
+    /// Reads a value of `ifResourceExists`.
+    pub fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "FAIL" => Some(Self::Fail),
+            "SKIP" => Some(Self::Skip),
+            "OVERWRITE" => Some(Self::Overwrite),
+            _ => None,
+        }
+    }
 }
 
 /// The action taken for one entity.
