@@ -7,7 +7,9 @@ mod groups;
 mod history;
 mod keys;
 mod organizations;
+mod realms;
 mod roles;
+mod settings;
 mod sign_in;
 mod sweep;
 #[path = "../fixtures/console_tour.rs"]

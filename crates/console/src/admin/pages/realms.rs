@@ -1,7 +1,135 @@
-//! The pages of realms.
+//! The list of realms, and the acts on a realm as a whole: create, import, export, rename and delete.
 
+mod json_file;
+mod lifecycle;
+mod report;
+mod transfer;
+
+use keyraft_core::admin::{
+    actor::{Actor, MASTER},
+    lists::RealmSummary,
+    realms::RealmDocument,
+};
+use keyraft_model::{Realm, realm_attribute, text};
+
+pub(super) use self::json_file::read_upload;
 use crate::admin::prelude::*;
 
+/// The maximum size of an import's form: the admin API's limit for the file, and room for the other fields.
+const MAX_IMPORT: usize = 64 * 1024 * 1024 + 16 * 1024;
+
+/// The retention of a new realm's events, in seconds.
+const EVENTS_KEPT_FOR: i64 = 30 * 86_400;
+
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{Anyone, ManageRealm};
+    vec![
+        Route::page("realms", Anyone, list).api(["GET /admin/realms"]),
+        Route::action("realms/new", Anyone, create)
+            .only_for(|_, actor| actor.may_create_realms())
+            .api(["POST /admin/realms"]),
+        Route::action("realms/import", Anyone, transfer::import)
+            .only_for(|_, actor| actor.may_create_realms())
+            .max_body(MAX_IMPORT)
+            .api(["POST /admin/realms"]),
+        Route::action("settings/import", ManageRealm, transfer::import_partially)
+            .fresh()
+            .max_body(MAX_IMPORT)
+            .api(["POST partialImport"]),
+        Route::action("settings/export", ManageRealm, transfer::export).fresh().api(["POST partial-export"]),
+        Route::action("settings/rename", ManageRealm, lifecycle::rename).fresh().api(["PATCH"]),
+        Route::action("settings/delete", ManageRealm, lifecycle::delete).fresh().api(["DELETE"]),
+        Route::action("settings/clear-caches", ManageRealm, lifecycle::clear_caches)
+            .api(["POST clear-realm-cache"]),
+    ]
+}
+
+/// The realms that the caller administers, by name.
+async fn administered(cx: &Context) -> Result<Vec<RealmSummary>, Error> {
+    let home = &cx.principal().realm;
+    if home.name == MASTER {
+        Ok(cx.core.list_realms(&cx.actor).await?.into_iter().flatten().collect())
+    } else {
+        Ok(vec![RealmSummary::from(&*home.settings)])
+    }
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let mut realms = administered(&cx).await?;
+    let page = Page::new("Realms", format!("You administer {}.", count(realms.len(), "realm", "realms")))
+        .action(cx.link("Import realm…", "realms/import").button());
+    let create = cx.link("Create realm", "realms/new");
+    if realms.is_empty() {
+        let call = ApiCall::new("POST", "/admin/realms").json(&json!({"realm": "shop", "enabled": true}));
+        let purpose = "A realm is a separate set of users, clients and keys.";
+        return Ok(page.with(Empty::new(purpose, create, call.command(&cx))));
+    }
+    if let Some(search) = cx.search() {
+        let holds = |name: &str| text::holds(name, search);
+        realms.retain(|realm| holds(&realm.realm) || realm.display_name.as_deref().is_some_and(holds));
+    }
+    let (realms, pager) = Paging::of(&cx).slice(&cx, realms);
+    let columns = [Column::new("Name"), Column::secondary("Display name"), Column::new("State")];
+    let table = Table::new("Realms", columns).rows(realms.into_iter().map(|realm| row(&cx, realm)));
+    Ok(page
+        .action(create.primary())
+        .with(Filters::new(&cx).search("Name or display name"))
+        .with(table.pager(pager)))
+}
+
+fn row(cx: &Context, summary: RealmSummary) -> Row {
+    let may_view = cx.actor.privileges().allows(&summary.id, Permission::ViewRealm);
+    let current = (summary.id == cx.realm.id).then(|| Text::meta("Current realm"));
+    let realm = Realm { name: summary.realm, display_name: summary.display_name, ..Realm::default() };
+    Row::new(Text::from(Link::to(&realm.name, cx.url_in(&realm.name, "home"))) + current)
+        .cell(Some(realm.title()).filter(|title| *title != realm.name))
+        .cell(may_view.then(|| Text::enabled(summary.enabled)))
+}
+
+/// The field for the name of a realm.
+fn name_field() -> Field {
+    Field::text("realm", "Name")
+        .hint("It is part of the issuer and of every URL of the realm. Use letters, digits and hyphens.")
+        .required()
+}
+
+/// Moves an error about a realm's name to [`name_field`].
+fn at_name(error: Error) -> Error {
+    match error {
+        Error::Invalid { field, rule } if field == "name" => invalid("realm", rule),
+        Error::Conflict { what: "new realm", name } => Error::Conflict { what: "realm", name },
+        other => other,
+    }
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Create realm", "A realm is a separate set of users, clients and keys.")
+        .crumb(cx.link("Realms", "realms"));
+    let form = Form::action("Create realm")
+        .initial(json!({"enabled": true}))
+        .fields([
+            name_field(),
+            Field::text("displayName", "Display name").hint("Optional. Users see it when they sign in."),
+            Field::toggle("eventsEnabled", "Keep events for 30 days")
+                .hint(
+                    "Stores sign-ins and administrators' changes, for the home page and the lists of events.",
+                )
+                .default("true"),
+        ])
+        .map_body(|mut body| {
+            if body["eventsEnabled"] == true {
+                body["eventsExpiration"] = EVENTS_KEPT_FOR.into();
+                body["adminEventsEnabled"] = true.into();
+                body["attributes"][realm_attribute::ADMIN_EVENTS_EXPIRATION] =
+                    EVENTS_KEPT_FOR.to_string().into();
+            }
+            Ok(body)
+        })
+        .cancel(cx.link("Cancel", "realms"));
+    form.serve(&cx, page, async |submission| {
+        let document = RealmDocument(submission.body.as_object().cloned().unwrap_or_default());
+        let name = cx.core.create_realm(&cx.actor, document).await.map_err(at_name)?.realm;
+        Ok(Reply::Done { url: cx.url_in(&name, "home"), message: format!("The realm {name} is created.") })
+    })
+    .await
 }

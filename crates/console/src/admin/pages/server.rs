@@ -1,7 +1,47 @@
-//! The pages of server.
+//! The server's version, features and providers.
+
+use keyraft_core::transfer::export;
+use keyraft_oidc::server_info::{self, Feature, Spi};
 
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    // Only an administrator of some realm reaches any route.
+    vec![Route::page("server", Permission::Anyone, show).api(["GET /admin/serverinfo"])]
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let (enabled, absent): (Vec<_>, Vec<_>) = server_info::features().partition(|feature| feature.is_built);
+    // As in the admin API, versions are for those who manage the realm that they signed in to.
+    let page = if cx.actor.privileges().allows(&cx.principal().realm.id, Permission::ManageRealm) {
+        let (own, keycloak) = (env!("CARGO_PKG_VERSION"), export::VERSION);
+        Page::new("Server info", format!("Keyraft {own} serves the APIs of Keycloak {keycloak}."))
+            .with(Section::new("This node").with(system(&cx)))
+    } else {
+        let features = count(enabled.len(), "feature", "features");
+        Page::new("Server info", format!("This server has {features} of Keycloak."))
+    };
+    let names = |features: &[Feature]| codes(features.iter().map(|feature| feature.name));
+    let features = Facts::new().with("Enabled", names(&enabled)).with("Not available", names(&absent));
+    let columns = [Column::new("Kind"), Column::new("Runs"), Column::secondary("Stored, but not run")];
+    let providers = Table::new("Providers", columns).rows(server_info::providers().iter().map(row));
+    Ok(page.with(Section::new("Features").with(features)).with(Section::new("Providers").with(providers)))
+}
+
+fn system(cx: &Context) -> Facts {
+    let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    Facts::new()
+        .with("Server time", Text::time(cx.now()))
+        .with("Operating system", std::env::consts::OS)
+        .with("Architecture", std::env::consts::ARCH)
+        .with("Processors", processors.to_string())
+}
+
+fn row(spi: &Spi) -> Row {
+    let ids = |runs: bool| codes(spi.providers.iter().filter(|own| own.1 == runs).map(|(id, _)| *id));
+    Row::new(spi.name).cell(ids(true)).cell(ids(false))
+}
+
+fn codes<'a>(names: impl Iterator<Item = &'a str>) -> Text {
+    Text::join(names.map(Text::code), ", ")
 }

@@ -1,9 +1,76 @@
-//! The pages of settings.
+//! The realm's settings.
+//!
+//! A form sends only its changes, as a JSON Merge Patch: `PUT` would reset the attributes that it omits.
 
-use crate::admin::prelude::*;
+mod email;
+mod events;
+mod general;
+mod localization;
+mod login;
+mod security;
+mod sessions;
+mod texts;
+mod tokens;
+
+use keyraft_core::admin::realms::{MASKED, RealmPatch};
+use keyraft_model::{Realm, Secrets as _};
+
+use crate::admin::{history, prelude::*};
+
+/// Fields under their headings. The first heading may be empty.
+type Groups = Vec<(&'static str, Vec<Field>)>;
+
+/// The top-level fields for which zero would make every token, session or link expire at once.
+const POSITIVE: [&str; 11] = [
+    "accessTokenLifespan",
+    "accessTokenLifespanForImplicitFlow",
+    "accessCodeLifespan",
+    "accessCodeLifespanLogin",
+    "accessCodeLifespanUserAction",
+    "actionTokenGeneratedByAdminLifespan",
+    "actionTokenGeneratedByUserLifespan",
+    "oauth2DeviceCodeLifespan",
+    "offlineSessionIdleTimeout",
+    "ssoSessionIdleTimeout",
+    "ssoSessionMaxLifespan",
+];
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageEvents, ManageRealm, ViewEvents, ViewRealm};
+    const API: [&str; 2] = ["GET", "PATCH"];
+    let mut routes = vec![
+        Route::edit("settings", ViewRealm, ManageRealm, general::edit).fresh().api(API).api(["PUT"]),
+        Route::edit("settings/login", ViewRealm, ManageRealm, login::edit).fresh().api(API),
+        Route::edit("settings/email", ViewRealm, ManageRealm, email::edit).fresh().api(API),
+        Route::action("settings/email/test", ManageRealm, email::test).api(["POST testSMTPConnection"]),
+        Route::action("settings/email/remove", ManageRealm, email::remove).fresh().api(["PATCH"]),
+        Route::edit("settings/tokens", ViewRealm, ManageRealm, tokens::edit).fresh().api(API),
+        Route::edit("settings/sessions", ViewRealm, ManageRealm, sessions::edit).fresh().api(API),
+        Route::edit("settings/security", ViewRealm, ManageRealm, security::edit).fresh().api(API),
+        Route::edit("settings/localization", ViewRealm, ManageRealm, localization::edit).api(API),
+        Route::edit("settings/events", ViewEvents, ManageEvents, events::edit)
+            .fresh()
+            .api(["GET events/config", "PUT events/config"]),
+        Route::page("settings/history", ViewRealm, show_history),
+    ];
+    routes.extend(texts::routes());
+    routes
+}
+
+/// Lists the path of each settings page with its fields.
+pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
+    let pages = [
+        ("settings", general::fields()),
+        ("settings/login", login::fields()),
+        ("settings/email", email::fields()),
+        ("settings/tokens", tokens::fields()),
+        ("settings/sessions", sessions::fields()),
+        ("settings/security", security::fields()),
+        ("settings/localization", localization::fields()),
+        ("settings/events", events::fields()),
+    ];
+    let flattened = |groups: Groups| groups.into_iter().flat_map(|(_, fields)| fields).collect();
+    pages.into_iter().map(|(path, groups)| (path, flattened(groups))).collect()
 }
 
 /// The head and tabs of the realm's settings.
@@ -25,4 +92,116 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
     ];
     let area = cx.path.split('/').take(2).collect::<Vec<_>>().join("/");
     Page::new("Realm settings", lede).tabs(tabs.map(|(text, path)| cx.link(text, path).current(path == area)))
+}
+
+/// The stored settings, with their secrets masked.
+fn stored(cx: &Context) -> Value {
+    let mut realm = Realm::clone(&cx.realm.settings);
+    realm.extra.shift_remove(Realm::LOCALIZATION_TEXTS);
+    realm.visit_secrets(&mut |_, secret| MASKED.clone_into(secret));
+    json!(realm)
+}
+
+/// The key of the field for a realm attribute.
+fn attribute(name: &str) -> String {
+    Field::key_in("attributes", name)
+}
+
+/// A duration that must be set.
+fn duration(key: &str, label: &str) -> Field {
+    Field::duration(key, label).required()
+}
+
+/// A duration that is stored as zero if it is empty.
+fn optional_duration(key: &str, label: &str) -> Field {
+    Field::duration(key, label).when_empty(json!(0))
+}
+
+/// A form whose body is a merge patch of `current`. `check` validates or completes that patch.
+fn form<'a>(
+    current: Value,
+    groups: Groups,
+    check: impl Fn(&mut Value) -> Result<(), Error> + Send + Sync + 'a,
+) -> Form<'a> {
+    let form = Form::edit(current).partial(&[]).map_body(move |mut patch| {
+        check_numbers(&patch)?;
+        remove_emptied(&mut patch);
+        check(&mut patch)?;
+        Ok(patch)
+    });
+    groups.into_iter().fold(form, |form, (heading, fields)| form.heading(heading).fields(fields))
+}
+
+/// Refuses a number that the admin API would store, although no setting has a use for it.
+fn check_numbers(patch: &Value) -> Result<(), Error> {
+    for (name, value) in patch.as_object().into_iter().flatten() {
+        let least = i64::from(POSITIVE.contains(&name.as_str()));
+        if value.as_i64().is_some_and(|number| number < least) {
+            return Err(invalid(name, format!("Use {least} or more.")));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a duration in one of these attributes that is not positive.
+fn check_lifespans(patch: &Value, attributes: &[&str]) -> Result<(), Error> {
+    let seconds = |name: &str| patch["attributes"][name].as_str()?.parse::<i64>().ok();
+    match attributes.iter().find(|name| seconds(name).is_some_and(|seconds| seconds < 1)) {
+        Some(name) => Err(invalid(name, "Use 1 second or more, or leave it empty.")),
+        None => Ok(()),
+    }
+}
+
+/// Makes a patch remove the attributes and SMTP settings that were emptied. An empty header means "not sent", and stays.
+fn remove_emptied(patch: &mut Value) {
+    for map in ["attributes", "smtpServer"] {
+        let entries = patch.get_mut(map).and_then(Value::as_object_mut).into_iter().flatten();
+        for (_, value) in entries.filter(|(_, value)| value.as_str() == Some("")) {
+            *value = Value::Null;
+        }
+    }
+}
+
+/// Applies the merge patch in a submission.
+async fn patch(cx: &Context, submission: &Submission) -> Result<(), Error> {
+    let patch = RealmPatch(submission.body.as_object().cloned().unwrap_or_default());
+    cx.core.patch_realm(&cx.actor, &cx.realm, &patch).await
+}
+
+/// Shows or saves a form of [`form`].
+async fn serve(cx: &Context, page: Page, form: Form<'_>) -> Result<Reply, Error> {
+    form.serve(cx, page, async |submission| {
+        patch(cx, &submission).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let page = frame(&cx, format!("These changes were made to the settings of {}.", cx.realm.name));
+    history::show(&cx, page, "settings", &[String::new(), "events/config".to_owned()]).await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use keyraft_core::realm::{
+        settings::{Settings, realm::FIELDS},
+        support::Support,
+    };
+
+    use super::*;
+
+    #[test]
+    fn every_setting_has_one_field_and_runs() {
+        let mut seen = HashSet::new();
+        for field in index().into_iter().flat_map(|(_, fields)| fields) {
+            assert!(seen.insert(field.key.clone()), "{} is listed twice", field.key);
+            let top = field.key.split('/').next().unwrap();
+            let support = Settings::find(FIELDS, top).map(|settings| settings.support);
+            assert!(support == Some(Support::Run) || top == general::OTHER_ATTRIBUTES, "{top} does not run");
+        }
+        assert!(POSITIVE.iter().all(|name| seen.contains(*name)));
+    }
 }

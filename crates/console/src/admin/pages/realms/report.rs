@@ -1,0 +1,87 @@
+//! The pages on which an import ends.
+
+use keyraft_core::transfer::import::{
+    Report,
+    partial::{Action, ImportResult},
+};
+
+use crate::admin::{prelude::*, ui::number};
+
+/// The maximum number of rows in the result of a partial import.
+const MAX_RESULTS: usize = 1_000;
+
+/// The report of an imported realm. Protections that do not run come first.
+pub(super) fn of_realm(cx: &Context, report: &Report) -> Page {
+    let (clients, users) = (count(report.clients, "client", "clients"), count(report.users, "user", "users"));
+    let lede = format!("{} is imported with {clients} and {users}.", report.realm);
+    let summary = if report.unbuilt.is_empty() {
+        Notice::success("Keyraft runs every protection that this realm has configured.")
+    } else {
+        Notice::warning("This realm depends on features that Keyraft does not have. Read the first list.")
+    };
+    let lists = [
+        ("Not supported", "Requests that depend on these are refused.", &report.unbuilt),
+        ("Masked secrets", "The file has asterisks in place of these secrets.", &report.masked),
+        ("Ignored", "These have no effect, and no request is refused.", &report.ignored),
+        ("Placeholders", "These are imported as text. An upload substitutes no variables.", &report.literals),
+        ("Omitted", "These refer to something that does not exist.", &report.dropped),
+        ("Created", "These roles are mapped, but the file does not define them.", &report.made),
+        ("Migrated", "These were changed, because an older Keycloak wrote the file.", &report.migrated),
+        ("Kept", "These are stored and exported again, but not read.", &report.kept),
+    ];
+    let sections =
+        lists.into_iter().filter(|(.., lines)| !lines.is_empty()).map(|(heading, meaning, lines)| {
+            let rows = lines.iter().fold(Rows::default(), |rows, line| rows.with(line, None));
+            Section::new(heading).with(Paragraph::new(meaning)).with(rows)
+        });
+    Page::new("Import report", lede)
+        .detail("This report is shown once. The server's log has a copy.")
+        .crumb(cx.link("Realms", "realms"))
+        .action(Link::to(format!("Open {}", report.realm), cx.url_in(&report.realm, "home")).primary())
+        .with(summary)
+        .with_all(sections)
+}
+
+/// The result of a partial import for each item.
+pub(super) fn of_parts(cx: &Context, results: &[ImportResult]) -> Page {
+    // A replaced role is listed as added and then as overwritten.
+    let is_repeated = |index: usize, result: &ImportResult| {
+        results.get(index + 1).is_some_and(|next| {
+            (result.action, next.action) == (Action::Added, Action::Overwritten)
+                && (result.kind, &result.name) == (next.kind, &next.name)
+        })
+    };
+    let distinct = results.iter().enumerate().filter(|(index, result)| !is_repeated(*index, result));
+    let mut results: Vec<_> = distinct.map(|(_, result)| result).collect();
+    results.sort_by_key(|result| result.action == Action::Added);
+    let [added, overwritten, skipped] = [Action::Added, Action::Overwritten, Action::Skipped]
+        .map(|action| number(results.iter().filter(|result| result.action == action).count()));
+    let table = Table::new("Results", [Column::new("Name"), Column::new("Kind"), Column::new("Result")])
+        .rows(results.iter().take(MAX_RESULTS).map(|result| row(cx, result)))
+        .empty("The file has no users, clients, roles, groups or identity providers.");
+    let cut = (results.len() > MAX_RESULTS)
+        .then(|| Paragraph::new(format!("The first {} results are listed.", number(MAX_RESULTS))));
+    Page::new("Partial import", format!("{added} added, {overwritten} overwritten, {skipped} skipped."))
+        .crumb(cx.link("Realm settings", "settings"))
+        .with_all(cut)
+        .with(table)
+}
+
+fn row(cx: &Context, result: &ImportResult) -> Row {
+    let id = &result.id;
+    let (kind, path) = match result.kind {
+        "USER" => ("User", path!("users/{}", id)),
+        "GROUP" => ("Group", path!("groups/{}", id)),
+        "CLIENT" => ("Client", path!("clients/{}", id)),
+        "REALM_ROLE" => ("Realm role", path!("roles/{}", id)),
+        "CLIENT_ROLE" => ("Client role", path!("clients/{}/roles", id)),
+        "IDP" => ("Identity provider", path!("identity-providers/{}", result.name)),
+        _ => ("Identity provider mapper", "identity-providers".to_owned()),
+    };
+    let state = match result.action {
+        Action::Added => Text::state(State::On, "Added"),
+        Action::Overwritten => Text::state(State::Care, "Overwritten"),
+        Action::Skipped => Text::state(State::Off, "Skipped"),
+    };
+    Row::new(cx.link(&result.name, &path).only_if(!id.is_empty())).cell(kind).cell(state)
+}

@@ -1,0 +1,110 @@
+//! Imports a realm or parts of one from a file, and exports a realm.
+
+use keyraft_core::{
+    admin::realms::RealmDocument,
+    transfer::{
+        export::PartialExport,
+        import::partial::{IfExists, PartialImport},
+        json,
+    },
+};
+
+use super::{read_upload, report};
+use crate::admin::prelude::*;
+
+/// Moves an error about the contents of a file to its field, with the place that it concerns.
+fn at_file(error: Error) -> Error {
+    match error {
+        Error::Invalid { field, rule } => invalid("file", format!("{field}: {rule}")),
+        Error::Conflict { what: "partial import", name } => invalid("file", name),
+        Error::Conflict { what: "realm id", .. } => {
+            invalid("file", "Another realm has the id in this file. To make a copy, remove the field id.")
+        }
+        other => other,
+    }
+}
+
+pub(super) async fn import(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Import realm", "Create a realm from an export of Keycloak or Keyraft.")
+        .detail(
+            Text::from("For a larger file, YAML or placeholders, run ") + Text::code("keyraft import") + ".",
+        )
+        .crumb(cx.link("Realms", "realms"));
+    let file = Field::file("file", "Realm file").hint("One realm as JSON, of at most 64 MiB.").required();
+    let form = Form::action("Import realm")
+        .field(file)
+        .api_calls(|_| vec![ApiCall::new("POST", "/admin/realms").body("application/json", "@realm.json")])
+        .cancel(cx.link("Cancel", "realms"));
+    form.serve(&cx, page, async |submission| {
+        let mut document = read_upload(&submission, |bytes| json::object(bytes, "RealmRepresentation"))?;
+        json::strip_nulls(&mut document);
+        let report = cx.core.create_realm(&cx.actor, RealmDocument(document)).await.map_err(at_file)?;
+        Ok(report::of_realm(&cx, &report).into())
+    })
+    .await
+}
+
+pub(super) async fn import_partially(cx: Context) -> Result<Reply, Error> {
+    let lede = format!("Add users, clients, roles, groups and identity providers to {}.", cx.realm.name);
+    let page = Page::new("Partial import", lede)
+        .detail("Everything else in the file is ignored. Either the whole import is saved, or none of it.")
+        .crumb(cx.link("Realm settings", "settings"));
+    let policies = [
+        Choice::new("FAIL", "Fail").hint("Nothing is imported."),
+        Choice::new("SKIP", "Skip").hint("The existing one stays as it is."),
+        Choice::new("OVERWRITE", "Overwrite").hint(
+            "The existing one is deleted with everything that belongs to it, and created from the file.",
+        ),
+    ];
+    let form = Form::action("Import")
+        .fields([
+            Field::file("file", "File")
+                .hint("JSON in the form of a realm export, of at most 64 MiB.")
+                .required(),
+            Field::radios("ifResourceExists", "If one exists already", policies)
+                .hint("For the API call, write this choice into the file as ifResourceExists.")
+                .default("FAIL")
+                .required(),
+        ])
+        .api_calls(|_| vec![ApiCall::new("POST", "partialImport").body("application/json", "@import.json")])
+        .cancel(cx.link("Cancel", "settings"));
+    form.serve(&cx, page, async |submission| {
+        let document = read_upload(&submission, PartialImport::read)?;
+        let if_exists = IfExists::from_name(submission.text("ifResourceExists")).unwrap_or(IfExists::Fail);
+        let results = cx.core.import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
+        Ok(report::of_parts(&cx, &results.map_err(at_file)?).into())
+    })
+    .await
+}
+
+pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Export realm", format!("Download the configuration of {} as JSON.", cx.realm.name))
+        .crumb(cx.link("Realm settings", "settings"))
+        .with(Notice::warning(
+            Text::from(
+                "This is not a backup: secrets are masked, and users, organizations and private keys ",
+            ) + "are left out. For a whole backup, run "
+                + Text::code("keyraft export")
+                + " on the server.",
+        ));
+    let clients = Field::toggle("exportClients", "Include clients").hint("With their service accounts.");
+    let form = Form::query("Download")
+        .field(Field::toggle("exportGroupsAndRoles", "Include groups and roles").default("true"))
+        .fields(cx.has(Permission::ViewClients).then(|| clients.default("true")))
+        .api_calls(|body| {
+            let (clients, roles) = (body["exportClients"] == true, body["exportGroupsAndRoles"] == true);
+            let path = path!("partial-export?exportClients={}&exportGroupsAndRoles={}", clients, roles);
+            vec![ApiCall::new("POST", path)]
+        })
+        .cancel(cx.link("Back to the settings", "settings"));
+    form.serve(&cx, page, async |submission| {
+        let parts = PartialExport {
+            clients: submission.is_on("exportClients"),
+            roles_and_groups: submission.is_on("exportGroupsAndRoles"),
+        };
+        let exported = Value::from(cx.core.export_partially(&cx.actor, &cx.realm, parts).await?);
+        let name = format!("{}-realm.json", cx.realm.name);
+        Ok(Reply::download(&name, "application/json", format!("{exported:#}\n")))
+    })
+    .await
+}

@@ -1,0 +1,99 @@
+//! The settings for storing user events and admin events.
+//!
+//! The retention of admin events is a realm attribute, so the permissions for the realm's settings apply to it.
+
+use keyraft_core::admin::{input::Input as _, realms::RealmPatch};
+use keyraft_core::services::events::EventSettingsInput;
+use keyraft_model::{EventType, JsonObject, realm_attribute::ADMIN_EVENTS_EXPIRATION};
+
+use super::{Groups, attribute, check_lifespans, form, frame, optional_duration};
+use crate::admin::{form::duration::format as in_words, prelude::*};
+
+pub(super) fn fields() -> Groups {
+    let forever = "If it is empty, they are kept forever.";
+    let user = vec![
+        Field::toggle("eventsEnabled", "Store user events")
+            .hint("Sign-ins, failures and other acts of users."),
+        optional_duration("eventsExpiration", "Keep user events for").hint(forever),
+    ];
+    let admin = vec![
+        Field::toggle("adminEventsEnabled", "Store admin events")
+            .hint("Changes through this console and the admin API."),
+        Field::toggle("adminEventsDetailsEnabled", "Include the representation")
+            .hint("An admin event also stores the JSON that was sent."),
+        Field::duration(attribute(ADMIN_EVENTS_EXPIRATION), "Keep admin events for").hint(forever),
+    ];
+    let log = Choice::new("jboss-logging", "Server log");
+    let listeners = Field::checkboxes("eventsListeners", "Event listeners", [log])
+        .hint("Keyraft runs only jboss-logging. Any other listener receives no events.");
+    let types = EventType::ALL.iter().map(|kind| kind.as_str());
+    let types = Field::checkboxes("enabledEventTypes", "Stored types of user events", types)
+        .hint("If none is selected, the default types are stored.");
+    vec![
+        ("User events", user),
+        ("Admin events", admin),
+        ("Listeners", vec![listeners]),
+        ("Types", vec![types]),
+    ]
+}
+
+/// Splits a body into that of `PUT events/config` and a patch of the realm. Either is `None` if it changes nothing.
+fn split(cx: &Context, body: &Value) -> (Option<JsonObject>, Option<JsonObject>) {
+    let (patch, mut config): (JsonObject, JsonObject) =
+        body.as_object().cloned().unwrap_or_default().into_iter().partition(|(name, _)| name == "attributes");
+    if !config.is_empty() {
+        // The operation resets these two if they are omitted.
+        let stored = cx.realm.event_settings();
+        config.entry("eventsEnabled").or_insert(stored.events_enabled.into());
+        config.entry("eventsExpiration").or_insert(stored.events_expiration.unwrap_or(0).into());
+    }
+    let filled = |object: JsonObject| Some(object).filter(|object| !object.is_empty());
+    (filled(config), filled(patch))
+}
+
+fn lede(cx: &Context) -> String {
+    let settings = cx.realm.event_settings();
+    let user = match (settings.events_enabled, settings.events_expiration) {
+        (false, _) => "User events are not stored.".to_owned(),
+        (true, None) => "User events are kept forever.".to_owned(),
+        (true, Some(seconds)) => format!("User events are kept for {}.", in_words(seconds)),
+    };
+    format!("{user} Admin events are {}stored.", if settings.admin_events_enabled { "" } else { "not " })
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let (mut current, mut groups) = (json!(cx.realm.event_settings()), fields());
+    let retention = attribute(ADMIN_EVENTS_EXPIRATION);
+    if cx.has(Permission::ViewRealm) {
+        current["attributes"][ADMIN_EVENTS_EXPIRATION] = json!(cx.realm.attribute(ADMIN_EVENTS_EXPIRATION));
+    }
+    for (_, fields) in &mut groups {
+        fields.retain(|field| field.key != retention || cx.has(Permission::ViewRealm));
+        for field in fields.iter_mut().filter(|field| field.key == retention) {
+            *field = field.clone().read_only(!cx.has(Permission::ManageRealm));
+        }
+    }
+    let form =
+        form(current, groups, |patch| check_lifespans(patch, &[ADMIN_EVENTS_EXPIRATION])).api_calls(|body| {
+            let (config, patch) = split(&cx, body);
+            let config = config.map(|config| ApiCall::new("PUT", "events/config").json(&config.into()));
+            config
+                .into_iter()
+                .chain(patch.map(|patch| ApiCall::new("PATCH", "").json(&patch.into())))
+                .collect()
+        });
+    let page = frame(&cx, lede(&cx)).action(cx.link("View events", "events").button());
+    form.serve(&cx, page, async |submission| {
+        let (config, patch) = split(&cx, &submission.body);
+        if let Some(config) = config {
+            cx.core
+                .update_event_settings(&cx.actor, &cx.realm, &EventSettingsInput::from_object(config)?)
+                .await?;
+        }
+        if let Some(patch) = patch {
+            cx.core.patch_realm(&cx.actor, &cx.realm, &RealmPatch(patch)).await?;
+        }
+        Ok(cx.saved())
+    })
+    .await
+}

@@ -1,0 +1,205 @@
+//! The general settings, the endpoints, and the links to the acts on the whole realm.
+
+use http::Uri;
+use keyraft_core::{
+    admin::actor::MASTER,
+    realm::{
+        settings::{Settings, realm::ATTRIBUTES},
+        support::Support,
+    },
+};
+use keyraft_model::{
+    JsonObject, Realm,
+    realm_attribute::{ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, BROWSER_HEADER_PREFIX, FRONTEND_URL},
+};
+
+use super::{Groups, attribute, form, frame, patch, stored};
+use crate::admin::{layout, pages::roles::role_path, prelude::*};
+
+/// The key of the field for the attributes that have no field of their own. It is not part of the representation.
+pub(super) const OTHER_ATTRIBUTES: &str = "otherAttributes";
+
+pub(super) fn fields() -> Groups {
+    let ssl = [
+        Choice::new("all", "All requests"),
+        Choice::new("external", "External requests").hint("Loopback and private IP addresses may use HTTP."),
+        Choice::new("none", "No requests").hint("Passwords and tokens may travel unencrypted."),
+    ];
+    let realm = vec![
+        Field::text("displayName", "Display name").hint("Users see it on sign-in pages and in emails."),
+        Field::toggle("enabled", "Enabled").hint(
+            "While it is off, no user of the realm can sign in. Only an administrator in master can turn it on again.",
+        ),
+        Field::text(attribute(FRONTEND_URL), "Frontend URL").hint(
+            "Replaces the server's URL in the issuer and in links, such as https://id.example.com. \
+             Changing it makes issued tokens fail, and a wrong one stops every sign-in.",
+        ),
+        Field::radios("sslRequired", "Require HTTPS for", ssl).required(),
+        Field::toggle("organizationsEnabled", "Organizations")
+            .hint("Lets users belong to organizations, each with its own domains and invitations."),
+    ];
+    let advanced = vec![
+        Field::json(attribute(ACR_LOA_MAP), "ACR to level of authentication").hint(
+            r#"Names the levels of step-up authentication, such as {"silver": 1, "gold": 2}. A client can have its own."#,
+        ),
+        Field::pairs(OTHER_ATTRIBUTES, "Other attributes")
+            .hint("The attributes that have no field of their own. Write name = value on each line."),
+    ];
+    vec![("", realm), ("Advanced", advanced)]
+}
+
+/// Whether an attribute has a field of its own, or stands for one.
+fn has_field(name: &str) -> bool {
+    Settings::find(ATTRIBUTES, name).is_some_and(|settings| settings.support == Support::Run)
+        || [ABUSE_LIMITS_PREFIX, BROWSER_HEADER_PREFIX].iter().any(|prefix| name.starts_with(prefix))
+}
+
+fn other_attributes(realm: &Realm) -> JsonObject {
+    let others = realm.attributes.iter().filter(|(name, _)| !has_field(name));
+    others.map(|(name, value)| (name.clone(), value.as_str().into())).collect()
+}
+
+/// Replaces the field [`OTHER_ATTRIBUTES`] of a patch by the changes of single attributes.
+fn patch_attributes(patch: &mut Value, before: &JsonObject) -> Result<(), Error> {
+    let typed = patch.as_object_mut().and_then(|patch| patch.shift_remove(OTHER_ATTRIBUTES));
+    let Some(Value::Object(after)) = typed else { return Ok(()) };
+    for name in before.keys().filter(|name| !after.contains_key(*name)) {
+        patch["attributes"][name] = Value::Null;
+    }
+    for (name, value) in after.into_iter().filter(|(name, value)| before.get(name) != Some(value)) {
+        if has_field(&name) {
+            return Err(invalid(OTHER_ATTRIBUTES, format!("{name} has a field of its own. Set it there.")));
+        }
+        patch["attributes"][name] = value;
+    }
+    Ok(())
+}
+
+/// Whether a text is an absolute HTTP URL without credentials, query or fragment.
+fn is_base_url(text: &str) -> bool {
+    let is_http = |uri: Uri| {
+        matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some_and(|host| !host.is_empty())
+    };
+    !text.contains(['?', '#', '@']) && text.parse().is_ok_and(is_http)
+}
+
+fn is_level_map(text: &str) -> bool {
+    let is_level =
+        |level: &Value| level.is_i64() || level.as_str().is_some_and(|text| text.parse::<i64>().is_ok());
+    serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(is_level))
+}
+
+fn check(cx: &Context, patch: &Value) -> Result<(), Error> {
+    if patch["attributes"][FRONTEND_URL].as_str().is_some_and(|url| !is_base_url(url)) {
+        return Err(invalid(FRONTEND_URL, "Write a URL such as https://id.example.com, without a query."));
+    }
+    if patch["attributes"][ACR_LOA_MAP].as_str().is_some_and(|map| !is_level_map(map)) {
+        return Err(invalid(ACR_LOA_MAP, "Write a JSON object with a whole number for each ACR value."));
+    }
+    let refuses_this_request = |required: &str| {
+        !cx.origin.is_secure_enough(&Realm { ssl_required: required.to_owned(), ..Realm::default() })
+    };
+    if cx.realm.id == cx.principal().realm.id
+        && patch["sslRequired"].as_str().is_some_and(refuses_this_request)
+    {
+        return Err(invalid("sslRequired", "This would lock you out. Open the console over HTTPS first."));
+    }
+    Ok(())
+}
+
+fn endpoints(cx: &Context) -> Section {
+    let realm = &cx.realm.settings;
+    let (front, back) = (cx.origin.issuer(realm), cx.origin.backchannel_issuer(realm));
+    let endpoint = |base: &str, name: &str| Text::code(format!("{base}/protocol/openid-connect/{name}"));
+    let default_role = cx.realm.roles.find(&realm.default_role);
+    let facts = Facts::new()
+        .with("Name", &realm.name)
+        .with("Id", Text::id(&realm.id))
+        .with("Default role", default_role.map(|role| cx.link(&role.name, &role_path(role))))
+        .with("Issuer", Text::code(&front))
+        .with("Discovery document", Text::code(format!("{front}/.well-known/openid-configuration")))
+        .with("Authorization endpoint", endpoint(&front, "auth"))
+        .with("Token endpoint", endpoint(&back, "token"))
+        .with("Public keys", endpoint(&back, "certs"))
+        .with("Account pages", Text::code(format!("{front}/account/")))
+        .with("Admin console", Text::code(cx.origin.console_url(realm)));
+    Section::new("Names and endpoints").with(facts)
+}
+
+/// The acts on the whole realm.
+fn acts(cx: &Context) -> Option<Section> {
+    let button = |text: &str, path: &str| cx.link(text, path).button();
+    let mut rows = Rows::default()
+        .with("Download the configuration, with masked secrets.", [button("Export…", "settings/export")])
+        .with(
+            "Add users, clients, roles and groups from a file.",
+            [button("Partial import…", "settings/import")],
+        )
+        .with(
+            "Make every node read the realm from the database again.",
+            [button("Clear caches…", "settings/clear-caches").dialog()],
+        );
+    if cx.realm.name != MASTER {
+        rows = rows
+            .with(
+                "Change the name, and with it every URL of the realm.",
+                [button("Rename…", "settings/rename")],
+            )
+            .with(
+                "Delete the realm with all its users and clients.",
+                [button("Delete…", "settings/delete").dialog()],
+            );
+    }
+    cx.has(Permission::ManageRealm).then(|| Section::new("The whole realm").with(rows))
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let (realm, others) = (&cx.realm, other_attributes(&cx.realm));
+    let lede = if realm.enabled {
+        format!("{} is enabled.", realm.title())
+    } else {
+        format!("{} is disabled. None of its users can sign in.", realm.title())
+    };
+    let mut current = stored(&cx);
+    current[OTHER_ATTRIBUTES] = others.clone().into();
+    let form = form(current, fields(), |patch| {
+        check(&cx, patch)?;
+        patch_attributes(patch, &others)
+    });
+    let reply = form.serve(&cx, frame(&cx, lede), async |submission| {
+        patch(&cx, &submission).await?;
+        if submission.body["enabled"] == false && realm.id == cx.principal().realm.id {
+            let page =
+                Page::new("Realm disabled", format!("{} is disabled, so you are signed out.", realm.name))
+                    .detail("An administrator in master can enable it again.");
+            return Ok(Reply::Response(layout::last_page(&cx, &page)));
+        }
+        Ok(cx.saved())
+    });
+    Ok(match reply.await? {
+        Reply::Page(page) => page.with(endpoints(&cx)).with_all(acts(&cx)).into(),
+        other => other,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn base_url_is_absolute_and_plain() {
+        for url in ["https://id.example.com", "http://localhost:8080/auth/"] {
+            assert!(is_base_url(url), "{url}");
+        }
+        for url in [
+            "id.example.com",
+            "/auth",
+            "javascript://x",
+            "https://a.test/?b",
+            "https://u@a.test",
+            "https://a b",
+        ] {
+            assert!(!is_base_url(url), "{url}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The languages of the realm's pages and emails.
+
+use keyraft_web::messages::{LOCALES, RealmLocales, autonym};
+
+use super::{Groups, form, frame, serve, stored, texts};
+use crate::admin::prelude::*;
+
+pub(super) fn fields() -> Groups {
+    let built_in = LOCALES.join(", ");
+    let fields = vec![
+        Field::toggle("internationalizationEnabled", "Internationalization")
+            .hint("Users can choose among the supported locales. While it is off, everything is in English."),
+        Field::lines("supportedLocales", "Supported locales").hint(format!(
+            "One language tag on each line. Keyraft has texts for {built_in}. \
+             Another language shows the realm's own texts, and English for the rest."
+        )),
+        Field::text("defaultLocale", "Default locale")
+            .hint("The language for a user whose own is not supported. If it is empty, it is en."),
+    ];
+    vec![("", fields)]
+}
+
+/// Refuses a text that is not shaped like a language tag (BCP 47).
+pub(super) fn check_tag(field: &str, tag: &str) -> Result<(), Error> {
+    let is_subtag =
+        |part: &str| (1..=8).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    if tag.len() <= 35 && tag.split(['-', '_']).all(is_subtag) {
+        Ok(())
+    } else {
+        Err(invalid(field, "Write a language tag such as de or pt-BR."))
+    }
+}
+
+fn check(cx: &Context, patch: &Value) -> Result<(), Error> {
+    let before = cx.realm.supported_locales.as_deref().unwrap_or_default();
+    let supported: Vec<&str> = match patch["supportedLocales"].as_array() {
+        Some(tags) => tags.iter().filter_map(Value::as_str).collect(),
+        None => before.iter().map(String::as_str).collect(),
+    };
+    for tag in supported.iter().filter(|tag| before.iter().all(|old| old != *tag)) {
+        check_tag("supportedLocales", tag)?;
+    }
+    let default = patch["defaultLocale"].as_str().or(cx.realm.default_locale.as_deref()).unwrap_or_default();
+    let is_changed = patch.get("defaultLocale").or(patch.get("supportedLocales")).is_some();
+    if is_changed && !default.is_empty() && !supported.contains(&default) {
+        return Err(invalid("defaultLocale", "Write one of the supported locales, or leave it empty."));
+    }
+    Ok(())
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let locales = RealmLocales::of(&cx.realm.settings);
+    let default = autonym(locales.default);
+    let lede = match locales.supported.len() {
+        0 | 1 => format!("Pages and emails are in {default}."),
+        languages => format!("Users can choose among {languages} languages. The default is {default}."),
+    };
+    let page = frame(&cx, lede).action(cx.link("The realm's own texts", texts::LIST).button());
+    serve(&cx, page, form(stored(&cx), fields(), |patch| check(&cx, patch))).await
+}

@@ -1,0 +1,56 @@
+//! The options of the sign-in pages, and the role of email addresses.
+
+use super::{Groups, form, frame, serve, stored};
+use crate::admin::prelude::*;
+
+const DUPLICATES: &str = "duplicateEmailsAllowed";
+
+/// The settings that need an email address to identify one user.
+const NEED_UNIQUE: [&str; 2] = ["loginWithEmailAllowed", "registrationEmailAsUsername"];
+
+pub(super) fn fields() -> Groups {
+    let page = vec![
+        Field::toggle("registrationAllowed", "User registration")
+            .hint("Anyone who reaches the sign-in page can create an account."),
+        Field::toggle("resetPasswordAllowed", "Forgot password")
+            .hint("Users can ask for an email with a link to set a new password."),
+        Field::toggle("rememberMe", "Remember me")
+            .hint("Users can stay signed in after they close the browser."),
+    ];
+    let names = vec![
+        Field::toggle("loginWithEmailAllowed", "Sign in with email address")
+            .hint("Users can type their email address instead of their username."),
+        Field::toggle("registrationEmailAsUsername", "Email address as username"),
+        Field::toggle(DUPLICATES, "Duplicate email addresses")
+            .hint("Several users can have one email address. The two settings above must be off."),
+        Field::toggle("verifyEmail", "Verify email address")
+            .hint("Users must open an emailed link before they can sign in."),
+        Field::toggle("editUsernameAllowed", "Edit username").hint("Usernames can be changed."),
+    ];
+    vec![("Sign-in page", page), ("Usernames and email addresses", names)]
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let (realm, current) = (&cx.realm, stored(&cx));
+    let name = if realm.login_with_email_allowed { "username or email address" } else { "username" };
+    let registration =
+        if realm.registration_allowed { "Anyone can register." } else { "Registration is off." };
+    let needs_mail = (realm.verify_email || realm.reset_password_allowed) && realm.smtp_server.is_empty();
+    let page = frame(&cx, format!("Users sign in with their {name}. {registration}")).with_all(
+        needs_mail.then(|| {
+            let link = cx.link("Set up a mail server", "settings/email");
+            Notice::warning(
+                Text::from("These settings need emails, and this realm cannot send any. ") + link + ".",
+            )
+        }),
+    );
+    // `core` would resolve the contradiction by changing a setting that the preview does not show.
+    let form = form(current.clone(), fields(), |patch| {
+        let is_on = |name: &str| *patch.get(name).unwrap_or(&current[name]) == true;
+        if is_on(DUPLICATES) && NEED_UNIQUE.into_iter().any(is_on) {
+            return Err(invalid(DUPLICATES, "An email address that users share cannot be used to sign in."));
+        }
+        Ok(())
+    });
+    serve(&cx, page, form).await
+}

@@ -1,0 +1,63 @@
+//! The signature and lifespans of tokens, codes and emailed links.
+
+use keyraft_crypto::keys::Algorithm;
+use keyraft_model::realm_attribute::{PAR_REQUEST_URI_LIFESPAN, SHORT_VERIFICATION_URI};
+
+use super::{Groups, attribute, check_lifespans, duration, form, frame, serve, stored};
+use crate::admin::{form::duration::format as in_words, prelude::*};
+
+const RESET_LINK: &str = "actionTokenGeneratedByUserLifespan.reset-credentials";
+const VERIFICATION_LINK: &str = "actionTokenGeneratedByUserLifespan.verify-email";
+
+pub(super) fn fields() -> Groups {
+    let algorithms = Algorithm::ALL.map(Algorithm::as_str);
+    let tokens = vec![
+        Field::select("defaultSignatureAlgorithm", "Default signature algorithm", algorithms)
+            .hint("A client can choose another. Applications cannot verify HS256, HS384 or HS512 themselves."),
+        duration("accessTokenLifespan", "Access token lifespan")
+            .hint("Also that of ID tokens. An API that only checks the signature accepts a token this long after sign-out."),
+        duration("accessTokenLifespanForImplicitFlow", "Access token lifespan in the implicit flow"),
+    ];
+    let refresh = vec![
+        Field::toggle("revokeRefreshToken", "Revoke refresh tokens")
+            .hint("Refresh token rotation: a refresh token stops working once it is used."),
+        Field::integer("refreshTokenMaxReuse", "Refresh token reuse")
+            .hint("With rotation, the number of times that a used refresh token is still accepted.")
+            .required(),
+    ];
+    let requests = vec![
+        duration("accessCodeLifespan", "Authorization code lifespan")
+            .hint("The time that a client has to redeem its code."),
+        Field::duration(attribute(PAR_REQUEST_URI_LIFESPAN), "Pushed authorization request lifespan")
+            .hint("If it is empty, 1 minute is used."),
+    ];
+    let device = vec![
+        duration("oauth2DeviceCodeLifespan", "Device code lifespan"),
+        duration("oauth2DevicePollingInterval", "Device polling interval")
+            .hint("The time that a device must wait between its token requests."),
+        Field::text(attribute(SHORT_VERIFICATION_URI), "Short verification URI")
+            .hint("Devices show this URL instead of the realm's device page. You must redirect it there."),
+    ];
+    let inherited = "If it is empty, the lifespan of links that users ask for applies.";
+    let links = vec![
+        duration("actionTokenGeneratedByUserLifespan", "Lifespan of links that users ask for"),
+        Field::duration(attribute(RESET_LINK), "Password reset link lifespan").hint(inherited),
+        Field::duration(attribute(VERIFICATION_LINK), "Email verification link lifespan").hint(inherited),
+        duration("actionTokenGeneratedByAdminLifespan", "Lifespan of links that administrators send"),
+    ];
+    vec![
+        ("Access and ID tokens", tokens),
+        ("Refresh tokens", refresh),
+        ("Authorization requests", requests),
+        ("Device authorization grant", device),
+        ("Emailed links", links),
+    ]
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let lede = format!("Access tokens are valid for {}.", in_words(cx.realm.access_token_lifespan));
+    let form = form(stored(&cx), fields(), |patch| {
+        check_lifespans(patch, &[PAR_REQUEST_URI_LIFESPAN, RESET_LINK, VERIFICATION_LINK])
+    });
+    serve(&cx, frame(&cx, lede), form).await
+}
