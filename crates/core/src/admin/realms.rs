@@ -153,10 +153,11 @@ impl Core {
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageRealm, Resource::Realm)?;
         let audit = actor.audit(view, Operation::Update, ResourceType::Realm, "").input(input);
-        self.update_settings(actor, &audit, view, input).await
+        self.update_settings_with(actor, &audit, view, input, &|stored| changed(stored, input)).await
     }
 
-    /// Validates and stores an update. The caller has checked the permission.
+    /// Validates and stores an update of single fields, and keeps the attributes that an update of the realm would
+    /// reset. The caller has checked the permission.
     pub(crate) async fn update_settings(
         &self,
         actor: &Actor,
@@ -164,7 +165,15 @@ impl Core {
         view: &RealmView,
         input: &RealmInput,
     ) -> Result<(), Error> {
-        self.update_settings_with(actor, audit, view, input, &|stored| changed(stored, input)).await
+        let change = |stored: &Realm| {
+            Ok(Realm {
+                attributes: stored.attributes.clone(),
+                oauth2_device_code_lifespan: stored.oauth2_device_code_lifespan,
+                oauth2_device_polling_interval: stored.oauth2_device_polling_interval,
+                ..changed(stored, input)?
+            })
+        };
+        self.update_settings_with(actor, audit, view, input, &change).await
     }
 
     /// Validates and stores the settings that `change` derives from the stored ones by applying `input`.
