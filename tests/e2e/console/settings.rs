@@ -139,8 +139,8 @@ async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() 
     assert!(console.try_submit("settings/email", &server[..5]).await?.text().contains("Turn this on"));
     let form = console.open("settings/email").await?;
     let review = console.post(&form, &server).await?;
-    assert!(!review.0.body.contains("s3cret"));
-    console.post(&review, &server[4..5]).await?.ok()?;
+    assert!(!review.text().contains("s3cret"), "neither in the changes nor in the API call");
+    console.post(&review, &[]).await?.ok()?;
     let saved = console.submit("settings/email", &[("smtpServer/fromDisplayName", MARKUP)]).await?;
     assert_eq!(keyraft.read(&realm.path("")).await?["smtpServer"]["fromDisplayName"], MARKUP);
 
