@@ -1,13 +1,8 @@
 //! `clients/{id}/certificates/{attr}`: a client's keys, stored in its attributes.
 
-use keyraft_core::admin::{clients::ClientKeys, input::Input};
+use keyraft_core::admin::input::Input;
 
-use crate::{
-    context::Context,
-    error::Error,
-    key_files::{self, KeyFile},
-    reply::Reply,
-};
+use crate::{context::Context, error::Error, key_files, reply::Reply};
 
 /// `GET …`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
@@ -26,9 +21,7 @@ pub(crate) async fn generate(cx: Context) -> Result<Reply, Error> {
 /// `POST …/upload` and `…/upload-certificate`: stores a certificate or key for client authentication.
 pub(crate) async fn upload(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let KeyFile { certificate, public_key, jwks } = key_files::uploaded(&cx)?;
-    let public_key = public_key.filter(|_| certificate.is_none());
-    let keys = ClientKeys { public_key, certificate, jwks, ..ClientKeys::default() };
+    let keys = key_files::uploaded(&cx)?.into_client_keys();
     cx.core.upload_client_keys(&cx.actor, &cx.realm, &view, cx.parameter("attr"), &keys).await?;
     Ok(Reply::Json(keys.to_object().into()))
 }

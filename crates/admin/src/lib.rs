@@ -5,7 +5,6 @@
 //! (`representation`). This crate makes no decisions about identities and trusts no token claim: permissions come from
 //! the caller's currently stored roles.
 
-mod admin_urls;
 mod attack_detection;
 mod authentication;
 mod client_certificates;

@@ -23,14 +23,14 @@ use keyraft_core::{
     },
 };
 use keyraft_model::JsonObject;
-use keyraft_oidc::{Oidc, bearer, client_auth, realm_request::RealmRequest};
+use keyraft_oidc::{
+    Oidc, bearer, client_auth, client_descriptions, installation, realm_request::RealmRequest,
+};
 use metadata::ResponseExtras;
 use serde_json::{Value, json};
 
 use crate::{
-    client_descriptions,
     error::Error,
-    installation,
     json::{self as body, Fault},
     reply::Reply,
 };

@@ -9,9 +9,10 @@ use keyraft_core::{
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{EventType, ResourceType};
+use keyraft_oidc::installation;
 use serde_json::{Map, Value, json};
 
-use crate::{context::Context, error::Error, installation, reply::Reply};
+use crate::{context::Context, error::Error, reply::Reply};
 
 /// The Keycloak release whose API is implemented.
 const KEYCLOAK_VERSION: &str = "26.7.3";

@@ -3,13 +3,9 @@
 use keyraft_cluster::session::Kind;
 use keyraft_core::Error as CoreError;
 use keyraft_model::Client;
+use keyraft_oidc::admin_urls::{AdminAction, notify_clients};
 
-use crate::{
-    admin_urls::{AdminAction, notify_clients},
-    context::Context,
-    error::Error,
-    reply::Reply,
-};
+use crate::{context::Context, error::Error, reply::Reply};
 
 /// `DELETE sessions/{session}`.
 pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
@@ -26,7 +22,7 @@ pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
     let cx = &cx;
     let push = |clients: Vec<Client>, at| async move {
-        notify_clients(cx, &clients, |_| AdminAction::Logout(at)).await
+        notify_clients(&cx.core, &cx.realm, &clients, |_| AdminAction::Logout(at)).await
     };
     Ok(Reply::Json(cx.core.log_out_realm(&cx.actor, &cx.realm, push).await?))
 }
@@ -34,20 +30,23 @@ pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
 /// `POST push-revocation`: sends the realm's not-before time to its clients.
 pub(crate) async fn push_revocation(cx: Context) -> Result<Reply, Error> {
     let (cx, word) = (&cx, AdminAction::NotBefore(cx.realm.not_before));
-    let push = |clients: Vec<Client>| async move { notify_clients(cx, &clients, |_| word).await };
+    let push =
+        |clients: Vec<Client>| async move { notify_clients(&cx.core, &cx.realm, &clients, |_| word).await };
     Ok(Reply::Json(cx.core.push_realm_revocation(&cx.actor, &cx.realm, push).await?))
 }
 
 /// `POST clients/{id}/push-revocation`: sends a client its own not-before time.
 pub(crate) async fn push_client_revocation(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let push = notify_clients(&cx, [&view.client], |client| AdminAction::NotBefore(client.not_before));
+    let push = notify_clients(&cx.core, &cx.realm, [&view.client], |client| {
+        AdminAction::NotBefore(client.not_before)
+    });
     Ok(Reply::Json(cx.core.push_client_revocation(&cx.actor, &cx.realm, &view.client, push).await?))
 }
 
 /// `GET clients/{id}/test-nodes-available`.
 pub(crate) async fn test_nodes(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let push = notify_clients(&cx, [&view.client], |_| AdminAction::Test);
+    let push = notify_clients(&cx.core, &cx.realm, [&view.client], |_| AdminAction::Test);
     Ok(Reply::Json(cx.core.test_client_nodes(&cx.actor, &cx.realm, &view.client, push).await?))
 }

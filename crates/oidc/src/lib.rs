@@ -5,11 +5,13 @@
 //! ([`tokens::verify`]). This crate contains no SQL or Raft code, and leaves user authentication to `login`.
 
 mod acr;
+pub mod admin_urls;
 mod audience;
 pub mod authorize;
 mod backchannel;
 pub mod bearer;
 pub mod client_auth;
+pub mod client_descriptions;
 mod client_home;
 mod client_keys;
 mod client_policies;
@@ -28,8 +30,10 @@ pub mod example;
 mod fixture;
 pub mod grants;
 pub mod impersonation;
+pub mod installation;
 mod introspection;
 mod jwks;
+pub mod key_files;
 mod live;
 pub mod local_client;
 mod logout;

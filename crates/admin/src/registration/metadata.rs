@@ -3,10 +3,10 @@
 use http::StatusCode;
 use keyraft_core::RealmView;
 use keyraft_model::{Client, JsonObject, client_attribute};
+use keyraft_oidc::client_descriptions::{ALGORITHMS, ATTRIBUTES, GRANTS};
 use serde_json::{Value, json};
 
 use crate::{
-    client_descriptions::{ALGORITHMS, ATTRIBUTES, GRANTS},
     error::Error,
     json::{self as body, Fault},
 };

@@ -3,7 +3,7 @@
 //! A notification is a signed token, valid for thirty seconds, sent to the client's URL or instead to each of its
 //! registered nodes. Setting such a URL makes this server send requests, so they pass the outbound guard against SSRF.
 
-use keyraft_core::{Error as CoreError, services::outbound::UrlSource};
+use keyraft_core::{Core, Error, RealmView, services::outbound::UrlSource};
 use keyraft_crypto::{
     jose::{self, HeaderFields},
     keys::Algorithm,
@@ -14,8 +14,6 @@ use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
 use url::Url;
 
-use crate::{context::Context, error::Error};
-
 /// The lifetime of a notification token, in seconds.
 const LIFETIME: i64 = 30;
 
@@ -24,7 +22,7 @@ const MAX_CONCURRENT: usize = 16;
 
 /// A notification to a client adapter.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum AdminAction {
+pub enum AdminAction {
     /// Tokens issued before this second are revoked.
     NotBefore(i64),
     /// All sessions ended at this second.
@@ -42,11 +40,10 @@ impl AdminAction {
         }
     }
 
-    fn signed(self, cx: &Context, client: &Client, now: UnixMs) -> Result<String, CoreError> {
-        let realm = &cx.realm;
+    fn signed(self, realm: &RealmView, client: &Client, now: UnixMs) -> Result<String, Error> {
         let algorithm = realm.default_signature_algorithm.parse().unwrap_or(Algorithm::RS256);
         let key = realm.keys.active(algorithm);
-        let key = key.ok_or_else(|| CoreError::Internal(format!("no active key for {algorithm}")))?;
+        let key = key.ok_or_else(|| Error::Internal(format!("no active key for {algorithm}")))?;
         let mut claims = json!({
             "id": format!("{}-{}", random::uuid(), now.0),
             "expiration": now.secs() + LIFETIME,
@@ -56,19 +53,23 @@ impl AdminAction {
         if let Self::NotBefore(at) | Self::Logout(at) = self {
             claims["notBefore"] = at.into();
         }
-        jose::sign(key, HeaderFields::typ("JWT"), &claims)
-            .map_err(|error| CoreError::Internal(error.to_string()))
+        jose::sign(key, HeaderFields::typ("JWT"), &claims).map_err(|error| Error::Internal(error.to_string()))
     }
 }
 
-/// Sends each client the action from `action_for` and returns Keycloak's `GlobalRequestResult`, which lists the successful and the
-/// failed requests.
-pub(crate) async fn notify_clients(
-    cx: &Context,
+/// Sends each client the action from `action_for`.
+///
+/// Returns Keycloak's `GlobalRequestResult`, which lists the successful and the failed requests.
+///
+/// # Errors
+/// [`Error::Unavailable`]; [`Error::Internal`] if the realm has no signing key.
+pub async fn notify_clients(
+    core: &Core,
+    realm: &RealmView,
     clients: impl IntoIterator<Item = &Client>,
     action_for: impl Fn(&Client) -> AdminAction,
 ) -> Result<Value, Error> {
-    let now = cx.core.sessions.view().await?.now();
+    let now = core.sessions.view().await?.now();
     let (mut due, mut results) = (Vec::new(), Vec::new());
     for client in clients {
         for address in target_urls(client) {
@@ -76,7 +77,7 @@ pub(crate) async fn notify_clients(
             due.push((
                 format!("{}/{}", address.trim_end_matches('/'), action_for.action().0),
                 UrlSource::of_client(client),
-                action_for.signed(cx, client, now)?,
+                action_for.signed(realm, client, now)?,
             ));
             results.push((address, false));
         }
@@ -84,7 +85,7 @@ pub(crate) async fn notify_clients(
     for (first, some) in due.chunks(MAX_CONCURRENT).enumerate() {
         let mut deliveries = JoinSet::new();
         for (index, (url, source, payload)) in some.iter().cloned().enumerate() {
-            let core = cx.core.clone();
+            let core = core.clone();
             let post = async move { (index, core.outbound.post_text(&url, source, payload).await.is_ok()) };
             deliveries.spawn(keyraft_core::services::spans::in_current_trace(post));
         }

@@ -1,0 +1,210 @@
+//! Writes a client's settings for Keycloak's adapters.
+
+use std::fmt::Write as _;
+
+use keyraft_core::RealmView;
+use keyraft_model::Client;
+use keyraft_web::RequestOrigin;
+use serde_json::{Map, Value, json};
+
+/// A file format for an adapter's settings.
+#[derive(Debug)]
+pub struct Format {
+    /// Keycloak's provider id.
+    pub id: &'static str,
+    /// The usual name of the file.
+    pub filename: &'static str,
+    /// The media type of the file.
+    pub media_type: &'static str,
+    /// Formats the result of [`settings`].
+    pub write: fn(&Map<String, Value>) -> String,
+}
+
+/// The implemented formats.
+pub const FORMATS: [Format; 3] = [
+    Format {
+        id: "keycloak-oidc-keycloak-json",
+        filename: "keycloak.json",
+        media_type: "application/json",
+        write: pretty,
+    },
+    Format {
+        id: "keycloak-oidc-jboss-subsystem",
+        filename: "keycloak-oidc-subsystem.xml",
+        media_type: "application/xml",
+        write: subsystem,
+    },
+    Format {
+        id: "keycloak-oidc-jboss-subsystem-cli",
+        filename: "keycloak-oidc-subsystem.cli",
+        media_type: "text/plain",
+        write: commands,
+    },
+];
+
+/// The placeholder for the deployment name.
+const MODULE: &str = "WAR MODULE NAME.war";
+
+/// The settings of an OpenID Connect adapter, for a client whose credentials are already masked.
+pub fn settings(realm_view: &RealmView, origin: &RequestOrigin, client: &Client) -> Map<String, Value> {
+    let realm = &realm_view.settings;
+    let mut settings = Map::new();
+    let mut put = |name: &str, value: Value| drop(settings.insert(name.to_owned(), value));
+    put("realm", json!(realm.name));
+    if client.bearer_only {
+        put("bearer-only", json!(true));
+    }
+    put("auth-server-url", json!(format!("{}/", origin.realm_base(realm))));
+    put("ssl-required", json!(realm.ssl_required));
+    put("resource", json!(client.client_id));
+    let has_roles = realm_view.roles.of(Some(&client.id)).next().is_some();
+    if has_roles {
+        put("verify-token-audience", json!(true));
+    }
+    if client.public_client && !client.bearer_only {
+        put("public-client", json!(true));
+    }
+    if client.is_confidential() {
+        put("credentials", credentials(client));
+    }
+    if has_roles {
+        put("use-resource-role-mappings", json!(true));
+    }
+    put("confidential-port", json!(0));
+    settings
+}
+
+fn credentials(client: &Client) -> Value {
+    let secret = client.secret.as_deref().unwrap_or_default();
+    match client.client_authenticator_type.as_str() {
+        "client-jwt" => json!({"jwt": {
+            "client-key-password": "REPLACE WITH THE KEY PASSWORD IN KEYSTORE",
+            "client-keystore-file": "REPLACE WITH THE LOCATION OF YOUR KEYSTORE FILE",
+            "client-keystore-password": "REPLACE WITH THE KEYSTORE PASSWORD",
+            "client-key-alias": client.client_id,
+            "token-timeout": 10,
+            "client-keystore-type": "jks",
+        }}),
+        "client-secret-jwt" => json!({"secret-jwt": {"secret": secret}}),
+        _ => json!({"secret": secret}),
+    }
+}
+
+/// Formats JSON as Keycloak does: two spaces per level, and a space on both sides of the colon.
+fn pretty(settings: &Map<String, Value>) -> String {
+    let mut text = String::new();
+    write(&mut text, settings, 0);
+    text
+}
+
+fn write(text: &mut String, fields: &Map<String, Value>, depth: usize) {
+    if fields.is_empty() {
+        text.push_str("{ }");
+        return;
+    }
+    text.push('{');
+    for (place, (name, value)) in fields.iter().enumerate() {
+        let comma = if place == 0 { "" } else { "," };
+        let _ = write!(text, "{comma}\n{}{} : ", "  ".repeat(depth + 1), Value::from(name.as_str()));
+        match value {
+            Value::Object(inner) => write(text, inner, depth + 1),
+            value => text.push_str(&value.to_string()),
+        }
+    }
+    let _ = write!(text, "\n{}}}", "  ".repeat(depth));
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn required(settings: &Map<String, Value>) -> String {
+    settings.get("ssl-required").map(plain).unwrap_or_default().to_uppercase()
+}
+
+/// Formats the settings as an application server's XML subsystem configuration.
+fn subsystem(settings: &Map<String, Value>) -> String {
+    let mut text = format!("<secure-deployment name=\"{MODULE}\">\n");
+    let put = |text: &mut String, name: &str| {
+        if let Some(value) = settings.get(name) {
+            let value = if name == "ssl-required" { required(settings) } else { plain(value) };
+            let _ = writeln!(text, "    <{name}>{}</{name}>", escaped(&value));
+        }
+    };
+    let first = ["realm", "auth-server-url", "bearer-only", "public-client", "ssl-required", "resource"];
+    first.iter().chain(&["verify-token-audience"]).for_each(|name| put(&mut text, name));
+    for (name, value) in settings.get("credentials").and_then(Value::as_object).into_iter().flatten() {
+        match value {
+            Value::Object(inner) => {
+                let _ = writeln!(text, "    <credential name=\"{name}\">");
+                for (name, value) in inner {
+                    let _ = writeln!(text, "        <{name}>{}</{name}>", escaped(&plain(value)));
+                }
+                text.push_str("    </credential>\n");
+            }
+            value => {
+                let _ =
+                    writeln!(text, "    <credential name=\"{name}\">{}</credential>", escaped(&plain(value)));
+            }
+        }
+    }
+    put(&mut text, "use-resource-role-mappings");
+    text.push_str("</secure-deployment>\n");
+    text
+}
+
+/// Formats the settings as commands for that server's CLI.
+fn commands(settings: &Map<String, Value>) -> String {
+    let deployment = format!("/subsystem=keycloak/secure-deployment=\"{MODULE}\"/");
+    let get = |name: &str| settings.get(name).map(plain).unwrap_or_default();
+    let mut text = format!(
+        "{deployment}:add( \\\n    realm=\"{}\", \\\n    resource=\"{}\", \\\n    auth-server-url={}, \\\n",
+        get("realm").replace('"', "\\\""),
+        get("resource").replace('"', "\\\""),
+        get("auth-server-url")
+    );
+    for name in ["bearer-only", "public-client", "verify-token-audience", "use-resource-role-mappings"] {
+        if settings.contains_key(name) {
+            let _ = writeln!(text, "    {name}=true, \\");
+        }
+    }
+    let _ = write!(text, "    ssl-required={})\n\n", required(settings));
+    for (name, value) in settings.get("credentials").and_then(Value::as_object).into_iter().flatten() {
+        let credential = deployment.trim_end_matches('/');
+        if value.is_string() {
+            let _ = writeln!(text, "{credential}/credential={name}:add(value={})", plain(value));
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn adapter_json_is_formatted_like_keycloak() {
+        let settings = json!({"realm": "lab", "credentials": {"secret": "s\"x"}, "confidential-port": 0});
+        let settings = settings.as_object().expect("an object");
+
+        assert_eq!(
+            pretty(settings),
+            "{\n  \"realm\" : \"lab\",\n  \"credentials\" : {\n    \"secret\" : \"s\\\"x\"\n  },\n  \
+             \"confidential-port\" : 0\n}"
+        );
+    }
+
+    #[test]
+    fn client_values_are_escaped_in_xml() {
+        let settings = json!({"resource": "a<b>&", "ssl-required": "external"});
+
+        let text = subsystem(settings.as_object().expect("an object"));
+
+        assert!(text.contains("<resource>a&lt;b&gt;&amp;</resource>"));
+        assert!(text.contains("<ssl-required>EXTERNAL</ssl-required>"));
+    }
+}
