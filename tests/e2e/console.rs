@@ -2,6 +2,7 @@
 
 mod agent;
 mod client_policies;
+mod clients;
 mod coverage;
 mod groups;
 mod history;

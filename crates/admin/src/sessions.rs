@@ -1,9 +1,11 @@
 //! Ends sessions and pushes revocations to legacy client adapters.
 
 use keyraft_cluster::session::Kind;
-use keyraft_core::Error as CoreError;
+use keyraft_core::{
+    Error as CoreError,
+    services::admin_urls::{AdminAction, notify_clients},
+};
 use keyraft_model::Client;
-use keyraft_oidc::admin_urls::{AdminAction, notify_clients};
 
 use crate::{context::Context, error::Error, reply::Reply};
 

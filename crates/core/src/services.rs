@@ -1,5 +1,6 @@
 //! Services that operations use: events, background jobs, email and outbound HTTP.
 
+pub mod admin_urls;
 pub mod events;
 pub mod jobs;
 pub mod mail;

@@ -5,7 +5,6 @@
 //! ([`tokens::verify`]). This crate contains no SQL or Raft code, and leaves user authentication to `login`.
 
 mod acr;
-pub mod admin_urls;
 mod audience;
 pub mod authorize;
 mod backchannel;

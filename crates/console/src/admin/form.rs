@@ -21,7 +21,7 @@ use keyraft_core::{Error, admin::input::Input};
 use serde_json::Value;
 
 pub(super) use self::{
-    api::ApiCall,
+    api::{ApiCall, shell_quote},
     field::{Choice, Field},
     posted::Posted,
 };

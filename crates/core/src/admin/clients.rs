@@ -73,7 +73,7 @@ const UNMERGED_FIELDS: [&str; 16] = [
 ];
 
 /// Whether every realm must have a client with that `client_id`.
-pub(crate) fn is_built_in(client_id: &str) -> bool {
+pub fn is_built_in(client_id: &str) -> bool {
     BUILT_IN.contains(&client_id)
 }
 

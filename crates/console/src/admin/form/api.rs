@@ -13,11 +13,13 @@ pub(in crate::admin) struct ApiCall {
     path: String,
     /// The media type and the body.
     body: Option<(&'static str, String)>,
+    /// The parts of a multipart body.
+    parts: Vec<String>,
 }
 
 impl ApiCall {
     pub(in crate::admin) fn new(method: &str, path: impl Into<String>) -> Self {
-        Self { method: method.to_owned(), path: path.into(), body: None }
+        Self { method: method.to_owned(), path: path.into(), body: None, parts: Vec::new() }
     }
 
     /// Sets a JSON body.
@@ -28,6 +30,12 @@ impl ApiCall {
     /// Sets a body of any media type. `curl` reads a body of the form `@name` from that file.
     pub(in crate::admin) fn body(self, media_type: &'static str, body: impl Into<String>) -> Self {
         Self { body: Some((media_type, body.into())), ..self }
+    }
+
+    /// Adds a part of a multipart body: `name=value`, or `name=@file`.
+    pub(in crate::admin) fn part(mut self, part: impl Into<String>) -> Self {
+        self.parts.push(part.into());
+        self
     }
 
     /// Returns the `curl` command for a POSIX shell.
@@ -43,12 +51,13 @@ impl ApiCall {
             lines.push(format!("-H 'Content-Type: {media_type}'"));
             lines.push(format!("--data-binary {}", shell_quote(body)));
         }
+        lines.extend(self.parts.iter().map(|part| format!("-F {}", shell_quote(part))));
         lines.join(" \\\n  ")
     }
 }
 
 /// Quotes a word, so that a stored name cannot become a command when the call is pasted into a shell.
-fn shell_quote(word: &str) -> String {
+pub(in crate::admin) fn shell_quote(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 

@@ -1,13 +1,260 @@
 //! The pages of clients.
 
-use crate::admin::prelude::*;
+mod advanced;
+mod create;
+mod credentials;
+mod keys;
+mod kind;
+mod nodes;
+mod scopes;
+mod settings;
+mod setup;
+mod transfer;
+
+use keyraft_cluster::session::Kind as SessionKind;
+use keyraft_core::{
+    ClientView,
+    admin::clients::{ClientSearch, VisibleClient, is_built_in},
+};
+use keyraft_model::Client;
+
+use self::kind::Kind;
+use super::roles;
+use crate::admin::{history, prelude::*};
+
+/// The route of a client's first page, which is also its path in the admin API.
+const CLIENT: &str = "clients/{client-uuid}";
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageClients, QueryClients, ViewClients};
+    let own = vec![
+        Route::page("clients", QueryClients, list).api(["GET clients"]),
+        Route::action(below("delete"), ManageClients, delete).fresh().api([format!("DELETE {CLIENT}")]),
+        Route::page(below("roles"), ViewClients, show_roles).api([operation("GET", "roles")]),
+        Route::page(below("service-account"), ViewClients, service_account)
+            .api([operation("GET", "service-account-user")]),
+        Route::page(below("history"), ViewClients, show_history),
+    ];
+    let parts = [
+        own,
+        advanced::routes(),
+        create::routes(),
+        credentials::routes(),
+        keys::routes(),
+        nodes::routes(),
+        scopes::routes(),
+        settings::routes(),
+        setup::routes(),
+        transfer::routes(),
+    ];
+    parts.into_iter().flatten().collect()
+}
+
+/// The fields of a client's settings, by the end of the path of their tab.
+pub(super) fn settings_index() -> Vec<(&'static str, Vec<Field>)> {
+    let flat = |groups: settings::Groups| groups.into_iter().flat_map(|(_, fields)| fields).collect();
+    vec![
+        ("", flat(settings::groups(true))),
+        ("/advanced", flat(advanced::groups(&[]))),
+        ("/credentials", credentials::fields()),
+        ("/keys", keys::fields()),
+    ]
+}
+
+/// A route below a client.
+fn below(rest: &str) -> String {
+    format!("{CLIENT}/{rest}")
+}
+
+/// An admin API operation below a client.
+fn operation(method: &str, rest: &str) -> String {
+    format!("{method} {}", below(rest))
+}
+
+/// The path of a client's page. `rest` is empty or starts with a slash.
+fn client_path(client: &Client, rest: &str) -> String {
+    path!("clients/{}", client.id) + rest
+}
+
+/// The client's name, or its client ID if the name is missing or only the key of one of Keycloak's messages.
+fn title(client: &Client) -> &str {
+    Some(client.title()).filter(|title| !title.starts_with("${")).unwrap_or(&client.client_id)
+}
+
+/// Whether the client holds admin roles, which makes it read-only.
+async fn is_management(cx: &Context, client: &Client) -> Result<bool, Error> {
+    cx.core.is_management(&cx.realm, &client.id).await
+}
+
+async fn count_sessions(cx: &Context, client: &Client, kind: SessionKind) -> Result<u64, Error> {
+    cx.core.count_client_sessions(&cx.actor, &cx.realm, &client.id, kind).await
 }
 
 /// The head and tabs of a client's pages.
-pub(super) async fn frame(cx: &Context, client: &keyraft_core::ClientView) -> Result<Page, Error> {
-    cx.core.sessions.view().await?;
-    Ok(Page::new(&client.client.client_id, "A client.").crumb(cx.link("Clients", "clients")))
+pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error> {
+    let client = &view.client;
+    let (name, is_oidc) = (title(client), client.is_openid_connect());
+    let is_management = is_management(cx, client).await?;
+    let lede = match count_sessions(cx, client, SessionKind::Online).await? {
+        _ if !client.enabled => format!("{name} is disabled, and gets no tokens."),
+        0 => format!("{name} has no active session."),
+        sessions => format!("{name} has {}.", count(sessions, "active session", "active sessions")),
+    };
+    let link = |text: &str, rest: &str| cx.link(text, &client_path(client, rest));
+    let tool =
+        |text: &str, page: &str| cx.link(text, &path!("{}?client={}", page, client.client_id)).button();
+    let is_deletable = !is_management && !is_built_in(&client.client_id);
+    let scopes = client.default_client_scopes.len() + client.optional_client_scopes.len();
+    let notice = match (is_management, is_oidc) {
+        (true, _) => Some("This client holds admin roles, so it is read-only."),
+        (_, false) => {
+            Some("Keyraft stores this SAML client with all its settings, but cannot sign users in to it.")
+        }
+        _ => None,
+    };
+    let signs_in = is_oidc && client.standard_flow_enabled && !client.bearer_only;
+    Ok(Page::new(name, lede)
+        .crumb(cx.link("Clients", "clients"))
+        .detail(Text::code(&client.client_id) + " · " + type_name(client) + " · " + Text::id(&client.id))
+        .action(tool("Test sign-in", "test-sign-in").only_if(signs_in))
+        .action(tool("Inspect a token", "inspector").only_if(is_oidc && !is_management))
+        .action(link("Delete…", "/delete").button().dialog().only_if(is_deletable))
+        .tabs([
+            link("Settings", ""),
+            link("Advanced", "/advanced"),
+            link("Credentials", "/credentials"),
+            link("Keys", "/keys"),
+            link("Roles", "/roles").count(cx.realm.roles.of(Some(&client.id)).count()),
+            link("Client scopes", "/client-scopes").count(scopes),
+            link("Scope", "/scope"),
+            link("Mappers", "/mappers").count(client.protocol_mappers.len()),
+            link("Service account", "/service-account").only_if(client.service_accounts_enabled),
+            link("Sessions", "/sessions"),
+            link("Setup", "/setup").only_if(is_oidc && !is_management),
+            link("History", "/history"),
+        ])
+        .with_all(notice.map(Notice::warning)))
+}
+
+/// The head of a page that does one thing to a client, and has no tabs.
+fn subpage(cx: &Context, client: &Client, name: &str, lede: impl Into<String>) -> Page {
+    Page::new(name, lede)
+        .crumb(cx.link("Clients", "clients"))
+        .crumb(cx.link(title(client), &client_path(client, "")))
+}
+
+fn type_name(client: &Client) -> &'static str {
+    if client.is_openid_connect() { Kind::of(client).name() } else { "SAML" }
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let page = Page::new("Clients", "Clients are the applications and services that use this realm.")
+        .action(cx.link("Import", "clients/import").button());
+    if !cx.has(Permission::ViewClients) {
+        return Ok(page.with(Paragraph::new("You need the role view-clients to see them.")));
+    }
+    let (paging, search) = (Paging::of(&cx), cx.search().map_or(ClientSearch::All, ClientSearch::Containing));
+    let clients =
+        cx.core.search_clients(&cx.actor, &cx.realm, search, paging.offset(), Some(Paging::LIMIT)).await?;
+    let (clients, pager) = paging.queried(&cx, clients);
+    let row = |visible: &VisibleClient| {
+        let client = &visible.client;
+        let name = Some(title(client)).filter(|name| *name != client.client_id).map(Text::meta);
+        let kind = match () {
+            () if visible.is_management => "Admin roles",
+            () if is_built_in(&client.client_id) => "Built in",
+            () => type_name(client),
+        };
+        Row::new(Text::from(cx.link(&client.client_id, &client_path(client, ""))) + name)
+            .cell(kind)
+            .cell(Text::enabled(client.enabled))
+            .cell(client.description.as_deref())
+            .cell(Text::id(&client.id))
+    };
+    let columns = [
+        Column::new("Client ID"),
+        Column::secondary("Type"),
+        Column::new("State"),
+        Column::tertiary("Description"),
+        Column::tertiary("Id"),
+    ];
+    // A realm always has its built-in clients, so only a search can leave the list empty.
+    Ok(page
+        .action(cx.link("Add a client", "clients/new").primary())
+        .with(Filters::new(&cx).search("Client ID"))
+        .with(Table::new("Clients", columns).rows(clients.iter().map(row)).pager(pager)))
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, name) = (&view.client, title(&view.client));
+    if is_built_in(&client.client_id) || is_management(&cx, client).await? {
+        return Err(Error::Denied("the realm needs this client"));
+    }
+    let online = count_sessions(&cx, client, SessionKind::Online).await?;
+    let offline = count_sessions(&cx, client, SessionKind::Offline).await?;
+    let roles = cx.realm.roles.of(Some(&client.id)).count();
+    let consequences = [
+        (true, "Its credentials and refresh tokens stop working.".to_owned()),
+        (
+            online > 0,
+            count(online, "session ends", "sessions end") + " for it. Users stay signed in elsewhere.",
+        ),
+        (offline > 0, count(offline, "offline session ends.", "offline sessions end.")),
+        (roles > 0, count(roles, "role is", "roles are") + " deleted, also from every user and group."),
+        (client.service_accounts_enabled, "Its service account is deleted.".to_owned()),
+        (true, "This cannot be undone.".to_owned()),
+    ];
+    let form = consequences
+        .into_iter()
+        .filter_map(|(applies, sentence)| applies.then_some(sentence))
+        .fold(Form::destructive(format!("Delete {name}")), Form::consequence)
+        .cancel(cx.link("Keep it", &client_path(client, "")));
+    form.serve(&cx, subpage(&cx, client, "Delete", format!("Delete {name}?")), async |_| {
+        cx.core.delete_client(&cx.actor, &cx.realm, &view).await?;
+        Ok(cx.done("clients", format!("The client {name} is deleted.")))
+    })
+    .await
+}
+
+async fn show_roles(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let is_read_only = is_management(&cx, client).await?;
+    // An empty list has its own button.
+    let has_roles = cx.realm.roles.of(Some(&client.id)).next().is_some();
+    let create = cx.link("Create role", &client_path(client, "/roles/new")).primary();
+    let page = frame(&cx, &view).await?.action(create.only_if(has_roles && !is_read_only));
+    Ok(roles::with_roles(&cx, page, Some(&client.id)))
+}
+
+async fn service_account(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let (client, page) = (&view.client, frame(&cx, &view).await?);
+    if !client.service_accounts_enabled {
+        let credentials = cx.link("Credentials", &client_path(client, "/credentials"));
+        let sentence =
+            Text::from("This client has no service account. Turn it on under ") + credentials + ".";
+        return Ok(page.with(Paragraph::new(sentence)));
+    }
+    let Some(account) = cx.core.service_account(&cx.realm, &client.id).await? else {
+        let sentence = "The service account was deleted. Save any change of the client to get a new one.";
+        return Ok(page.with(Notice::error(sentence)));
+    };
+    let user = &account.user;
+    let link = |text: &str, rest: &str| cx.link(text, &(path!("users/{}", user.id) + rest));
+    let facts = Facts::new()
+        .with("Username", link(&user.username, ""))
+        .with("State", Text::enabled(user.enabled))
+        .with("Id", Text::id(&user.id));
+    let sentence =
+        "With the client credentials grant, the client gets tokens as this user, with this user's roles.";
+    let buttons = [link("Roles", "/roles").button(), link("Groups", "/groups").button()];
+    Ok(page.with(Rows::default().with(sentence, buttons)).with(facts))
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let resources = [format!("clients/{}", view.client.id)];
+    history::show(&cx, frame(&cx, &view).await?, &client_path(&view.client, ""), &resources).await
 }

@@ -3,7 +3,6 @@
 //! A notification is a signed token, valid for thirty seconds, sent to the client's URL or instead to each of its
 //! registered nodes. Setting such a URL makes this server send requests, so they pass the outbound guard against SSRF.
 
-use keyraft_core::{Core, Error, RealmView, services::outbound::UrlSource};
 use keyraft_crypto::{
     jose::{self, HeaderFields},
     keys::Algorithm,
@@ -13,6 +12,11 @@ use keyraft_model::{Client, UnixMs};
 use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
 use url::Url;
+
+use crate::{
+    Core, Error, RealmView,
+    services::{outbound::UrlSource, spans},
+};
 
 /// The lifetime of a notification token, in seconds.
 const LIFETIME: i64 = 30;
@@ -57,9 +61,10 @@ impl AdminAction {
     }
 }
 
-/// Sends each client the action from `action_for`.
+/// Sends each client the action from `action_for` and returns Keycloak's `GlobalRequestResult`, which lists the
+/// successful and the failed requests.
 ///
-/// Returns Keycloak's `GlobalRequestResult`, which lists the successful and the failed requests.
+/// It checks no permission: it is the `push` of operations such as [`Core::push_realm_revocation`].
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Internal`] if the realm has no signing key.
@@ -87,7 +92,7 @@ pub async fn notify_clients(
         for (index, (url, source, payload)) in some.iter().cloned().enumerate() {
             let core = core.clone();
             let post = async move { (index, core.outbound.post_text(&url, source, payload).await.is_ok()) };
-            deliveries.spawn(keyraft_core::services::spans::in_current_trace(post));
+            deliveries.spawn(spans::in_current_trace(post));
         }
         while let Some(done) = deliveries.join_next().await {
             if let Ok((index, heard)) = done {

@@ -1,0 +1,268 @@
+//! The Advanced tab: tokens, sessions, requests, flow overrides, and the attributes that have no field.
+
+use std::collections::HashSet;
+
+use keyraft_core::realm::{
+    settings::{Settings, client::ATTRIBUTES},
+    support::Support,
+};
+use keyraft_model::{Client, Flow, JsonObject, client_attribute as names};
+
+use super::{
+    below, client_path, frame, is_management,
+    settings::{self, Groups, algorithm, attribute},
+    settings_index,
+};
+use crate::admin::prelude::*;
+
+/// The key of the field with the attributes that have no field of their own.
+const OTHERS: &str = "otherAttributes";
+
+/// The attributes that the server or an action maintains.
+const MAINTAINED: [&str; 7] = [
+    names::REALM_CLIENT,
+    names::SECRET_CREATION_TIME,
+    names::SECRET_EXPIRATION_TIME,
+    names::SECRET_ROTATED_CREATION_TIME,
+    names::SECRET_ROTATED_EXPIRATION_TIME,
+    names::JWT_CREDENTIAL_CERTIFICATE,
+    names::JWT_CREDENTIAL_PUBLIC_KEY,
+];
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![settings::edit_route(below("advanced"), advanced).fresh()]
+}
+
+async fn advanced(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let is_openid_connect = client.is_openid_connect();
+    let is_other = other_attributes(is_openid_connect);
+    let others = client.attributes.iter().filter(|(name, _)| is_other(name));
+    let others: JsonObject = others.map(|(name, value)| (name.clone(), value.as_str().into())).collect();
+    let flows: &[Flow] = if cx.has(Permission::ViewFlows) { &cx.realm.flows } else { &[] };
+    let mut groups = if is_openid_connect { groups(flows) } else { Vec::new() };
+    let hint = "The attributes that have no field, as name = value on each line. Secrets and private keys are kept, \
+                but not shown.";
+    groups.push(("Other attributes", vec![Field::pairs(OTHERS, "Attributes").hint(hint)]));
+    let extra = JsonObject::from_iter([(OTHERS.to_owned(), others.clone().into())]);
+    let form = settings::form(&cx, client, groups, extra).await?;
+    let form = form.map_body(move |body| with_others(body, &others, &is_other));
+
+    let is_changeable = !is_management(&cx, client).await?;
+    let link = |text: &str, rest: &str| cx.link(text, &client_path(client, rest)).button();
+    let tools = Rows::default()
+        .with("Copy the client to another realm or server.", [link("Export…", "/export")])
+        .with(
+            "Revoke the client's tokens, and notify the nodes of an application with a Keycloak adapter.",
+            [
+                link("Revoke tokens…", "/revoke").dialog().only_if(is_changeable),
+                link("Cluster nodes", "/nodes"),
+            ],
+        );
+    let page = frame(&cx, &view).await?.with_all(unsupported(client)).with(tools);
+    settings::serve(&cx, &view, page, form).await
+}
+
+/// Returns the test for the attributes that belong in the field [`OTHERS`].
+fn other_attributes(is_openid_connect: bool) -> impl Fn(&str) -> bool + Send + Sync {
+    let fields = settings_index().into_iter().flat_map(|(_, fields)| fields).filter(|_| is_openid_connect);
+    let keys: HashSet<String> = fields.map(|field| field.key).collect();
+    move |name| {
+        !Client::is_secret_attribute(name) && !MAINTAINED.contains(&name) && !keys.contains(&attribute(name))
+    }
+}
+
+/// Replaces the field [`OTHERS`] of a patch by the changes that it makes to the attributes.
+fn with_others(
+    mut body: Value,
+    stored: &JsonObject,
+    is_other: &impl Fn(&str) -> bool,
+) -> Result<Value, Error> {
+    let Some(Value::Object(wanted)) = body.as_object_mut().and_then(|body| body.shift_remove(OTHERS)) else {
+        return Ok(body);
+    };
+    if let Some(name) = wanted.keys().find(|name| !is_other(name)) {
+        return Err(invalid(
+            OTHERS,
+            format!("{name} cannot be set here. It has its own field, or is a credential."),
+        ));
+    }
+    for name in stored.keys().filter(|name| !wanted.contains_key(*name)) {
+        body["attributes"][name] = Value::Null;
+    }
+    for (name, value) in wanted.into_iter().filter(|(name, value)| stored.get(name) != Some(value)) {
+        body["attributes"][name] = value;
+    }
+    Ok(body)
+}
+
+/// A notice for each stored setting that Keyraft does not run.
+fn unsupported(client: &Client) -> Vec<Notice> {
+    let notice = |(name, value): (&String, &String)| {
+        let settings = Settings::find(ATTRIBUTES, name).filter(|settings| settings.is_reported(value))?;
+        let sentence = match settings.support {
+            Support::Run => return None,
+            Support::Harmless(reason) => format!(" has no effect: {reason}."),
+            Support::Refuses => format!(" is not supported, and affects this client: {}.", settings.effect),
+        };
+        Some(Notice::warning(Text::code(name) + sentence))
+    };
+    let authorization =
+        "Authorization services are turned on for this client, but Keyraft does not run them.";
+    let authorization =
+        (client.authorization_services_enabled == Some(true)).then(|| Notice::warning(authorization));
+    client.attributes.iter().filter_map(notice).chain(authorization).collect()
+}
+
+/// The fields of an OpenID Connect client.
+pub(super) fn groups(flows: &[Flow]) -> Groups {
+    vec![
+        ("Lifespans", lifespans()),
+        ("Tokens", tokens()),
+        ("Signatures", signatures()),
+        ("Authorization requests", requests()),
+        ("Authentication", authentication(flows)),
+        ("Compatibility", compatibility()),
+    ]
+}
+
+fn toggle(name: &str, label: &str) -> Field {
+    Field::toggle(attribute(name), label)
+}
+
+fn lifespans() -> Vec<Field> {
+    let lifespans = [
+        (names::ACCESS_TOKEN_LIFESPAN, "Access token lifespan"),
+        (names::SESSION_IDLE_TIMEOUT, "Client session idle timeout"),
+        (names::SESSION_MAX_LIFESPAN, "Client session maximum lifespan"),
+        (names::OFFLINE_SESSION_IDLE_TIMEOUT, "Offline session idle timeout"),
+        (names::OFFLINE_SESSION_MAX_LIFESPAN, "Offline session maximum lifespan"),
+        (names::OAUTH2_DEVICE_CODE_LIFESPAN, "Device code lifespan"),
+        (names::OAUTH2_DEVICE_POLLING_INTERVAL, "Device polling interval"),
+    ];
+    let hint = "If empty, the realm's setting applies.";
+    lifespans.map(|(name, label)| Field::duration(attribute(name), label).hint(hint)).into()
+}
+
+fn tokens() -> Vec<Field> {
+    let exchange = [("", "Never"), ("SAME_SESSION", "Within the same session")];
+    vec![
+        toggle(names::USE_REFRESH_TOKENS, "Issue refresh tokens").default("true"),
+        toggle(names::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN, "Refresh tokens for client credentials")
+            .hint("Each token request then creates a session."),
+        Field::select(
+            attribute(names::STANDARD_TOKEN_EXCHANGE_REFRESH),
+            "Refresh tokens in token exchange",
+            exchange,
+        ),
+        toggle(names::DPOP_BOUND_ACCESS_TOKENS, "Require DPoP")
+            .hint("Binds tokens to a key of the client (RFC 9449)."),
+        toggle(names::ACCESS_TOKEN_HEADER_TYPE_RFC9068, "Mark access tokens as at+jwt")
+            .hint("Sets the typ header of RFC 9068."),
+        toggle(names::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED, "Lightweight access tokens")
+            .hint("Leaves most claims out. APIs get them by introspection."),
+        toggle(
+            names::ALLOW_USERINFO_WITH_LIGHTWEIGHT_ACCESS_TOKEN,
+            "Userinfo with lightweight access tokens",
+        ),
+        toggle(names::INTROSPECTION_JWT_CLAIM_ENABLED, "JWT in introspection responses")
+            .hint("Adds the whole token as the claim jwt if the client accepts application/jwt."),
+        toggle(names::INTROSPECTION_WITHOUT_AUDIENCE_CHECK, "Introspect tokens of any audience")
+            .hint("Otherwise the client must be in a token's audience."),
+        Field::toggle("bearerOnly", "Bearer-only").hint("The client only receives tokens, and can get none."),
+        Field::integer("notBefore", "Not before")
+            .hint("Tokens issued before this time, in seconds since 1970, are refused.")
+            .when_empty(json!(0)),
+    ]
+}
+
+fn signatures() -> Vec<Field> {
+    vec![
+        algorithm(names::ACCESS_TOKEN_SIGNED_RESPONSE_ALG, "Access token signature", "Realm's default"),
+        algorithm(names::ID_TOKEN_SIGNED_RESPONSE_ALG, "ID token signature", "Realm's default"),
+        algorithm(names::USER_INFO_RESPONSE_SIGNATURE_ALG, "Userinfo signature", "Unsigned JSON"),
+        algorithm(names::AUTHORIZATION_SIGNED_RESPONSE_ALG, "Authorization response signature", "Default")
+            .hint("Applies to the JWT response modes (JARM)."),
+        toggle(names::ID_TOKEN_AS_DETACHED_SIGNATURE, "ID token as detached signature")
+            .hint("An ID token in an authorization response then has no claims about the user."),
+    ]
+}
+
+fn requests() -> Vec<Field> {
+    let transports = [
+        ("", "Not required"),
+        ("request or request_uri", "In request or request_uri"),
+        ("request only", "Only in request"),
+        ("request_uri only", "Only in request_uri"),
+    ];
+    vec![
+        toggle(names::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS, "Require pushed authorization requests")
+            .hint("The client sends its parameters to the server first (PAR, RFC 9126)."),
+        Field::select(attribute(names::REQUEST_OBJECT_REQUIRED), "Require a request object", transports),
+        algorithm(names::REQUEST_OBJECT_SIGNATURE_ALG, "Request object signature", "Any"),
+        Field::lines(attribute(names::REQUEST_URIS), "Request URIs")
+            .hint("The URLs from which Keyraft may fetch request objects, one on each line."),
+    ]
+}
+
+fn authentication(flows: &[Flow]) -> Vec<Field> {
+    let flow = |binding: &str, label: &str| {
+        let bindable = flows.iter().filter(|flow| flow.top_level && flow.provider_id == "basic-flow");
+        let choices = bindable.map(|flow| Choice::new(flow.id.as_str(), &flow.alias));
+        let choices = std::iter::once(Choice::new("", "Realm's flow")).chain(choices);
+        Field::select(Field::key_in("authenticationFlowBindingOverrides", binding), label, choices)
+    };
+    vec![
+        flow("browser", "Browser flow"),
+        flow("direct_grant", "Direct grant flow"),
+        Field::duration(attribute(names::DEFAULT_MAX_AGE), "Default maximum authentication age")
+            .hint("Users sign in again after this time, unless the request has max_age."),
+        Field::json(attribute(names::ACR_LOA_MAP), "Levels of ACR values")
+            .hint(r#"Such as {"silver": 1, "gold": 2}. If empty, the realm's map applies."#),
+        Field::lines(attribute(names::DEFAULT_ACR_VALUES), "Default ACR values")
+            .hint("They apply if a request names none. One on each line."),
+        Field::text(attribute(names::MINIMUM_ACR_VALUE), "Minimum ACR value"),
+    ]
+}
+
+fn compatibility() -> Vec<Field> {
+    vec![
+        toggle(
+            names::EXCLUDE_SESSION_STATE_FROM_AUTH_RESPONSE,
+            "Omit session_state from authorization responses",
+        ),
+        toggle(names::EXCLUDE_ISSUER_FROM_AUTH_RESPONSE, "Omit iss from authorization responses")
+            .hint("The parameter protects against mix-up attacks (RFC 9207)."),
+        toggle(names::TOKEN_RESPONSE_TYPE_BEARER_LOWER_CASE, "Write the token type bearer in lowercase"),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_attribute_that_runs_has_a_field() {
+        let is_other = other_attributes(true);
+        let running = ATTRIBUTES.iter().filter(|settings| settings.support == Support::Run);
+        let missing: Vec<_> =
+            running.flat_map(|settings| settings.names).filter(|name| is_other(name)).collect();
+        assert!(missing.is_empty(), "{missing:?}");
+    }
+
+    #[test]
+    fn other_attributes_become_a_patch_of_only_their_changes() {
+        let stored = json!({"kept": "1", "changed": "2", "removed": "3"});
+        let patch = |wanted: Value| {
+            with_others(json!({OTHERS: wanted}), stored.as_object().unwrap(), &other_attributes(true))
+        };
+        assert_eq!(
+            patch(json!({"kept": "1", "changed": "4", "new": "5"})).unwrap(),
+            json!({"attributes": {"removed": null, "changed": "4", "new": "5"}})
+        );
+        for name in ["saml.signing.private.key", names::JWKS_URL, names::REALM_CLIENT] {
+            assert!(patch(json!({name: "x"})).is_err(), "{name}");
+        }
+    }
+}

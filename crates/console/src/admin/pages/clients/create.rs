@@ -1,0 +1,138 @@
+//! "Add a client": asks for the kind of application, and then only for what that kind needs.
+
+use keyraft_model::client_attribute::POST_LOGOUT_REDIRECT_URIS;
+
+use super::{client_path, kind::Kind, settings::attribute, title};
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::action("clients/new", Permission::ManageClients, create).api(["POST clients"])]
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let chosen = Kind::OFFERED.into_iter().find(|(_, value, _)| cx.query.get("kind") == Some(*value));
+    let Some((kind, _, description)) = chosen else { return Ok(choose(&cx).into()) };
+    let page = Page::new(kind.name(), format!("Add a client: {}", kind.name()))
+        .detail(description)
+        .crumb(cx.link("Clients", "clients"))
+        .crumb(cx.link("Add a client", "clients/new"));
+    let form = Form::action("Add client")
+        .initial(kind.settings())
+        .consequence(summary(kind))
+        .fields(fields(kind))
+        .map_body(move |body| check_redirect_uris(kind, &body).map(|()| body))
+        .cancel(cx.link("Back", "clients/new").current(false));
+    form.serve(&cx, page, async |submission| {
+        let client = cx.core.create_client(&cx.actor, &cx.realm, &submission.input()?).await;
+        let client = client.map_err(at_client_id)?;
+        let message = format!("The client {} is created. Now configure your application.", title(&client));
+        Ok(cx.done(&client_path(&client, "/setup"), message))
+    })
+    .await
+}
+
+/// Moves the error about a taken client ID to its field.
+pub(super) fn at_client_id(error: Error) -> Error {
+    match error {
+        Error::Conflict { what: "client" | "client id", name } => {
+            invalid("clientId", format!("The client ID {name} is taken. Choose another one."))
+        }
+        other => other,
+    }
+}
+
+fn choose(cx: &Context) -> Page {
+    let rows = Kind::OFFERED.into_iter().fold(Rows::default(), |rows, (kind, value, description)| {
+        let link = cx.link("Choose", &path!("clients/new?kind={}", value)).button().current(false);
+        rows.with(Text::strong(kind.name()) + " " + Text::meta(description), [link.about(kind.name())])
+    });
+    Page::new("Add a client", "What kind of application is it?")
+        .detail("The answer selects safe settings. You can change each of them later.")
+        .crumb(cx.link("Clients", "clients"))
+        .action(cx.link("Import from a file", "clients/import").button())
+        .with(rows)
+}
+
+fn summary(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Web => "It gets a secret, and signs users in with the authorization code flow and PKCE.",
+        Kind::SinglePage => {
+            "It has no secret, and signs users in with the authorization code flow and PKCE. Scripts at the origins \
+             of its redirect URIs may call the token endpoint."
+        }
+        Kind::Native => "It has no secret, and signs users in with the authorization code flow and PKCE.",
+        Kind::Service => "It gets a secret and a service account, and uses the client credentials grant.",
+        Kind::Device => "It has no secret, and signs users in with the device authorization grant.",
+        Kind::Api | Kind::Other => "It cannot get tokens. It gets a secret for token introspection.",
+    }
+}
+
+fn fields(kind: Kind) -> Vec<Field> {
+    let mut fields = vec![
+        Field::text("clientId", "Client ID")
+            .hint("The application identifies itself with it, such as shop.")
+            .required(),
+        Field::text("name", "Name").hint("Optional. Users see it when they sign in."),
+    ];
+    let examples = match kind {
+        Kind::Web => {
+            "such as https://shop.example.com/login/oauth2/code/keyraft for Spring Security. The path is /signin-oidc \
+             for ASP.NET Core, /api/auth/callback/keycloak for Auth.js and /oauth2/callback for oauth2-proxy."
+        }
+        Kind::SinglePage => "such as http://localhost:5173/ and https://shop.example.com/.",
+        Kind::Native => {
+            "such as com.example.shop:/callback, or http://127.0.0.1/callback, which allows any port."
+        }
+        _ => return fields,
+    };
+    let hint = format!("Users return there after signing in. Write one whole URI on each line, {examples}");
+    fields.extend([
+        Field::lines("redirectUris", "Redirect URIs").hint(hint).required(),
+        Field::lines(attribute(POST_LOGOUT_REDIRECT_URIS), "Post-logout redirect URIs")
+            .hint("Optional. Users may return there after signing out. If empty, the redirect URIs apply."),
+    ]);
+    fields
+}
+
+/// Requires absolute redirect URIs without wildcards (RFC 9700 section 2.1).
+fn check_redirect_uris(kind: Kind, body: &Value) -> Result<(), Error> {
+    let uris = body["redirectUris"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    for (line, uri) in (1..).zip(uris) {
+        let is_http = uri.starts_with("https://") || uri.starts_with("http://");
+        let problem = match () {
+            () if uri.contains('*') => {
+                "write the URI in full. A wildcard would let other pages collect codes"
+            }
+            () if kind == Kind::Native && !uri.contains(":/") => {
+                "start with a scheme, as in com.example.shop:/callback"
+            }
+            () if kind != Kind::Native && !is_http => "start with https:// or http://",
+            () => continue,
+        };
+        return Err(invalid("redirectUris", format!("Line {line}: {problem}.")));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redirect_uris_must_be_exact_and_absolute() {
+        for (kind, uri, is_accepted) in [
+            (Kind::Web, "https://shop.test/back", true),
+            (Kind::Web, "https://shop.test/*", false),
+            (Kind::Web, "localhost:8080/back", false),
+            (Kind::SinglePage, "com.shop:/back", false),
+            (Kind::Native, "com.shop:/back", true),
+            (Kind::Native, "/back", false),
+        ] {
+            assert_eq!(
+                check_redirect_uris(kind, &json!({"redirectUris": [uri]})).is_ok(),
+                is_accepted,
+                "{uri}"
+            );
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! The Credentials tab: client authentication, the secret and the registration access token.
+
+use keyraft_model::{Client, JsonObject, UnixMs, client_attribute as names};
+
+use super::{
+    below, client_path, frame, is_management, operation,
+    settings::{self, algorithm, attribute},
+    subpage, title,
+};
+use crate::admin::prelude::*;
+
+/// The client authenticators that Keyraft runs.
+const AUTHENTICATORS: [(&str, &str); 3] = [
+    ("client-secret", "Client secret"),
+    ("client-jwt", "JWT signed with a private key (private_key_jwt)"),
+    ("client-secret-jwt", "JWT signed with the secret (client_secret_jwt)"),
+];
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageClients, ViewClients};
+    vec![
+        settings::edit_route(below("credentials"), credentials).fresh(),
+        Route::page(below("credentials/secret"), ViewClients, show_secret)
+            .fresh()
+            .api([operation("GET", "client-secret")]),
+        Route::action(below("credentials/regenerate"), ManageClients, regenerate)
+            .fresh()
+            .api([operation("POST", "client-secret")]),
+        Route::action(below("credentials/delete-rotated"), ManageClients, delete_rotated)
+            .fresh()
+            .api([operation("DELETE", "client-secret/rotated")]),
+        Route::action(below("credentials/registration-token"), ManageClients, registration_token)
+            .fresh()
+            .api([operation("POST", "registration-access-token")]),
+    ]
+}
+
+pub(super) fn fields() -> Vec<Field> {
+    let methods = [
+        ("", "Header or body"),
+        ("client_secret_basic", "Only in the Authorization header (client_secret_basic)"),
+        ("client_secret_post", "Only in the body (client_secret_post)"),
+    ];
+    vec![
+        Field::toggle("publicClient", "Public client")
+            .hint("It does not authenticate, because it runs in a browser or on the user's device."),
+        Field::toggle("serviceAccountsEnabled", "Service account").hint(
+            "A confidential client gets tokens without a user, with the client credentials grant. Turning this off \
+             deletes the account with its role mappings.",
+        ),
+        Field::select("clientAuthenticatorType", "Client authenticator", AUTHENTICATORS)
+            .hint("For private_key_jwt, add the public key under Keys."),
+        Field::select(attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD), "Accept the secret in", methods),
+        algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Signature of the JWT", "Any"),
+        Field::duration(attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP), "Maximum lifespan of the JWT"),
+    ]
+}
+
+async fn credentials(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let groups = vec![("Client authentication", fields())];
+    let form = settings::form(&cx, client, groups, JsonObject::new()).await?;
+    let is_changeable = !is_management(&cx, client).await?;
+    let link = |text: &str, rest: &str| {
+        cx.link(text, &client_path(client, &format!("/credentials/{rest}"))).button()
+    };
+    let change = |text: &str, rest: &str| link(text, rest).dialog().only_if(is_changeable);
+    let mut rows = Rows::default();
+    if !client.public_client {
+        let buttons = [link("Show secret", "secret"), change("Regenerate…", "regenerate")];
+        rows = rows.with(Text::strong("Client secret") + " " + secret_dates(client), buttons);
+    }
+    if client.attribute(names::SECRET_ROTATED).is_some() {
+        let text =
+            Text::strong("Rotated secret") + " " + Text::meta("It was imported. Keyraft does not accept it.");
+        rows = rows.with(text, [change("Delete…", "delete-rotated").about("the rotated secret")]);
+    }
+    let purpose = Text::meta("It lets the client change its own registration (RFC 7592).");
+    let rows = rows.with(
+        Text::strong("Registration access token") + " " + purpose,
+        [change("Issue a token…", "registration-token")],
+    );
+    let page = frame(&cx, &view).await?.with(rows);
+    if !client.is_openid_connect() {
+        return Ok(page.into());
+    }
+    let authenticator = client.client_authenticator_type.as_str();
+    let is_served = client.public_client
+        || authenticator.is_empty()
+        || AUTHENTICATORS.iter().any(|(id, _)| *id == authenticator);
+    let refusal = Text::code(authenticator) + " is not supported, so this client cannot authenticate.";
+    let page = page.with_all((!is_served).then(|| Notice::error(refusal)));
+    settings::serve(&cx, &view, page, form).await
+}
+
+fn secret_dates(client: &Client) -> Text {
+    let date = |words: &str, name: &str| {
+        let secs = client.attribute_number(name).filter(|secs| (1..=i64::from(u32::MAX)).contains(secs))?;
+        Some(Text::from(words) + Text::time(UnixMs::from_secs(secs)))
+    };
+    let dates =
+        [date("created ", names::SECRET_CREATION_TIME), date("expires ", names::SECRET_EXPIRATION_TIME)];
+    Text::join(dates.into_iter().flatten(), ", ")
+}
+
+/// Returns the client's secret, unless it has none or the administrator may not read it.
+pub(super) async fn readable_secret(cx: &Context, client: &Client) -> Result<Option<String>, Error> {
+    let visible = cx.core.visible_client(&cx.actor, &cx.realm, client).await?.client.secret;
+    Ok(visible.filter(|secret| client.secret.as_ref() == Some(secret)))
+}
+
+/// The reason why [`readable_secret`] returns nothing for a client that has a secret.
+pub(super) const HIDDEN: &str =
+    "You may not see the secret, because the client's service account has permissions that you lack.";
+
+async fn show_secret(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let page =
+        subpage(&cx, client, "Client secret", format!("{} authenticates with this secret.", title(client)))
+            .action(cx.link("Back to credentials", &client_path(client, "/credentials")).button());
+    Ok(match readable_secret(&cx, client).await? {
+        Some(secret) => page.with(Code::new("the client secret", secret)),
+        None if client.public_client || client.secret.is_none() => {
+            Page { lede: format!("{} has no secret.", title(client)), ..page }
+        }
+        None => Page { lede: HIDDEN.to_owned(), ..page },
+    })
+}
+
+async fn regenerate(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let page = subpage(&cx, client, "Regenerate secret", format!("Replace the secret of {}?", title(client)));
+    let form = Form::destructive("Regenerate secret")
+        .consequence("The current secret stops working at once.")
+        .consequence("The application cannot get or refresh tokens until it has the new one.")
+        .cancel(cx.link("Keep it", &client_path(client, "/credentials")));
+    form.serve(&cx, page, async |_| {
+        cx.core.renew_client_secret(&cx.actor, &cx.realm, &view).await?;
+        Ok(cx.done(&client_path(client, "/credentials/secret"), "The secret is replaced."))
+    })
+    .await
+}
+
+async fn delete_rotated(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/credentials"));
+    let page =
+        subpage(&cx, client, "Rotated secret", format!("Delete the rotated secret of {}?", title(client)));
+    let form = Form::destructive("Delete rotated secret")
+        .consequence("The current secret keeps working.")
+        .cancel(cx.link("Keep it", &back));
+    form.serve(&cx, page, async |_| {
+        cx.core.drop_rotated_secret(&cx.actor, &cx.realm, &view).await?;
+        Ok(cx.done(&back, "The rotated secret is deleted."))
+    })
+    .await
+}
+
+async fn registration_token(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/credentials"));
+    let page = |lede: String| subpage(&cx, client, "Registration access token", lede);
+    let form = Form::action("Issue token")
+        .consequence("The holder of the token can read, change and delete the client.")
+        .consequence("A previous token stops working.")
+        .cancel(cx.link("Cancel", &back));
+    form.serve(&cx, page(format!("Issue a registration access token for {}?", title(client))), async |_| {
+        let (_, token) = cx.core.renew_registration_token(&cx.actor, &cx.realm, client).await?;
+        let page = page("Copy the token now. It is not shown again.".to_owned())
+            .action(cx.link("Back to credentials", &back).button());
+        Ok(page.with(Code::new("the registration access token", token)).into())
+    })
+    .await
+}

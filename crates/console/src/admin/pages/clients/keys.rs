@@ -1,0 +1,236 @@
+//! The Keys tab: the public keys of a client, and keystores with its private key.
+
+use keyraft_core::admin::clients::ClientKeys;
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::{Client, JsonObject, client_attribute as names};
+use keyraft_oidc::key_files;
+
+use super::{
+    CLIENT, below, client_path, frame, is_management, operation,
+    settings::{self, attribute},
+    subpage, title,
+};
+use crate::admin::prelude::*;
+
+/// The prefixes of the attributes that hold a key, each with its heading.
+const OPENID_CONNECT: &[(&str, &str)] = &[("jwt.credential", "Stored key")];
+const SAML: &[(&str, &str)] = &[("saml.signing", "Signing key"), ("saml.encryption", "Encryption key")];
+
+/// The ends of the names of those attributes.
+const PARTS: [&str; 4] = ["private.key", "public.key", "certificate", "kid"];
+
+const REPLACES: &str = "A stored key is replaced, and signatures made with it are no longer accepted.";
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::ManageClients;
+    let path = |action: &str| below(&format!("keys/{{attr}}/{action}"));
+    let post = |action: &str| operation("POST", &format!("certificates/{{attr}}/{action}"));
+    vec![
+        settings::edit_route(below("keys"), keys).fresh().api([operation("GET", "certificates/{attr}")]),
+        Route::action(path("generate"), ManageClients, generate).fresh().api([post("generate-and-download")]),
+        Route::action(path("generate-stored"), ManageClients, generate_stored)
+            .fresh()
+            .api([post("generate")]),
+        Route::action(path("upload"), ManageClients, upload)
+            .fresh()
+            .api([post("upload-certificate"), post("upload")]),
+        Route::action(path("download"), ManageClients, download).fresh().api([post("download")]),
+        Route::action(path("delete"), ManageClients, delete).fresh().api([format!("PATCH {CLIENT}")]),
+    ]
+}
+
+pub(super) fn fields() -> Vec<Field> {
+    vec![
+        Field::toggle(attribute(names::USE_JWKS_URL), "Fetch the keys from a URL")
+            .hint("The client can then rotate its keys by itself."),
+        Field::text(attribute(names::JWKS_URL), "JWKS URL"),
+        Field::toggle(attribute(names::USE_JWKS_STRING), "Use the following JWK Set"),
+        Field::json(attribute(names::JWKS_STRING), "JWK Set").hint("Public keys only."),
+    ]
+}
+
+fn prefixes(client: &Client) -> &'static [(&'static str, &'static str)] {
+    if client.is_openid_connect() { OPENID_CONNECT } else { SAML }
+}
+
+/// The prefix in the path, which must be one of the client's protocol.
+fn prefix(cx: &Context, client: &Client) -> Result<&'static str, Error> {
+    let found = prefixes(client).iter().find(|(prefix, _)| *prefix == cx.parameter("attr"));
+    found.map(|(prefix, _)| *prefix).ok_or(Error::NotFound("key"))
+}
+
+async fn keys(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let is_changeable = !is_management(&cx, client).await?;
+    let mut page = frame(&cx, &view).await?.with_all(client.is_openid_connect().then(|| source(client)));
+    for (prefix, heading) in prefixes(client) {
+        let keys = cx.core.client_keys(&cx.actor, &cx.realm, client, prefix).await?;
+        let link = |text: &str, action: &str| {
+            let path = client_path(client, &format!("/keys/{prefix}/{action}"));
+            cx.link(text, &path).button().only_if(is_changeable)
+        };
+        page = page.with(stored_key(heading, &keys, link));
+    }
+    if !client.is_openid_connect() {
+        return Ok(page.into());
+    }
+    let form = settings::form(&cx, client, vec![("JWK Set", fields())], JsonObject::new()).await?;
+    settings::serve(&cx, &view, page, form).await
+}
+
+/// Names the source of keys that takes precedence.
+fn source(client: &Client) -> Paragraph {
+    let source = match () {
+        () if client.is_attribute(names::USE_JWKS_URL) => {
+            "the keys at its JWKS URL, and ignores a stored key"
+        }
+        () if client.is_attribute(names::USE_JWKS_STRING) => "its JWK Set, and ignores a stored key",
+        () => "the stored key",
+    };
+    Paragraph::new(format!("Keyraft verifies the client's signed JWTs and request objects with {source}."))
+}
+
+fn stored_key(heading: &str, keys: &ClientKeys, link: impl Fn(&str, &str) -> Link) -> Section {
+    let public = keys.certificate.as_ref().or(keys.public_key.as_ref());
+    let state = match (&keys.private_key, public) {
+        (Some(_), _) => "The private key is stored too.",
+        (None, Some(_)) => "Only the public part is stored.",
+        (None, None) => "No key is stored.",
+    };
+    let der = keys.certificate.as_deref().and_then(encoding::from_base64);
+    let fingerprint = der.map(|der| Text::code(encoding::hex(&digest::sha256(&der))));
+    let buttons = [
+        link("Upload…", "upload"),
+        link("Generate…", "generate"),
+        link("Download…", "download").only_if(keys.certificate.is_some()),
+        link("Delete key…", "delete").dialog().only_if(public.is_some() || keys.private_key.is_some()),
+    ];
+    Section::new(heading)
+        .with(Rows::default().with(state, buttons))
+        .with_all(fingerprint.map(|fingerprint| Facts::new().with("SHA-256 fingerprint", fingerprint)))
+        .with_all(public.map(|public| Code::new("the certificate or public key", public)))
+}
+
+fn keystore_fields(has_private_key: bool) -> Vec<Field> {
+    let mut fields = vec![
+        Field::select("format", "Format", ["PKCS12", "JKS"]).default("PKCS12"),
+        Field::text("keyAlias", "Key alias").hint("If empty, it is the client ID."),
+        Field::text("storePassword", "Keystore password").secret().required(),
+    ];
+    fields.extend(has_private_key.then(|| {
+        let hint = "Most tools expect it to equal the keystore password.";
+        Field::text("keyPassword", "Key password").hint(hint).secret().required()
+    }));
+    fields.push(Field::toggle("realmCertificate", "Include the realm's certificate"));
+    fields
+}
+
+fn keystore_file(submission: &Submission, file: Vec<u8>) -> Reply {
+    let name = if submission.text("format") == "PKCS12" { "keystore.p12" } else { "keystore.jks" };
+    Reply::download(name, "application/octet-stream", file)
+}
+
+fn back(cx: &Context, client: &Client) -> Link {
+    cx.link("Back to keys", &client_path(client, "/keys"))
+}
+
+async fn generate(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let stored = client_path(client, &format!("/keys/{prefix}/generate-stored"));
+    let page = subpage(&cx, client, "Generate key", format!("Generate an RSA key for {}.", title(client)))
+        .action(cx.link("Store the private key instead…", &stored).button().dialog());
+    let form = Form::action("Generate and download")
+        .consequence("You download the private key once. Keyraft stores only its certificate.")
+        .consequence(REPLACES)
+        .fields(keystore_fields(true))
+        .field(Field::integer("keySize", "Key size in bits").default("4096"))
+        .field(Field::integer("validity", "Validity in years").default("3"))
+        .cancel(back(&cx, client));
+    form.serve(&cx, page, async |submission| {
+        let input = submission.input()?;
+        let file = cx.core.generate_client_keystore(&cx.actor, &cx.realm, &view, prefix, &input).await?;
+        Ok(keystore_file(&submission, file))
+    })
+    .await
+}
+
+async fn generate_stored(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let page =
+        subpage(&cx, client, "Generate key", format!("Generate and store a key for {}?", title(client)));
+    let form = Form::action("Generate and store")
+        .consequence("Keyraft stores the private key, and administrators can download it at any time.")
+        .consequence(REPLACES)
+        .cancel(back(&cx, client));
+    form.serve(&cx, page, async |_| {
+        cx.core.generate_client_keys(&cx.actor, &cx.realm, &view, prefix).await?;
+        Ok(cx.done(&client_path(client, "/keys"), "The key is generated."))
+    })
+    .await
+}
+
+async fn upload(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let page = subpage(&cx, client, "Upload key", format!("Upload the public key of {}.", title(client)));
+    let api = client_path(client, &format!("/certificates/{prefix}/upload-certificate"));
+    let form = Form::action("Upload key")
+        .consequence(REPLACES)
+        .field(
+            Field::radios("keystoreFormat", "Format", key_files::FORMATS)
+                .default(key_files::FORMATS[0])
+                .required(),
+        )
+        .field(Field::file("file", "File").required())
+        .api_calls(|body| {
+            let format = body["keystoreFormat"].as_str().unwrap_or_default();
+            vec![ApiCall::new("POST", &api).part(format!("keystoreFormat={format}")).part("file=@key-file")]
+        })
+        .cancel(back(&cx, client));
+    form.serve(&cx, page, async |submission| {
+        let file = submission.file("file").cloned().unwrap_or_default();
+        let keys = key_files::parse(submission.text("keystoreFormat"), &file)
+            .map_err(|error| invalid("file", format!("The file cannot be used: {error}.")))?;
+        cx.core.upload_client_keys(&cx.actor, &cx.realm, &view, prefix, &keys.into_client_keys()).await?;
+        Ok(cx.done(&client_path(client, "/keys"), "The key is stored."))
+    })
+    .await
+}
+
+async fn download(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let has_private_key =
+        cx.core.client_keys(&cx.actor, &cx.realm, client, prefix).await?.private_key.is_some();
+    let contents = if has_private_key { "private key" } else { "certificate" };
+    let page = subpage(&cx, client, "Download key", format!("Download the {contents} of {}.", title(client)));
+    let form =
+        Form::query("Download keystore").fields(keystore_fields(has_private_key)).cancel(back(&cx, client));
+    form.serve(&cx, page, async |submission| {
+        let input = submission.input()?;
+        let file = cx.core.export_client_keystore(&cx.actor, &cx.realm, client, prefix, &input).await?;
+        Ok(keystore_file(&submission, file))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let removed: JsonObject =
+        PARTS.into_iter().map(|part| (format!("{prefix}.{part}"), Value::Null)).collect();
+    let patch = json!({"attributes": removed});
+    let page = subpage(&cx, client, "Delete key", format!("Delete the stored key of {}?", title(client)));
+    let form = Form::destructive("Delete key")
+        .consequence("Signatures made with it are no longer accepted.")
+        .api_calls(|_| vec![settings::patch_call(&client_path(client, ""), &patch)])
+        .cancel(back(&cx, client));
+    form.serve(&cx, page, async |_| {
+        settings::patch(&cx, &view, &patch).await?;
+        Ok(cx.done(&client_path(client, "/keys"), "The key is deleted."))
+    })
+    .await
+}

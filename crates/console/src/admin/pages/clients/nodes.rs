@@ -1,0 +1,158 @@
+//! Revocation of a client's tokens, and the cluster nodes of an application with a Keycloak adapter.
+
+use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
+use keyraft_model::{Client, UnixMs};
+
+use super::{CLIENT, below, client_path, is_management, operation, settings, subpage, title};
+use crate::admin::prelude::*;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageClients, ViewClients};
+    vec![
+        Route::action(below("revoke"), ManageClients, revoke).fresh().api([format!("PATCH {CLIENT}")]),
+        Route::page(below("nodes"), ViewClients, list),
+        Route::action(below("nodes/new"), ManageClients, register).api([operation("POST", "nodes")]),
+        Route::action(below("nodes/remove"), ManageClients, remove)
+            .api([operation("DELETE", "nodes/{node}")]),
+        Route::action(below("nodes/test"), ViewClients, test).api([operation("GET", "test-nodes-available")]),
+        Route::action(below("nodes/push-revocation"), ManageClients, push)
+            .api([operation("POST", "push-revocation")]),
+    ]
+}
+
+async fn revoke(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/advanced"));
+    let patch = json!({"notBefore": cx.now().secs()});
+    let page = subpage(&cx, client, "Revoke tokens", format!("Revoke all tokens of {}?", title(client)));
+    let form = Form::destructive("Revoke tokens")
+        .consequence("Keyraft refuses the client's tokens that were issued before this second.")
+        .consequence("An API that checks only the signature accepts an access token until it expires.")
+        .api_calls(|_| vec![settings::patch_call(&client_path(client, ""), &patch)])
+        .cancel(cx.link("Cancel", &back));
+    form.serve(&cx, page, async |_| {
+        settings::patch(&cx, &view, &patch).await?;
+        Ok(cx.done(&back, "The tokens are revoked."))
+    })
+    .await
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let client = &cx.core.view_client(&cx.actor, &cx.realm, &view.client).await?.client;
+    let is_changeable = !is_management(&cx, client).await?;
+    let link = |text: &str, rest: &str| cx.link(text, &client_path(client, rest));
+    let mut hosts: Vec<_> = client.registered_nodes().collect();
+    hosts.sort_unstable();
+    let lede =
+        format!("{} has {}.", title(client), count(hosts.len(), "registered node", "registered nodes"));
+    let admin_url = client.admin_url.as_deref().filter(|url| !url.is_empty());
+    let detail = match admin_url {
+        Some(url) => Text::from("Keyraft calls ") + Text::code(url) + ", on each node if there are any.",
+        None => {
+            Text::from("Keyraft calls no node, because the client has no admin URL in its ")
+                + link("settings", "")
+                + "."
+        }
+    };
+    let (hosts, pager) = Paging::of(&cx).slice(&cx, hosts);
+    let row = |host: &str| {
+        let secs = client.extra.get(Client::REGISTERED_NODES).and_then(|nodes| nodes[host].as_u64());
+        let secs = secs.and_then(|secs| u32::try_from(secs).ok());
+        Row::new(Text::code(host)).cell(secs.map(|secs| Text::time(UnixMs::from_secs(secs.into())))).action(
+            link("Remove…", &path!("/nodes/remove?node={}", host))
+                .about(host)
+                .dialog()
+                .only_if(is_changeable),
+        )
+    };
+    let table = Table::new("Cluster nodes", [Column::new("Host"), Column::secondary("Registered")])
+        .rows(hosts.into_iter().map(row))
+        .empty("Only an application with a Keycloak adapter on several hosts needs nodes.");
+    let push = link("Push revocation…", "/nodes/push-revocation").button().dialog();
+    Ok(subpage(&cx, client, "Cluster nodes", lede)
+        .detail(detail)
+        .action(link("Test availability…", "/nodes/test").button().dialog().only_if(admin_url.is_some()))
+        .action(push.only_if(admin_url.is_some() && is_changeable))
+        .action(link("Register node", "/nodes/new").primary().only_if(is_changeable))
+        .with(table.pager(pager)))
+}
+
+async fn register(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/nodes"));
+    let page = subpage(&cx, client, "Register node", format!("Register a node of {}.", title(client)));
+    let field = Field::text("node", "Host")
+        .hint("A host name or IPv4 address. It replaces the host in the admin URL.");
+    let form = Form::action("Register node").field(field.required()).cancel(cx.link("Cancel", &back));
+    form.serve(&cx, page, async |submission| {
+        cx.core.add_client_node(&cx.actor, &cx.realm, client, submission.text("node")).await?;
+        Ok(cx.done(&back, "The node is registered."))
+    })
+    .await
+}
+
+async fn remove(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/nodes"));
+    let host = client.registered_nodes().find(|host| cx.query.get("node") == Some(*host));
+    let host = host.ok_or(Error::NotFound("node"))?;
+    let form = Form::action("Remove node")
+        .consequence("It no longer receives revocations and logouts.")
+        .api_calls(|_| vec![ApiCall::new("DELETE", path!("clients/{}/nodes/{}", client.id, host))])
+        .cancel(cx.link("Keep it", &back));
+    form.serve(&cx, subpage(&cx, client, "Remove node", format!("Remove the node {host}?")), async |_| {
+        cx.core.remove_client_node(&cx.actor, &cx.realm, client, host).await?;
+        Ok(cx.done(&back, "The node is removed."))
+    })
+    .await
+}
+
+async fn test(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let page = subpage(&cx, client, "Test availability", format!("Test whether {} answers?", title(client)));
+    let form = Form::query("Test availability")
+        .consequence("Keyraft sends a signed test request to the admin URL, on each registered node.")
+        .api_calls(|_| vec![ApiCall::new("GET", client_path(client, "/test-nodes-available"))])
+        .cancel(cx.link("Cancel", &client_path(client, "/nodes")));
+    form.serve(&cx, page, async |_| {
+        let requests = notify_clients(&cx.core, &cx.realm, [client], |_| AdminAction::Test);
+        let result = cx.core.test_client_nodes(&cx.actor, &cx.realm, client, requests).await?;
+        Ok(results(&cx, client, "Test availability", &result).into())
+    })
+    .await
+}
+
+async fn push(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let page = subpage(&cx, client, "Push revocation", format!("Push the revocation to {}?", title(client)));
+    let form = Form::action("Push revocation")
+        .consequence("Keyraft sends the client's not-before time to the admin URL, on each registered node.")
+        .cancel(cx.link("Cancel", &client_path(client, "/nodes")));
+    form.serve(&cx, page, async |_| {
+        let requests =
+            notify_clients(&cx.core, &cx.realm, [client], |client| AdminAction::NotBefore(client.not_before));
+        let result = cx.core.push_client_revocation(&cx.actor, &cx.realm, client, requests).await?;
+        Ok(results(&cx, client, "Push revocation", &result).into())
+    })
+    .await
+}
+
+/// Shows a `GlobalRequestResult`.
+fn results(cx: &Context, client: &Client, name: &str, result: &Value) -> Page {
+    let rows = |list: &str, state: Text| -> Vec<Row> {
+        let urls = result[list].as_array().into_iter().flatten().filter_map(Value::as_str);
+        urls.map(|url| Row::new(Text::code(url)).cell(state.clone())).collect()
+    };
+    let failed = rows("failedRequests", Text::state(State::Failed, "Failed"));
+    let answered = rows("successRequests", Text::state(State::On, "Answered"));
+    let lede =
+        format!("{} of {} answered.", answered.len(), count(failed.len() + answered.len(), "URL", "URLs"));
+    let table =
+        Table::new("Requests", [Column::new("URL"), Column::new("Result")]).rows(failed).rows(answered);
+    subpage(cx, client, name, lede)
+        .action(cx.link("Back to nodes", &client_path(client, "/nodes")).button())
+        .with(table.empty("Nothing was sent, because the client has no admin URL."))
+}

@@ -1,0 +1,214 @@
+//! The tabs Client scopes and Scope, which determine the claims and roles in a client's tokens.
+
+use keyraft_core::admin::client_scopes::ScopeList;
+use keyraft_model::{Client, ClientScope, JsonObject, ScopeId, text};
+
+use super::{below, client_path, frame, is_management, operation, settings, subpage, title};
+use crate::admin::{
+    pages::role_mappings::{self, Holder, Tab},
+    prelude::*,
+};
+
+/// The maximum number of client scopes that the form offers at once.
+const MAX_OFFERED: usize = 100;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageClients, ViewClients};
+    let lists = ["default-client-scopes", "optional-client-scopes"];
+    let on_scope = |method: &str| lists.map(|list| operation(method, &format!("{list}/{{clientScopeId}}")));
+    let action = |name: &str| below(&format!("client-scopes/{{clientScopeId}}/{name}"));
+    let mut routes = vec![
+        Route::page(below("client-scopes"), ViewClients, list).api(lists.map(|list| operation("GET", list))),
+        Route::action(below("client-scopes/add"), ManageClients, add).api(on_scope("PUT")),
+        Route::action(action("default"), ManageClients, |cx| change_list(cx, ScopeList::Default))
+            .api(on_scope("PUT")),
+        Route::action(action("optional"), ManageClients, |cx| change_list(cx, ScopeList::Optional))
+            .api(on_scope("PUT")),
+        Route::action(action("remove"), ManageClients, remove).api(on_scope("DELETE")),
+        settings::edit_route(below("scope/full"), full_scope).fresh(),
+    ];
+    let tab =
+        Tab { path: below("scope"), api: below("scope-mappings"), view: ViewClients, manage: ManageClients };
+    routes.extend(role_mappings::routes(&tab, scope_mappings));
+    routes
+}
+
+fn list_name(list: ScopeList) -> &'static str {
+    match list {
+        ScopeList::Default => "default",
+        ScopeList::Optional => "optional",
+    }
+}
+
+/// The list of the client that holds a client scope.
+fn list_of(client: &Client, scope: &ScopeId) -> Option<ScopeList> {
+    let is_default = client.default_client_scopes.contains(scope).then_some(ScopeList::Default);
+    is_default.or_else(|| client.optional_client_scopes.contains(scope).then_some(ScopeList::Optional))
+}
+
+fn api_call(method: &str, client: &Client, list: ScopeList, scope: &ScopeId) -> ApiCall {
+    ApiCall::new(method, path!("clients/{}/{}-client-scopes/{}", client.id, list_name(list), scope))
+}
+
+/// The client scope in the path, which the client must have, with its list.
+fn assigned<'a>(cx: &'a Context, client: &Client) -> Result<(&'a ClientScope, ScopeList), Error> {
+    let id = ScopeId::from(cx.parameter("clientScopeId"));
+    cx.realm.scopes.get(&id).zip(list_of(client, &id)).ok_or(Error::NotFound("client scope"))
+}
+
+fn matching(cx: &Context, is_wanted: impl Fn(&ClientScope) -> bool) -> Vec<&ClientScope> {
+    let is_match = |scope: &ClientScope| cx.search().is_none_or(|search| text::holds(&scope.name, search));
+    let mut scopes: Vec<_> =
+        cx.realm.scopes.values().filter(|scope| is_wanted(scope) && is_match(scope)).collect();
+    scopes.sort_by(|a, b| a.name.cmp(&b.name));
+    scopes
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let (client, page) = (&view.client, frame(&cx, &view).await?);
+    let is_changeable = !is_management(&cx, client).await?;
+    let base = client_path(client, "/client-scopes");
+    let scopes = matching(&cx, |scope| list_of(client, &scope.id).is_some());
+    let (scopes, pager) = Paging::of(&cx).slice(&cx, scopes);
+    let row = |scope: &ClientScope| {
+        let link = |text: &str, action: &str| {
+            let path = base.clone() + &path!("/{}/{}", scope.id, action);
+            cx.link(text, &path).about(&scope.name).only_if(is_changeable)
+        };
+        let (kind, change) = match list_of(client, &scope.id) {
+            Some(ScopeList::Default) => ("Default", link("Make optional", "optional")),
+            _ => ("Optional", link("Make default", "default")),
+        };
+        Row::new(cx.link(&scope.name, &path!("client-scopes/{}", scope.id)))
+            .cell(kind)
+            .cell(scope.description.as_deref())
+            .action(change.post().only_if(scope.protocol == client.protocol))
+            .action(link("Remove…", "remove").dialog())
+    };
+    let columns = [Column::new("Client scope"), Column::new("Type"), Column::tertiary("Description")];
+    let table = Table::new("Client scopes", columns).rows(scopes.into_iter().map(row)).pager(pager);
+    let sentence = "A default client scope applies to every token. An optional one applies if the request names it \
+                    in its scope parameter.";
+    Ok(page
+        .action(cx.link("Add client scopes", &format!("{base}/add")).primary().only_if(is_changeable))
+        .with(Paragraph::new(sentence))
+        .with(Filters::new(&cx).search("Name"))
+        .with(table.empty("The client has no such client scope.")))
+}
+
+async fn add(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/client-scopes"));
+    let free =
+        matching(&cx, |scope| scope.protocol == client.protocol && list_of(client, &scope.id).is_none());
+    let hint = (free.len() > MAX_OFFERED)
+        .then(|| format!("These are the first {MAX_OFFERED}. Search to see others."));
+    let choices: Vec<_> = free
+        .iter()
+        .take(MAX_OFFERED)
+        .map(|scope| {
+            Choice::new(scope.id.as_str(), &scope.name).hint(scope.description.as_deref().unwrap_or_default())
+        })
+        .collect();
+    let types = [
+        Choice::new("default", "Default").hint("Applies to every token."),
+        Choice::new("optional", "Optional").hint("Applies on request."),
+    ];
+    let chosen = |body: &Value| -> (ScopeList, Vec<ScopeId>) {
+        let list = if body["type"] == "optional" { ScopeList::Optional } else { ScopeList::Default };
+        let ids = body["scopes"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        (list, ids.map(ScopeId::from).collect())
+    };
+    let form = Form::action("Add client scopes")
+        .field(
+            Field::checkboxes("scopes", "Client scopes", choices).hint(hint.unwrap_or_default()).required(),
+        )
+        .field(Field::radios("type", "Type", types).default("default").required())
+        .api_calls(|body| {
+            let (list, scopes) = chosen(body);
+            scopes.iter().map(|scope| api_call("PUT", client, list, scope)).collect()
+        })
+        .cancel(cx.link("Cancel", &back));
+    let page = subpage(&cx, client, "Add client scopes", format!("Add client scopes to {}.", title(client)));
+    form.serve(&cx, page.with(Filters::new(&cx).search("Name")), async |submission| {
+        let (list, scopes) = chosen(&submission.body);
+        for scope in &scopes {
+            cx.core.add_client_scope(&cx.actor, &cx.realm, &client.id, scope, list).await?;
+        }
+        Ok(cx.done(&back, count(scopes.len(), "client scope is added.", "client scopes are added.")))
+    })
+    .await
+}
+
+async fn change_list(cx: Context, list: ScopeList) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/client-scopes"));
+    let (scope, old) = assigned(&cx, client)?;
+    // It could be removed, but not added again.
+    if scope.protocol != client.protocol {
+        return Err(invalid("", "The client scope has another protocol than the client."));
+    }
+    let page = subpage(&cx, client, &scope.name, format!("Make {} {}?", scope.name, list_name(list)));
+    let form = Form::action(format!("Make {}", list_name(list)))
+        .api_calls(|_| {
+            vec![api_call("DELETE", client, old, &scope.id), api_call("PUT", client, list, &scope.id)]
+        })
+        .cancel(cx.link("Cancel", &back));
+    form.serve(&cx, page, async |_| {
+        if old != list {
+            cx.core.remove_client_scope(&cx.actor, &cx.realm, &client.id, &scope.id, old).await?;
+            cx.core.add_client_scope(&cx.actor, &cx.realm, &client.id, &scope.id, list).await?;
+        }
+        Ok(cx.done(&back, format!("The client scope {} is now {}.", scope.name, list_name(list))))
+    })
+    .await
+}
+
+async fn remove(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, client_path(&view.client, "/client-scopes"));
+    let (scope, list) = assigned(&cx, client)?;
+    let page = subpage(&cx, client, &scope.name, format!("Remove {} from {}?", scope.name, title(client)));
+    let mappers = count(scope.protocol_mappers.len(), "mapper no longer applies", "mappers no longer apply");
+    let form = Form::action("Remove client scope")
+        .consequence(mappers + " to the client's tokens.")
+        .consequence("Requests that name it in their scope parameter are refused.")
+        .api_calls(|_| vec![api_call("DELETE", client, list, &scope.id)])
+        .cancel(cx.link("Keep it", &back));
+    form.serve(&cx, page, async |_| {
+        cx.core.remove_client_scope(&cx.actor, &cx.realm, &client.id, &scope.id, list).await?;
+        Ok(cx.done(&back, format!("The client scope {} is removed.", scope.name)))
+    })
+    .await
+}
+
+async fn scope_mappings(cx: Context) -> Result<(Page, Holder), Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let is_read_only = is_management(&cx, client).await?;
+    let state = if client.full_scope_allowed {
+        Text::state(State::Care, "Full scope is on.")
+            + " Tokens carry all of a user's roles, whatever is listed here."
+    } else {
+        Text::state(State::On, "Full scope is off.")
+            + " Tokens carry only those of a user's roles that are listed here, belong to this client, or come with \
+               its client scopes."
+    };
+    let change = cx.link("Change", &client_path(client, "/scope/full")).button().about("full scope");
+    let change = change.only_if(!is_read_only && cx.has(Permission::ManageClients));
+    let page = frame(&cx, &view).await?.with(Rows::default().with(state, [change]));
+    Ok((page, Holder::client(&view).read_only(is_read_only)))
+}
+
+async fn full_scope(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let field = Field::toggle("fullScopeAllowed", "Full scope")
+        .hint("Tokens carry all of a user's roles, including admin roles. Turn it off to list the roles one by one.");
+    let form = settings::form(&cx, client, vec![("", vec![field])], JsonObject::new()).await?;
+    let page =
+        subpage(&cx, client, "Full scope", format!("Limit the roles in the tokens of {}.", title(client)))
+            .action(cx.link("Back to scope", &client_path(client, "/scope")).button());
+    settings::serve(&cx, &view, page, form).await
+}

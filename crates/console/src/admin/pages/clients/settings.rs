@@ -1,0 +1,212 @@
+//! The Settings tab, and the parts that all forms of a client's settings share.
+//!
+//! Every form saves a merge patch with only the changed fields, so that it keeps what it does not show.
+
+use keyraft_core::{
+    ClientView,
+    admin::clients::{self, ClientPatch},
+};
+use keyraft_crypto::keys::Algorithm;
+use keyraft_model::{Client, JsonObject, client_attribute as names};
+
+use super::{CLIENT, create::at_client_id, frame};
+use crate::admin::prelude::*;
+
+/// Fields under their headings.
+pub(super) type Groups = Vec<(&'static str, Vec<Field>)>;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![edit_route(CLIENT, settings).api([format!("PUT {CLIENT}")])]
+}
+
+/// The route of a form that edits a client.
+pub(super) fn edit_route<F, R>(path: impl Into<String>, handler: F) -> Route
+where
+    F: Fn(Context) -> R + Send + Sync + 'static,
+    R: Future<Output = Result<Reply, Error>> + Send + 'static,
+{
+    Route::edit(path, Permission::ViewClients, Permission::ManageClients, handler)
+        .api([format!("GET {CLIENT}"), format!("PATCH {CLIENT}")])
+}
+
+/// The key of the field for an attribute.
+pub(super) fn attribute(name: &str) -> String {
+    Field::key_in("attributes", name)
+}
+
+/// A list of signature algorithms. `unset` describes the lack of a choice.
+pub(super) fn algorithm(name: &str, label: &str, unset: &str) -> Field {
+    let algorithms = Algorithm::ALL.map(|algorithm| Choice::from(algorithm.as_str()));
+    Field::select(attribute(name), label, std::iter::once(Choice::new("", unset)).chain(algorithms))
+}
+
+/// The representation of a client without its secret and private keys.
+pub(super) fn without_secrets(cx: &Context, client: &Client) -> JsonObject {
+    let mut client = Client { secret: None, ..client.clone() };
+    client.attributes.retain(|name, _| !Client::is_secret_attribute(name));
+    clients::representation(&cx.realm, &client)
+}
+
+/// Returns a form over the client's representation. `extra` adds the values of fields that are not stored as such.
+pub(super) async fn form<'a>(
+    cx: &Context,
+    client: &Client,
+    groups: Groups,
+    extra: JsonObject,
+) -> Result<Form<'a>, Error> {
+    let visible = cx.core.view_client(&cx.actor, &cx.realm, client).await?;
+    let mut current = without_secrets(cx, &visible.client);
+    current.extend(extra);
+    let path = path!("clients/{}", client.id);
+    let form = Form::edit(current)
+        .partial(&[])
+        .read_only(visible.is_management)
+        .api_calls(move |body| vec![patch_call(&path, body)]);
+    Ok(groups.into_iter().fold(form, |form, (heading, fields)| form.heading(heading).fields(fields)))
+}
+
+/// The API call for [`patch`].
+pub(super) fn patch_call(path: &str, body: &Value) -> ApiCall {
+    ApiCall::new("PATCH", path).body("application/merge-patch+json", format!("{body:#}"))
+}
+
+/// Applies a merge patch to a client.
+pub(super) async fn patch(cx: &Context, view: &ClientView, body: &Value) -> Result<(), Error> {
+    let patch = ClientPatch(body.as_object().cloned().unwrap_or_default());
+    cx.core.patch_client(&cx.actor, &cx.realm, view, &patch).await.map_err(at_field)
+}
+
+/// Serves a form from [`form`].
+pub(super) async fn serve(
+    cx: &Context,
+    view: &ClientView,
+    page: Page,
+    form: Form<'_>,
+) -> Result<Reply, Error> {
+    form.serve(cx, page, async |submission| {
+        patch(cx, view, &submission.body).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+/// Moves an error to its field where `core` names that field in Keycloak's words.
+fn at_field(error: Error) -> Error {
+    let Error::Invalid { field, rule } = error else { return at_client_id(error) };
+    let key = match field.as_str() {
+        "redirectUris" if rule.starts_with("A post-logout") => names::POST_LOGOUT_REDIRECT_URIS,
+        "Root URL" => "rootUrl",
+        "Base URL" => "baseUrl",
+        "Admin URL" | "Master SAML Processing URL" => "adminUrl",
+        "Backchannel logout URL" => names::BACKCHANNEL_LOGOUT_URL,
+        "Front-channel logout URL" => names::FRONTCHANNEL_LOGOUT_URL,
+        "Policy URL" => names::POLICY_URI,
+        "Terms of service URL" => names::TOS_URI,
+        "JWKS URL" => names::JWKS_URL,
+        other => other,
+    };
+    invalid(key, rule)
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let form = form(&cx, &view.client, groups(view.client.is_openid_connect()), JsonObject::new()).await?;
+    serve(&cx, &view, frame(&cx, &view).await?, form).await
+}
+
+/// The fields of the Settings tab. A SAML client has only those that do not depend on the protocol.
+pub(super) fn groups(is_openid_connect: bool) -> Groups {
+    let general = vec![
+        Field::text("clientId", "Client ID")
+            .hint("The application identifies itself with it. If you change it, change it there too.")
+            .required(),
+        Field::text("name", "Name").hint("Users see it when they sign in."),
+        Field::text("description", "Description"),
+        Field::toggle("enabled", "Enabled").hint("A disabled client gets no tokens."),
+        Field::toggle("alwaysDisplayInConsole", "Always list it in account pages")
+            .hint("Otherwise users see it there only once they use it."),
+    ];
+    let mut urls = vec![
+        Field::text("rootUrl", "Root URL").hint("The base of the URLs below that start with a slash."),
+        Field::text("baseUrl", "Home URL").hint("The target of links back to the application."),
+        Field::lines("redirectUris", "Redirect URIs").hint(
+            "One on each line. Users return only to these after signing in. A * at the end allows any path, which is \
+             less safe.",
+        ),
+    ];
+    let admin_url = Field::text("adminUrl", "Admin URL");
+    if !is_openid_connect {
+        urls.push(admin_url);
+        return vec![("General", general), ("URLs", urls)];
+    }
+    urls.extend([
+        Field::lines(attribute(names::POST_LOGOUT_REDIRECT_URIS), "Post-logout redirect URIs")
+            .hint("One on each line. Empty or + stands for the redirect URIs, and - for none."),
+        Field::lines("webOrigins", "Web origins")
+            .hint("The origins that CORS allows, one on each line. + stands for those of the redirect URIs."),
+        admin_url.hint("Only for Keycloak's adapters, which receive revocations and logouts there."),
+    ]);
+    vec![
+        ("General", general),
+        ("URLs", urls),
+        ("Grants", grants()),
+        ("Consent", consent()),
+        ("Logout", logout()),
+    ]
+}
+
+fn grants() -> Vec<Field> {
+    let methods =
+        [("", "Optional"), ("S256", "Required, with S256"), ("plain", "Required, with plain (not safe)")];
+    vec![
+        Field::toggle("standardFlowEnabled", "Authorization code flow").hint("Users sign in with a browser."),
+        Field::select(attribute(names::PKCE_CODE_CHALLENGE_METHOD), "PKCE", methods)
+            .hint("Makes a stolen authorization code useless. It applies to the device grant too."),
+        Field::toggle("serviceAccountsEnabled", "Client credentials grant")
+            .hint("The client gets tokens without a user. Change this under Credentials.")
+            .read_only(true),
+        Field::toggle(
+            attribute(names::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED),
+            "Device authorization grant",
+        )
+        .hint("Users enter a code on another device."),
+        Field::toggle(attribute(names::STANDARD_TOKEN_EXCHANGE_ENABLED), "Token exchange")
+            .hint("A confidential client exchanges a user's token for another one (RFC 8693)."),
+        Field::toggle("directAccessGrantsEnabled", "Password grant")
+            .hint("Direct access grants: the application sees the user's password. RFC 9700 forbids it."),
+        Field::toggle("implicitFlowEnabled", "Implicit flow")
+            .hint("Tokens travel in the URL. RFC 9700 advises against it."),
+    ]
+}
+
+fn consent() -> Vec<Field> {
+    vec![
+        Field::toggle("consentRequired", "Ask users for consent")
+            .hint("Usual for applications of third parties."),
+        Field::toggle(attribute(names::DISPLAY_ON_CONSENT_SCREEN), "List the client itself")
+            .hint("Adds a line for the client to those of its client scopes."),
+        Field::text(attribute(names::CONSENT_SCREEN_TEXT), "Text of that line"),
+        Field::text(attribute(names::POLICY_URI), "Privacy policy URL"),
+        Field::text(attribute(names::TOS_URI), "Terms of service URL"),
+    ]
+}
+
+fn logout() -> Vec<Field> {
+    vec![
+        Field::text(attribute(names::BACKCHANNEL_LOGOUT_URL), "Back-channel logout URL")
+            .hint("Keyraft posts a logout token there when a session ends."),
+        Field::toggle(
+            attribute(names::BACKCHANNEL_LOGOUT_SESSION_REQUIRED),
+            "Session id in the logout token",
+        ),
+        Field::toggle(attribute(names::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS), "Revoke offline tokens")
+            .hint("The logout token asks the client to end offline sessions too."),
+        Field::toggle("frontchannelLogout", "Front-channel logout")
+            .hint("The user's browser loads the following URL in a frame."),
+        Field::text(attribute(names::FRONTCHANNEL_LOGOUT_URL), "Front-channel logout URL"),
+        Field::toggle(attribute(names::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED), "Session id in that URL")
+            .default("true"),
+        Field::toggle(attribute(names::LOGOUT_CONFIRMATION_ENABLED), "Confirm the logout")
+            .hint("Shows a page after signing out, instead of redirecting at once."),
+    ]
+}
