@@ -328,7 +328,7 @@ async fn secret_needs_a_fresh_sign_in_and_all_permissions_of_the_service_account
     // An impersonated session has presented no credential, so it is never fresh.
     let impersonation = realm.path(&format!("/users/{}/impersonation", manager.id));
     let answer = keyraft.admin(Method::POST, &impersonation, None).await?;
-    let mut agent = Agent::new(keyraft);
+    let mut agent = Agent::new(&keyraft);
     for cookie in answer.headers().get_all(header::SET_COOKIE) {
         let pair = cookie.to_str()?.split(';').next().and_then(|pair| pair.split_once('='));
         let (name, value) = pair.context("no cookie")?;
