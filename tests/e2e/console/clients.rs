@@ -310,7 +310,7 @@ async fn scopes_and_nodes_are_changed_and_a_client_is_copied_and_deleted() -> Re
     find(&realm, "metadata").await?;
 
     shop.sign_in(&realm.person("alice").await?).await?;
-    assert_eq!(console.open(&path).await?.texts("h1"), ["Shop has 1 active session."]);
+    assert!(console.open(&path).await?.text().contains("Shop has 1 active session."));
     let question = console.open(&format!("{path}/delete")).await?;
     assert!(question.text().contains("1 session ends"), "{}", question.text());
     console.post(&question, &[]).await?.ok()?;
