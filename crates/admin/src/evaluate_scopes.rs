@@ -1,9 +1,6 @@
 //! `clients/{id}/evaluate-scopes`: previews the contents of a client's tokens for a requested scope.
 
-use std::sync::Arc;
-
-use keyraft_core::ClientView;
-use keyraft_model::{ClientUuid, ProtocolMapper, Role, RoleId, UserId};
+use keyraft_model::{ClientUuid, ProtocolMapper, Role, UserId};
 use keyraft_oidc::{
     example::{Example, ExampleRequest, example},
     tokens::GrantedScopes,
@@ -112,23 +109,12 @@ pub(crate) async fn not_granted(cx: Context) -> Result<Reply, Error> {
 async fn roles(cx: &Context, wanted: bool) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let container = container(cx).await?;
-    let roles_in_scope = roles_in_scope(cx, &client);
+    let roles_in_scope =
+        GrantedScopes::of(&cx.realm, &client, cx.query.get("scope")).roles(&cx.realm, &client);
     let is_carried =
         |role: &Role| roles_in_scope.as_ref().is_none_or(|roles_in_scope| roles_in_scope.contains(&role.id));
     let roles = cx.realm.roles.of(container.as_ref()).filter(|role| is_carried(role) == wanted);
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
-}
-
-/// Returns the roles that a client's tokens may carry; `None` means all roles.
-fn roles_in_scope(cx: &Context, client: &Arc<ClientView>) -> Option<Vec<RoleId>> {
-    if client.client.full_scope_allowed {
-        return None;
-    }
-    let scopes = GrantedScopes::of(&cx.realm, client, cx.query.get("scope"));
-    let own = cx.realm.roles.of(Some(&client.client.id)).map(|role| &role.id);
-    let of_scopes = scopes.iter().flat_map(|scope| scope.scope_mappings.iter());
-    let named: Vec<&RoleId> = client.scope_mappings.iter().chain(own).chain(of_scopes).collect();
-    Some(cx.realm.roles.effective(named).into_iter().map(|role| role.id.clone()).collect())
 }
 
 /// Resolves the role container: the realm by name, or a client by id.

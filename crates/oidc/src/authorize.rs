@@ -35,7 +35,7 @@ use crate::protection;
 use crate::realm_request::RealmRequest;
 use crate::tokens::GrantedScopes;
 use crate::tokens::verify::Kind as TokenKind;
-use crate::{Oidc, acr};
+use crate::{Oidc, acr, test_redirect};
 use checks::AuthorizeError;
 use continuation::Continuation;
 use request_object::Transport;
@@ -208,7 +208,8 @@ async fn prepare(
     let params = unpacked.as_ref().map_or(params, |unpacked| &unpacked.params);
     let request = AuthorizationRequest::read(params).map_err(AuthorizeError::ParseError)?;
     let request = AuthorizationRequest { pushed: is_pushed, contradicts, ..request };
-    let validated = checks::validate(req, &client, &request)?;
+    let tested = test_redirect::tested_client(&oidc.core, req, &client, &request);
+    let validated = checks::validate(req, tested.as_deref().unwrap_or(&client), &request)?;
     let wanted = acr::requested_level(&req.realm.settings, &client.client, &request);
     if check.is_needed() {
         let names = wanted.as_ref().map(|wanted| wanted.names.as_slice()).unwrap_or_default();

@@ -107,7 +107,7 @@ async fn authenticate(
         Ok(live) => live,
         Err(Inactive::Failure(error)) => return Err(error.into()),
         Err(
-            cause @ (Inactive::Revoked
+            cause @ (Inactive::Revoked(_)
             | Inactive::RealmDisabled
             | Inactive::ClientDisabled
             | Inactive::UserDisabled

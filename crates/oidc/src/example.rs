@@ -1,6 +1,8 @@
 //! Generates example claims, so that administrators can preview scopes and mappers. Nothing is signed, and no session
 //! is started.
 
+pub mod explain;
+
 use std::sync::Arc;
 
 use keyraft_cluster::{handle, session::Notes};
@@ -9,7 +11,10 @@ use keyraft_crypto::random;
 use serde_json::Value;
 
 use crate::Oidc;
-use crate::tokens::{AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder};
+use crate::mappers::Mapper;
+use crate::tokens::{
+    AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder, TokenContext,
+};
 
 /// The kind of example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +50,19 @@ pub struct ExampleRequest<'a> {
 ///
 /// [`Error::Unavailable`]; [`Error::Internal`] when claims do not serialise.
 pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Value, Error> {
+    with_builder(oidc, case, kind, |context, build| build(context.mappers)).await
+}
+
+/// Builds the claims of one example with any mappers. Ids and times are the same in every call.
+type Build<'a> = &'a dyn Fn(&[Mapper]) -> Result<Value, Error>;
+
+/// Gathers the data of an example and passes it to `run`.
+async fn with_builder<T>(
+    oidc: &Oidc,
+    case: ExampleRequest<'_>,
+    kind: Example,
+    run: impl FnOnce(&TokenContext<'_>, Build<'_>) -> Result<T, Error>,
+) -> Result<T, Error> {
     let ExampleRequest { realm, client, user, .. } = case;
     let scopes = GrantedScopes::of(realm, client, case.scope).permitted(realm, user);
     let is_offline = scopes.is_offline();
@@ -60,17 +78,20 @@ pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Re
         nonce: None,
         now,
     };
-    let builder = TokenBuilder::new(subject.context(moment));
+    let context = subject.context(moment);
     let visible = subject.scopes().visible();
     let end = limits::access_token_end(&realm.settings, &client.client, None, now);
     let kind_of_token = AccessTokenType { session: if is_offline { "of" } else { "on" }, grant: "na" };
-    let claims = match kind {
-        Example::AccessToken => {
-            let id = random::uuid();
-            serde_json::to_value(builder.access_token(kind_of_token, &id, &visible, end))
-        }
-        Example::IdToken => serde_json::to_value(builder.id_token(random::uuid(), Hashes::default(), end)),
-        Example::UserInfo => serde_json::to_value(builder.userinfo()),
-    };
-    claims.map_err(|error| Error::Internal(error.to_string()))
+    let id = random::uuid();
+    run(&context, &|mappers| {
+        let builder = TokenBuilder::new(TokenContext { mappers, ..context });
+        let claims = match kind {
+            Example::AccessToken => {
+                serde_json::to_value(builder.access_token(kind_of_token, &id, &visible, end))
+            }
+            Example::IdToken => serde_json::to_value(builder.id_token(id.clone(), Hashes::default(), end)),
+            Example::UserInfo => serde_json::to_value(builder.userinfo()),
+        };
+        claims.map_err(|error| Error::Internal(error.to_string()))
+    })
 }

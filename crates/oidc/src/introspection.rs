@@ -183,7 +183,7 @@ async fn answer(
         Ok(live) => live,
         Err(Inactive::Failure(error)) => return Err(error.into()),
         Err(
-            Inactive::Revoked
+            Inactive::Revoked(_)
             | Inactive::RealmDisabled
             | Inactive::ClientDisabled
             | Inactive::UserDisabled
@@ -204,19 +204,11 @@ struct Introspection<'a> {
 }
 
 impl Introspection<'_> {
-    /// Whether a refresh token has reached the realm's reuse limit.
-    fn is_spent(&self) -> bool {
-        let (realm, jti) = (&self.req.realm.settings, self.token.text("jti").unwrap_or_default());
-        let held =
-            self.live.session.as_ref().and_then(|session| session.clients.get(&self.live.client.client.id));
-        let chain = held.and_then(|held| held.chains.get(self.token.text("reuse_id").unwrap_or(jti)));
-        let max_reuse = u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0);
-        realm.revoke_refresh_token && chain.is_some_and(|chain| !chain.admits(jti, max_reuse))
-    }
-
     async fn answer(&self, is_refresh_token: bool) -> Result<Option<Vec<u8>>, keyraft_core::Error> {
         let client_id = self.client.client.client_id.as_str();
-        if is_refresh_token && (self.token.text("azp") != Some(client_id) || self.is_spent()) {
+        if is_refresh_token
+            && (self.token.text("azp") != Some(client_id) || self.live.is_spent(&self.req.realm, self.token))
+        {
             return Ok(None);
         }
         // Checked separately, because an access token's `scope` may omit it.

@@ -29,6 +29,7 @@ pub mod example;
 mod fixture;
 pub mod grants;
 pub mod impersonation;
+pub mod inspect;
 pub mod installation;
 mod introspection;
 mod jwks;
@@ -47,6 +48,7 @@ mod revocation;
 mod router;
 pub mod server_info;
 mod session_iframe;
+pub mod test_redirect;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -54,18 +56,14 @@ pub mod tokens;
 mod unbuilt;
 mod userinfo;
 
-use std::fmt;
-use std::ops::Deref;
-use std::sync::Arc;
+use std::{fmt, ops::Deref, sync::Arc};
 
+use client_keys::ClientKeys;
 use keyraft_core::{Core, Error, RealmView, UserRecord};
 use keyraft_login::Login;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use quick_cache::sync::Cache;
-
-use client_keys::ClientKeys;
-use tokens::verify::Signatures;
-use tokens::{Plans, Sources};
+use tokens::{Plans, Sources, verify::Signatures};
 
 pub use authorize::OpenIdConnect;
 pub use router::router;

@@ -36,9 +36,9 @@ pub(crate) struct ActiveToken {
 /// The reason why a token is no longer valid. The messages are sent in `WWW-Authenticate`.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Inactive {
-    /// The token is revoked, predates a `notBefore`, belongs to a deleted client or is no longer covered by consent.
+    /// The token is revoked. Only administrators learn how.
     #[error("Token verification failed")]
-    Revoked,
+    Revoked(Revocation),
     /// The realm is disabled.
     #[error("Realm not enabled")]
     RealmDisabled,
@@ -54,6 +54,32 @@ pub(crate) enum Inactive {
     /// An internal error.
     #[error("something behind us failed")]
     Failure(#[from] Error),
+}
+
+/// The way in which a token was revoked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Revocation {
+    /// Its client, or the client of its service account, does not exist.
+    NoClient,
+    /// Its `jti` is revoked, or it has none.
+    TokenId,
+    /// It predates the cluster's current epoch.
+    LostEpoch,
+    /// It predates a `notBefore`.
+    NotBefore,
+    /// The user's consent no longer covers it.
+    Consent,
+}
+
+impl ActiveToken {
+    /// Whether a refresh token has reached the realm's reuse limit.
+    pub(crate) fn is_spent(&self, realm: &RealmView, token: &Token) -> bool {
+        let jti = token.text("jti").unwrap_or_default();
+        let held = self.session.as_ref().and_then(|session| session.clients.get(&self.client.client.id));
+        let chain = held.and_then(|held| held.chains.get(token.text("reuse_id").unwrap_or(jti)));
+        let max_reuse = u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0);
+        realm.revoke_refresh_token && chain.is_some_and(|chain| !chain.admits(jti, max_reuse))
+    }
 }
 
 impl From<Ineligible> for Inactive {
@@ -81,12 +107,15 @@ pub(crate) async fn check(
     view: &View,
     token: &Token,
 ) -> Result<ActiveToken, Inactive> {
-    let azp = token.text("azp").ok_or(Inactive::Revoked)?;
-    let client = oidc.core.client(realm, azp).await?.ok_or(Inactive::Revoked)?;
+    let azp = token.text("azp").ok_or(Inactive::Revoked(Revocation::NoClient))?;
+    let client = oidc.core.client(realm, azp).await?.ok_or(Inactive::Revoked(Revocation::NoClient))?;
     eligibility::check_client(realm, &client)?;
-    let jti = token.text("jti").ok_or(Inactive::Revoked)?;
-    if is_of_lost_epoch(view, token) || view.is_revoked(&realm.id, jti) {
-        return Err(Inactive::Revoked);
+    let jti = token.text("jti").ok_or(Inactive::Revoked(Revocation::TokenId))?;
+    if is_of_lost_epoch(view, token) {
+        return Err(Inactive::Revoked(Revocation::LostEpoch));
+    }
+    if view.is_revoked(&realm.id, jti) {
+        return Err(Inactive::Revoked(Revocation::TokenId));
     }
     let (user, session) = match token.text("sid") {
         Some(sid) => {
@@ -104,11 +133,15 @@ pub(crate) async fn check(
     eligibility::check_user(realm, &user)?;
     // An exchanged token of a service account must not outlive the account's own client.
     if let Some(owner) = user.user.service_account_client.as_ref().filter(|id| **id != client.client.id) {
-        let owner = oidc.core.client_by_id(realm, owner).await?.ok_or(Inactive::Revoked)?;
+        let owner =
+            oidc.core.client_by_id(realm, owner).await?.ok_or(Inactive::Revoked(Revocation::NoClient))?;
         eligibility::check_client(realm, &owner)?;
     }
-    if token.issued() < not_before(realm, &client, &user) || !has_consent(realm, &client, &user, token) {
-        return Err(Inactive::Revoked);
+    if token.issued() < not_before(realm, &client, &user) {
+        return Err(Inactive::Revoked(Revocation::NotBefore));
+    }
+    if !has_consent(realm, &client, &user, token) {
+        return Err(Inactive::Revoked(Revocation::Consent));
     }
     Ok(ActiveToken { client, user, session })
 }
@@ -133,7 +166,7 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
 }
 
 /// Returns the token's session, whose client session must predate the token.
-async fn find(
+pub(crate) async fn find(
     oidc: &Oidc,
     realm: &RealmView,
     view: &View,

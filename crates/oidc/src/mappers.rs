@@ -5,6 +5,7 @@
 //! fit its type adds nothing. A mapper of an unknown type is not compiled; `protection` refuses the tokens that it would
 //! apply to.
 
+pub mod catalog;
 mod claim_path;
 mod compile;
 mod convert;
@@ -138,6 +139,26 @@ pub fn response_fields<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) ->
 }
 
 impl Mapper {
+    /// Whether it is configured to write to `target`.
+    pub(crate) const fn writes_to(&self, target: Target) -> bool {
+        self.targets.has(target)
+    }
+
+    /// Whether it adds or renames roles, which other mappers then write.
+    pub(crate) const fn changes_roles(&self) -> bool {
+        matches!(self.source, Source::HardcodedRole { .. } | Source::RoleName { .. })
+    }
+
+    /// The name of the user attribute that it reads.
+    pub(crate) fn attribute(&self) -> Option<&str> {
+        if let Source::Attribute { name, .. } = &self.source { Some(name) } else { None }
+    }
+
+    /// The name of the session note that it reads.
+    pub(crate) fn session_note(&self) -> Option<&str> {
+        if let Source::SessionNote(name) = &self.source { Some(name) } else { None }
+    }
+
     /// Returns the value of a mapper that depends on neither the user nor the roles.
     fn own_value<'a>(&'a self, context: &TokenContext<'a>) -> Option<Claim<'a>> {
         match &self.source {

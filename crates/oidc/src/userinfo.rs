@@ -89,7 +89,7 @@ impl UserinfoError {
             | Self::Lightweight
             | Self::Unprotected(_)
             | Self::Inactive(
-                Inactive::Revoked
+                Inactive::Revoked(_)
                 | Inactive::RealmDisabled
                 | Inactive::ClientDisabled
                 | Inactive::UserDisabled
@@ -212,7 +212,7 @@ async fn answer(
     }
     let granted = token.text("scope").unwrap_or_default();
     let live = match live::check(oidc, &req.realm, &view, &token).await {
-        Err(Inactive::Revoked) if !scope::contains(granted, scope::OPENID) => {
+        Err(Inactive::Revoked(_)) if !scope::contains(granted, scope::OPENID) => {
             return Err(UserinfoError::NotOpenId);
         }
         checked => checked.map_err(UserinfoError::Inactive)?,

@@ -3,21 +3,16 @@
 //! The login carries it sealed and opaque. A link that contains it never expires, so the checks that protect the client
 //! are repeated at the end.
 
-use keyraft_cluster::command::{Challenge, Hash};
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::{command::{Challenge, Hash}, session::Notes};
 use keyraft_core::{Error, realm::client_policies::ClientPolicies};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
 use keyraft_model::client_attribute;
-use keyraft_wire::oauth::pkce::Method;
-use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType};
+use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::Method};
 use serde::{Deserialize, Serialize};
 
-use super::checks::{self, RedirectTarget, ValidatedRequest};
-use super::respond::AuthorizationResponse;
-use crate::par::Ticket;
-use crate::tokens::GrantedScopes;
-use crate::{acr, notes};
+use crate::{acr, notes, par::Ticket, tokens::GrantedScopes};
+use super::{checks::{self, RedirectTarget, ValidatedRequest}, respond::AuthorizationResponse};
 
 /// A validated authorization request whose login is in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -186,9 +181,12 @@ impl Continuation {
     }
 
     /// Whether the client has since removed the redirect URI, which may now belong to someone else.
-    pub fn is_redirect_uri_revoked(&self, browser: &Browser) -> bool {
+    pub fn is_redirect_uri_revoked(&self, core: &keyraft_core::Core, browser: &Browser) -> bool {
         let base = browser.origin.client_base(&browser.realm.settings, &browser.client.client);
-        self.is_client_request() && !checks::is_redirect_uri(&browser.client.client, base, &self.redirect_uri)
+        let (client, uri) = (&browser.client.client, &self.redirect_uri);
+        self.is_client_request()
+            && !checks::is_redirect_uri(client, base, uri)
+            && !crate::test_redirect::is_valid(core, &browser.origin, &browser.realm, client, uri)
     }
 
     /// Whether the client now requires PKCE, a level of authentication or client policies that the request did not

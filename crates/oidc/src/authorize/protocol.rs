@@ -56,7 +56,7 @@ impl Protocol for OpenIdConnect {
         {
             return Err(AbortReason::NotAllowed);
         }
-        if continuation.is_redirect_uri_revoked(browser)
+        if continuation.is_redirect_uri_revoked(&self.core, browser)
             || continuation.misses_new_requirements(browser, request)
         {
             return Err(AbortReason::Expired);
@@ -191,7 +191,7 @@ impl Protocol for OpenIdConnect {
         if let Some(code) = continuation.device {
             return device::refuse(&self.core, browser, code, why).map(|page| to_page(browser, page)).boxed();
         }
-        if continuation.is_redirect_uri_revoked(browser) {
+        if continuation.is_redirect_uri_revoked(&self.core, browser) {
             let sentence = ErrorMessage::about("invalidParameterMessage", "redirect_uri");
             return ready(pages::error(&realm_request_of(browser), &Fields::default(), sentence)).boxed();
         }

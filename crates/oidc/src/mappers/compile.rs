@@ -59,12 +59,21 @@ impl Mapper {
 
     /// Compiles mappers and puts them into the order in which they run.
     pub fn compile_all<'m>(mappers: impl Iterator<Item = &'m ProtocolMapper>) -> Vec<Self> {
-        let mut compiled: Vec<_> = mappers.filter_map(Self::compile).collect();
-        compiled.sort_by_key(|mapper| mapper.priority);
+        Self::compile_paired(mappers).into_iter().map(|(_, mapper)| mapper).collect()
+    }
+
+    /// Like [`Self::compile_all`], with the stored form of each mapper.
+    pub(crate) fn compile_paired<'m>(
+        mappers: impl Iterator<Item = &'m ProtocolMapper>,
+    ) -> Vec<(&'m ProtocolMapper, Self)> {
+        let mut compiled: Vec<_> =
+            mappers.filter_map(|stored| Some((stored, Self::compile(stored)?))).collect();
+        compiled.sort_by_key(|(_, mapper)| mapper.priority);
         // Groups are written into the organization claim, or not at all.
-        let organizations = compiled.iter().find(|mapper| matches!(mapper.source, Source::Organizations(_)));
-        let claim = organizations.map(|mapper| mapper.claim.clone());
-        compiled.retain_mut(|mapper| match (&mapper.source, &claim) {
+        let organizations =
+            compiled.iter().find(|(_, mapper)| matches!(mapper.source, Source::Organizations(_)));
+        let claim = organizations.map(|(_, mapper)| mapper.claim.clone());
+        compiled.retain_mut(|(_, mapper)| match (&mapper.source, &claim) {
             (Source::OrganizationGroups { .. }, Some(claim)) => {
                 mapper.claim = claim.clone();
                 true
@@ -76,7 +85,7 @@ impl Mapper {
     }
 }
 
-fn source(mapper: &ProtocolMapper) -> Option<Source> {
+pub(super) fn source(mapper: &ProtocolMapper) -> Option<Source> {
     let text = |name: &str| mapper.config(name).map(str::to_owned);
     let prefix = |kind: &str| text(&format!("usermodel.{kind}RoleMapping.rolePrefix")).unwrap_or_default();
     Some(match mapper.protocol_mapper.as_str() {
@@ -155,7 +164,7 @@ const fn priority(source: &Source) -> u8 {
 
 /// Returns the configured targets that the mapper type supports. Userinfo defaults to the ID token's option, and
 /// introspection to the access token's.
-fn targets(mapper: &ProtocolMapper, source: &Source) -> Targets {
+pub(super) fn targets(mapper: &ProtocolMapper, source: &Source) -> Targets {
     let is = |name| mapper.is_config(name);
     let or = |name, otherwise| if mapper.config(name).is_some() { is(name) } else { otherwise };
     // These two had no options in earlier Keycloak releases, so their exports omit them.

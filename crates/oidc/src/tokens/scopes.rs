@@ -1,11 +1,13 @@
 //! Determines the client scopes that a request is granted.
 
+use std::collections::HashSet;
+
 use keyraft_core::{
     ClientView, RealmView, UserRecord,
     admin::organizations::{are_enabled, is_organization_scope},
     realm::authz,
 };
-use keyraft_model::{ClientScope, Organization, ScopeId};
+use keyraft_model::{ClientScope, Organization, RoleId, ScopeId};
 use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
 
 use super::organizations;
@@ -145,6 +147,17 @@ impl<'a> GrantedScopes<'a> {
     /// Returns the ids of the client scopes.
     pub fn ids(&self) -> Vec<ScopeId> {
         self.scopes.iter().map(|scope| scope.id.clone()).collect()
+    }
+
+    /// Returns the roles that the client's tokens with these scopes may carry; `None` means all roles.
+    pub fn roles(&self, realm: &RealmView, client: &ClientView) -> Option<HashSet<RoleId>> {
+        if client.client.full_scope_allowed {
+            return None;
+        }
+        let own = realm.roles.of(Some(&client.client.id)).map(|role| &role.id);
+        let of_scopes = self.scopes.iter().flat_map(|scope| scope.scope_mappings.iter());
+        let named: Vec<&RoleId> = client.scope_mappings.iter().chain(own).chain(of_scopes).collect();
+        Some(realm.roles.effective(named).into_iter().map(|role| role.id.clone()).collect())
     }
 
     /// Whether an ID token is requested.

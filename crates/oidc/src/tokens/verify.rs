@@ -35,6 +35,14 @@ const REALM_KEYS: [Algorithm; 13] = Algorithm::ALL;
 const HMAC: [Algorithm; 1] = [Algorithm::HS512];
 
 impl Kind {
+    /// The kind that a token claims to be. Only the inspector may ask: an endpoint knows the kind that it expects.
+    pub(crate) fn named_by(token: &Token) -> Option<Self> {
+        let typ = token.text("typ")?;
+        [Self::Access, Self::BoundAccess, Self::Id, Self::Refresh]
+            .into_iter()
+            .find(|kind| kind.types().contains(&typ))
+    }
+
     const fn algorithms(self) -> &'static [Algorithm] {
         match self {
             Self::Access | Self::BoundAccess | Self::Id | Self::IdHint => &REALM_KEYS,

@@ -1,0 +1,208 @@
+//! Explains to an administrator whether a token is valid, with the checks that the endpoints use.
+//!
+//! It changes nothing and keeps nothing of the token. Users and sessions are looked up only for a token that the realm
+//! signed, and only for a caller who may view users.
+
+use std::sync::Arc;
+
+use keyraft_cluster::View;
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord,
+    admin::actor::{Actor, Permission, Resource},
+    auth::eligibility::{self, Ineligible},
+};
+use keyraft_crypto::{Error as CryptoError, encoding, jose};
+use keyraft_model::UnixMs;
+use serde_json::Value;
+
+use crate::Oidc;
+use crate::live::{self, ActiveToken, Inactive, Revocation};
+use crate::tokens::GrantedScopes;
+use crate::tokens::verify::{Invalid, Kind, Signatures, Token};
+
+/// The result of inspecting a token.
+#[derive(Debug)]
+pub struct Inspection {
+    /// The header.
+    pub header: Value,
+    /// The claims, which are unverified unless [`Self::is_signed`].
+    pub token: Token,
+    /// The kind that its `typ` claim names.
+    pub kind: Option<Kind>,
+    /// Whether a key of the realm signed it.
+    pub is_signed: bool,
+    /// The reasons why it would be refused.
+    pub refusals: Vec<Refusal>,
+    /// Its client, if the realm signed it.
+    pub client: Option<Arc<ClientView>>,
+    /// Its user, if they were looked up and found.
+    pub user: Option<Arc<UserRecord>>,
+    /// Whether its session and client session are active; `None` if it has none, or they were not looked up.
+    pub is_session_active: Option<bool>,
+}
+
+/// A reason why a token would be refused. The messages are for administrators.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum Refusal {
+    #[error("its algorithm or a critical header parameter is not allowed for this kind of token")]
+    Algorithm,
+    #[error("no enabled key of this realm matches its kid and algorithm")]
+    UnknownKey,
+    #[error("its signature does not match its contents")]
+    Signature,
+    #[error("it is not an access, ID or refresh token")]
+    Type,
+    #[error("it was issued by another realm or under another URL")]
+    Issuer,
+    #[error("it has expired")]
+    Expired,
+    #[error("it is not valid yet")]
+    NotYetValid,
+    #[error("its client does not exist")]
+    NoClient,
+    #[error("it was revoked")]
+    Revoked,
+    #[error("it was issued before the cluster lost its log, which held the revocations")]
+    LostEpoch,
+    #[error("it was issued before the not-before time of the realm, the client or the user")]
+    NotBefore,
+    #[error("the user's consent no longer covers it")]
+    Consent,
+    #[error(transparent)]
+    Ineligible(#[from] Ineligible),
+    #[error("its user is disabled or does not exist")]
+    NoUser,
+    #[error("its session has ended, or the client is no longer part of it")]
+    NoSession,
+    #[error("it was used already, and the realm revokes used refresh tokens")]
+    Spent,
+    #[error("the user is no longer a member of the requested organization")]
+    NotInOrganization,
+    #[error("offline access is no longer granted to the user or the client")]
+    OfflineNotGranted,
+}
+
+/// Inspects a token as the realm with this issuer would see it now.
+///
+/// # Errors
+/// [`Error::Denied`]; [`Error::Invalid`] at `token` for anything but a compact JWS; [`Error::Unavailable`].
+pub async fn inspect(
+    oidc: &Oidc,
+    actor: &Actor,
+    realm: &Arc<RealmView>,
+    issuer: &str,
+    presented: &str,
+) -> Result<Inspection, Error> {
+    actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+    let decoded = jose::decode_unverified(presented).map_err(|error| Error::Invalid {
+        field: "token".to_owned(),
+        rule: format!("This is not a signed JWT ({error}). Paste all three parts."),
+    })?;
+    let token = Token { claims: decoded.claims };
+    let view = oidc.core.sessions.view().await?;
+    let kind = Kind::named_by(&token);
+    // A cache of its own keeps the token out of the server's.
+    let verified =
+        Signatures::default().verify(kind.unwrap_or(Kind::Access), realm, issuer, presented, view.now());
+    let is_signed = !matches!(verified, Err(Invalid::Signature(_)));
+    let is_own = matches!(verified, Ok(_) | Err(Invalid::NotActive));
+    let mut refusals = Vec::from_iter(verified.err().map(|invalid| refusal(&invalid, &token, view.now())));
+    if !is_signed && token.text("iss") != Some(issuer) {
+        refusals.insert(0, Refusal::Issuer);
+    }
+    let header = presented.split('.').next().and_then(encoding::from_base64url);
+    let header = header.and_then(|header| serde_json::from_slice(&header).ok()).unwrap_or_default();
+    let mut found = Inspection {
+        header,
+        token,
+        kind,
+        is_signed,
+        refusals,
+        client: None,
+        user: None,
+        is_session_active: None,
+    };
+    if !is_own {
+        return Ok(found);
+    }
+    found.client = oidc.core.client(realm, found.token.text("azp").unwrap_or_default()).await?;
+    match found.client.clone() {
+        None => found.refusals.push(Refusal::NoClient),
+        Some(client) if actor.has(Permission::ViewUsers) => {
+            check_state(oidc, realm, &view, &client, &mut found).await?;
+        }
+        Some(client) => {
+            found.refusals.extend(eligibility::check_client(realm, &client).err().map(Refusal::from));
+        }
+    }
+    Ok(found)
+}
+
+fn refusal(invalid: &Invalid, token: &Token, now: UnixMs) -> Refusal {
+    match invalid {
+        Invalid::Signature(CryptoError::NoKeyFits) => Refusal::UnknownKey,
+        Invalid::Signature(CryptoError::AlgorithmNotAllowed(_) | CryptoError::CriticalExtension) => {
+            Refusal::Algorithm
+        }
+        Invalid::Signature(_) => Refusal::Signature,
+        Invalid::Type => Refusal::Type,
+        Invalid::Issuer => Refusal::Issuer,
+        Invalid::NotActive if token.number("nbf").is_some_and(|nbf| nbf > now.secs()) => Refusal::NotYetValid,
+        Invalid::NotActive => Refusal::Expired,
+    }
+}
+
+/// Adds the session, the user and the result of the liveness check.
+async fn check_state(
+    oidc: &Oidc,
+    realm: &Arc<RealmView>,
+    view: &View,
+    client: &ClientView,
+    found: &mut Inspection,
+) -> Result<(), Error> {
+    let token = &found.token;
+    if let Some(sid) = token.text("sid") {
+        let session = match live::find(oidc, realm, view, (client, token, sid)).await {
+            Err(Inactive::Failure(error)) => return Err(error),
+            session => session.ok(),
+        };
+        found.is_session_active = Some(session.is_some());
+        if let Some(session) = session {
+            found.user = oidc.core.user(realm, &session.user).await?;
+        }
+    }
+    let refusal = match live::check(oidc, realm, view, token).await {
+        Ok(active) => {
+            found.user = Some(Arc::clone(&active.user));
+            if found.kind == Some(Kind::Refresh) { refresh_refusal(realm, token, &active) } else { None }
+        }
+        Err(Inactive::Failure(error)) => return Err(error),
+        Err(Inactive::Revoked(Revocation::NoClient)) => Some(Refusal::NoClient),
+        Err(Inactive::Revoked(Revocation::TokenId)) => Some(Refusal::Revoked),
+        Err(Inactive::Revoked(Revocation::LostEpoch)) => Some(Refusal::LostEpoch),
+        Err(Inactive::Revoked(Revocation::NotBefore)) => Some(Refusal::NotBefore),
+        Err(Inactive::Revoked(Revocation::Consent)) => Some(Refusal::Consent),
+        Err(Inactive::RealmDisabled) => Some(Ineligible::RealmDisabled.into()),
+        Err(Inactive::ClientDisabled) => Some(Ineligible::ClientDisabled.into()),
+        Err(Inactive::UserDisabled) => {
+            let cause = found.user.as_ref().and_then(|user| eligibility::check_user(realm, user).err());
+            Some(cause.map_or(Refusal::NoUser, Refusal::from))
+        }
+        Err(Inactive::NoSession) => Some(Refusal::NoSession),
+    };
+    found.refusals.extend(refusal);
+    Ok(())
+}
+
+/// The further reasons for which the token endpoint refuses a refresh token.
+fn refresh_refusal(realm: &RealmView, token: &Token, active: &ActiveToken) -> Option<Refusal> {
+    let granted = GrantedScopes::of(realm, &active.client, token.text("scope"));
+    if !granted.organizations_hold(realm, &active.user) {
+        Some(Refusal::NotInOrganization)
+    } else if token.is_offline() && !granted.permitted(realm, &active.user).is_offline() {
+        Some(Refusal::OfflineNotGranted)
+    } else {
+        active.is_spent(realm, token).then_some(Refusal::Spent)
+    }
+}

@@ -1,0 +1,70 @@
+//! Redirect URIs for the admin console's test sign-in.
+//!
+//! Registering the console's URL with a client, even briefly, would affect its real users: it changes the sector of
+//! pairwise subjects, the `+` web origins and the default redirect URI. The console's URL carries a ticket instead. The
+//! ticket is sealed for one URL, realm and client, and expires. Such a URI is accepted only below the admin console's own
+//! base URL, and only for `response_type=code`.
+
+use keyraft_core::{ClientView, Core, RealmView};
+use keyraft_crypto::{encoding, seal::DataKeys};
+use keyraft_model::{Client, DurationMs, UnixMs};
+use keyraft_web::RequestOrigin;
+use keyraft_wire::oauth::AuthorizationRequest;
+
+use crate::realm_request::RealmRequest;
+
+/// The time for which a ticket is valid.
+const LIFESPAN: DurationMs = DurationMs::from_secs(30 * 60);
+
+/// The text between the console's URL and the ticket.
+const TICKET: &str = "?test_ticket=";
+
+/// Returns a redirect URI that leads to `page`, a URL of the console without a query.
+///
+/// The caller must have checked that the administrator could register it with the client.
+pub fn issue(core: &Core, realm: &RealmView, client: &Client, page: &str, now: UnixMs) -> String {
+    let expires = now.plus(LIFESPAN).0.to_be_bytes();
+    let ticket = keys(core, realm).seal_bytes(&binding(client, page), &expires);
+    format!("{page}{TICKET}{}", encoding::base64url(&ticket))
+}
+
+/// Whether [`issue`] returned this URI for the client, and it has not expired.
+pub(crate) fn is_valid(
+    core: &Core,
+    origin: &RequestOrigin,
+    realm: &RealmView,
+    client: &Client,
+    uri: &str,
+) -> bool {
+    let expires = || {
+        let (page, ticket) = uri.split_once(TICKET)?;
+        // A forged `Host` header at the console must not yield a URI that sends other users' codes to that host.
+        page.strip_prefix(origin.admin())?.strip_prefix("/admin/")?;
+        let opened = keys(core, realm).open_bytes(&binding(client, page), &encoding::from_base64url(ticket)?);
+        Some(UnixMs(i64::from_be_bytes(opened.ok()?.try_into().ok()?)))
+    };
+    expires().is_some_and(|expires| origin.at < expires)
+}
+
+/// Returns the client as a test request is validated against it; `None` for any other request.
+pub(crate) fn tested_client(
+    core: &Core,
+    req: &RealmRequest,
+    view: &ClientView,
+    request: &AuthorizationRequest,
+) -> Option<Box<ClientView>> {
+    let uri = request.redirect_uri.as_ref().filter(|_| request.response_type.as_deref() == Some("code"))?;
+    is_valid(core, &req.origin, &req.realm, &view.client, uri).then(|| {
+        let client = Client { redirect_uris: vec![uri.clone()], ..view.client.clone() };
+        Box::new(ClientView { client, ver: view.ver, scope_mappings: view.scope_mappings.clone() })
+    })
+}
+
+fn keys(core: &Core, realm: &RealmView) -> DataKeys {
+    core.keys.derive("test redirect URI", realm.id.as_str())
+}
+
+/// The associated data of a ticket. No stored id contains NUL.
+fn binding(client: &Client, page: &str) -> Vec<u8> {
+    format!("{}\0{page}", client.id).into_bytes()
+}
