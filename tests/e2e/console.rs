@@ -2,10 +2,12 @@
 
 mod agent;
 mod client_policies;
+mod client_scopes;
 mod clients;
 mod coverage;
 mod groups;
 mod history;
+mod inspector;
 mod keys;
 mod organizations;
 mod realms;
@@ -13,6 +15,7 @@ mod roles;
 mod settings;
 mod sign_in;
 mod sweep;
+mod test_sign_in;
 #[path = "../fixtures/console_tour.rs"]
 mod tour;
 mod user_profile;

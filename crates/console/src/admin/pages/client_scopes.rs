@@ -1,7 +1,283 @@
-//! The pages of client scopes.
+//! Client scopes, and the realm's choice of those that new clients get.
 
-use crate::admin::prelude::*;
+use keyraft_core::admin::client_scopes::ScopeList;
+use keyraft_model::{ClientScope, ScopeId, scope_attribute, text};
+
+use super::role_mappings::{self, Holder, Tab};
+use crate::admin::{history, prelude::*};
+
+/// The only protocol that Keyraft runs.
+pub(super) const OPENID_CONNECT: &str = "openid-connect";
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageClients, ViewClients};
+    const SCOPE: &str = "client-scopes/{client-scope-id}";
+    let lists = ["default-default-client-scopes", "default-optional-client-scopes"];
+    let mut routes = vec![
+        Route::page("client-scopes", ViewClients, list)
+            .api(["GET client-scopes"])
+            .api(lists.map(|list| format!("GET {list}"))),
+        Route::action("client-scopes/new", ManageClients, create).api(["POST client-scopes"]),
+        Route::edit(SCOPE, ViewClients, ManageClients, settings)
+            .api([format!("GET {SCOPE}"), format!("PUT {SCOPE}")]),
+        Route::action(format!("{SCOPE}/assignment"), ManageClients, assign)
+            .api(lists.map(|list| format!("PUT {list}/{{clientScopeId}}")))
+            .api(lists.map(|list| format!("DELETE {list}/{{clientScopeId}}"))),
+        Route::action(format!("{SCOPE}/delete"), ManageClients, delete)
+            .fresh()
+            .api([format!("DELETE {SCOPE}")]),
+        Route::page(format!("{SCOPE}/history"), ViewClients, show_history),
+    ];
+    let tab = Tab {
+        path: format!("{SCOPE}/scope"),
+        api: format!("{SCOPE}/scope-mappings"),
+        view: ViewClients,
+        manage: ManageClients,
+    };
+    routes.extend(role_mappings::routes(&tab, scope_mappings));
+    routes
+}
+
+/// The client scope in the path.
+pub(super) fn scope(cx: &Context) -> Result<&ClientScope, Error> {
+    cx.realm
+        .scopes
+        .get(&ScopeId::from(cx.parameter("client-scope-id")))
+        .ok_or(Error::NotFound("client scope"))
+}
+
+/// The path of a client scope's page.
+pub(super) fn scope_path(scope: &ClientScope) -> String {
+    path!("client-scopes/{}", scope.id)
+}
+
+pub(super) fn protocol(scope: &ClientScope) -> &str {
+    scope.protocol.as_deref().unwrap_or(OPENID_CONNECT)
+}
+
+/// The list on which new clients get a client scope.
+fn assignment(cx: &Context, scope: &ClientScope) -> Option<ScopeList> {
+    if cx.realm.default_scopes.contains(&scope.id) {
+        Some(ScopeList::Default)
+    } else {
+        cx.realm.optional_scopes.contains(&scope.id).then_some(ScopeList::Optional)
+    }
+}
+
+/// The assignments with their values in forms and filters, and their labels.
+const ASSIGNMENTS: [(Option<ScopeList>, &str, &str); 3] = [
+    (Some(ScopeList::Default), "default", "Default"),
+    (Some(ScopeList::Optional), "optional", "Optional"),
+    (None, "none", "Not assigned"),
+];
+
+fn value_and_label(list: Option<ScopeList>) -> (&'static str, &'static str) {
+    ASSIGNMENTS.iter().find(|(own, ..)| *own == list).map_or(("", ""), |(_, value, label)| (value, label))
+}
+
+fn assignment_api_path(scope: &ClientScope, list: ScopeList) -> String {
+    path!("default-{}-client-scopes/{}", value_and_label(Some(list)).0, scope.id)
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let realm = &cx.realm;
+    let lede = format!(
+        "New clients get {} of {} by default, and may ask for {} more.",
+        realm.default_scopes.len(),
+        count(realm.scopes.len(), "client scope", "client scopes"),
+        realm.optional_scopes.len(),
+    );
+    let create = cx.link("Create client scope", "client-scopes/new");
+    if realm.scopes.is_empty() {
+        let call = ApiCall::new("POST", "client-scopes")
+            .json(&json!({"name": "orders", "protocol": OPENID_CONNECT}));
+        let purpose = "A client scope is a set of mappers and roles that several clients share.";
+        let page = Page::new("Client scopes", "This realm has no client scopes.");
+        return Ok(page.with(Empty::new(purpose, create, call.command(&cx))));
+    }
+    let is_match = |scope: &&ClientScope| {
+        let description = scope.description.as_deref().unwrap_or_default();
+        cx.search().is_none_or(|search| text::holds(&scope.name, search) || text::holds(description, search))
+            && cx
+                .query
+                .filled("assigned")
+                .is_none_or(|wanted| wanted == value_and_label(assignment(&cx, scope)).0)
+    };
+    let mut scopes: Vec<_> = realm.scopes.values().filter(is_match).collect();
+    scopes.sort_by_key(|scope| text::lower(&scope.name));
+    let (scopes, pager) = Paging::of(&cx).slice(&cx, scopes);
+    let row = |scope: &ClientScope| {
+        let idle = (protocol(scope) != OPENID_CONNECT)
+            .then(|| Text::meta(format!("{}: does not run", protocol(scope))));
+        let change = cx.link("Change…", &format!("{}/assignment", scope_path(scope)));
+        Row::new(Text::from(cx.link(&scope.name, &scope_path(scope))) + idle)
+            .cell(value_and_label(assignment(&cx, scope)).1)
+            .cell(scope.description.as_deref())
+            .cell(scope.protocol_mappers.len().to_string())
+            .action(change.about(&scope.name).dialog())
+    };
+    let columns = [
+        Column::new("Name"),
+        Column::new("For new clients"),
+        Column::tertiary("Description"),
+        Column::number("Mappers"),
+    ];
+    let facets = [("", "All")].into_iter().chain(ASSIGNMENTS.map(|(_, value, label)| (value, label)));
+    Ok(Page::new("Client scopes", lede)
+        .action(create.primary())
+        .with(Filters::new(&cx).search("Name or description").facets("assigned", facets))
+        .with(Table::new("Client scopes", columns).rows(scopes.into_iter().map(row)).pager(pager)))
+}
+
+fn page(cx: &Context, title: &str, lede: impl Into<String>) -> Page {
+    Page::new(title, lede).crumb(cx.link("Client scopes", "client-scopes"))
+}
+
+/// The head and tabs of a client scope's pages.
+pub(super) fn frame(cx: &Context, scope: &ClientScope) -> Page {
+    let base = scope_path(scope);
+    let lede = format!("{} has {}.", scope.name, count(scope.protocol_mappers.len(), "mapper", "mappers"));
+    let detail = match assignment(cx, scope) {
+        Some(ScopeList::Default) => "New clients get it as a default scope. ",
+        Some(ScopeList::Optional) => "New clients get it as an optional scope. ",
+        None => "New clients do not get it. ",
+    };
+    let change =
+        Some(cx.link("Change this…", &format!("{base}/assignment")).dialog()).filter(Link::is_allowed);
+    let idle = (protocol(scope) != OPENID_CONNECT).then(|| {
+        Notice::warning(format!(
+            "Keyraft stores this scope, but does not run its protocol, {}.",
+            protocol(scope)
+        ))
+    });
+    page(cx, &scope.name, lede)
+        .detail(Text::from(detail) + change)
+        .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
+        .tabs([
+            cx.link("Settings", &base),
+            cx.link("Mappers", &format!("{base}/mappers")).count(scope.protocol_mappers.len()),
+            cx.link("Scope mappings", &format!("{base}/scope")).count(scope.scope_mappings.len()),
+            cx.link("History", &format!("{base}/history")),
+        ])
+        .with_all(idle)
+}
+
+fn with_fields(form: Form<'_>) -> Form<'_> {
+    let toggle = |name, label| Field::toggle(Field::key_in("attributes", name), label).default("true");
+    form.fields([
+        Field::text("name", "Name").hint("Clients ask for it by this name, which has no spaces.").required(),
+        Field::text("description", "Description"),
+        toggle(scope_attribute::INCLUDE_IN_TOKEN_SCOPE, "Include in token scope")
+            .hint("Lists the name in the scope claim of access tokens."),
+        toggle(scope_attribute::INCLUDE_IN_OPENID_PROVIDER_METADATA, "Include in discovery")
+            .hint("Lists the name in scopes_supported."),
+    ])
+    .heading("Consent")
+    .fields([
+        toggle(scope_attribute::DISPLAY_ON_CONSENT_SCREEN, "Display on consent screen")
+            .hint("It applies to clients that require consent."),
+        Field::text(Field::key_in("attributes", scope_attribute::CONSENT_SCREEN_TEXT), "Consent screen text")
+            .hint("Users see the name if this is empty. ${key} stands for a translated message."),
+    ])
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let page = page(&cx, "Create client scope", "Name a set of claims that clients can share.");
+    let form = with_fields(Form::action("Create client scope"))
+        .initial(json!({"protocol": OPENID_CONNECT}))
+        .cancel(cx.link("Cancel", "client-scopes"));
+    form.serve(&cx, page, async |submission| {
+        let scope = cx.core.create_client_scope(&cx.actor, &cx.realm, &submission.input()?).await?;
+        Ok(cx.done(&scope_path(&scope), format!("The client scope {} is created.", scope.name)))
+    })
+    .await
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let scope = scope(&cx)?;
+    let stored =
+        json!({"name": scope.name, "description": scope.description, "attributes": scope.attributes});
+    let form = with_fields(Form::edit(stored)).partial(&[]);
+    form.serve(&cx, frame(&cx, scope), async |submission| {
+        cx.core.update_client_scope(&cx.actor, &cx.realm, &scope.id, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn assign(cx: Context) -> Result<Reply, Error> {
+    let scope = scope(&cx)?;
+    let current = assignment(&cx, scope);
+    let chosen = |body: &Value| {
+        ASSIGNMENTS.iter().find(|(_, value, _)| body["type"] == *value).and_then(|(list, ..)| *list)
+    };
+    let hints = [
+        "It applies to every token of the client.",
+        "It applies when the client asks for it in the scope parameter.",
+        "You add it to each client that needs it.",
+    ];
+    let choices =
+        ASSIGNMENTS.iter().zip(hints).map(|((_, value, label), hint)| Choice::new(*value, *label).hint(hint));
+    let form = Form::action("Save assignment")
+        .initial(json!({"type": value_and_label(current).0}))
+        .consequence("Existing clients keep the client scopes that they have.")
+        .field(Field::radios("type", "For new clients", choices).required())
+        .api_calls(|body| {
+            let call = |(method, list): (&str, Option<ScopeList>)| {
+                Some(ApiCall::new(method, assignment_api_path(scope, list?)))
+            };
+            [("DELETE", current), ("PUT", chosen(body))].into_iter().filter_map(call).collect()
+        })
+        .cancel(cx.link("Cancel", "client-scopes"));
+    let page = page(&cx, &scope.name, format!("How do new clients get {}?", scope.name));
+    form.serve(&cx, page, async |submission| {
+        let wanted = chosen(&submission.body);
+        if let Some(list) = current.filter(|_| wanted != current) {
+            cx.core.remove_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
+        }
+        if let Some(list) = wanted.filter(|_| wanted != current) {
+            // The request's view of the realm still has the scope on its old list.
+            let realm = cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound("realm"))?;
+            cx.core.add_realm_scope(&cx.actor, &realm, &scope.id, list).await?;
+        }
+        let state = value_and_label(wanted).1.to_lowercase();
+        Ok(cx.done("client-scopes", format!("For new clients, {} is now {state}.", scope.name)))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let scope = scope(&cx)?;
+    let page = page(&cx, &scope.name, format!("Delete the client scope {}?", scope.name));
+    let form = Form::destructive(format!("Delete {}", scope.name))
+        .consequence(format!(
+            "Its {} and {} are deleted with it.",
+            count(scope.protocol_mappers.len(), "mapper", "mappers"),
+            count(scope.scope_mappings.len(), "scope mapping", "scope mappings"),
+        ))
+        .consequence("Every client that uses it loses it, and new tokens lack its claims.")
+        .consequence("Requests that still name it in the scope parameter are refused.")
+        .cancel(cx.link("Keep it", &scope_path(scope)));
+    form.serve(&cx, page, async |_| {
+        cx.core.delete_client_scope(&cx.actor, &cx.realm, &scope.id).await?;
+        Ok(cx.done("client-scopes", format!("The client scope {} is deleted.", scope.name)))
+    })
+    .await
+}
+
+async fn scope_mappings(cx: Context) -> Result<(Page, Holder), Error> {
+    let scope = scope(&cx)?;
+    let purpose = "With roles here, the scope applies only to users who have one of them. \
+                   Tokens with the scope may carry these roles even if the client does not allow the full scope.";
+    Ok((frame(&cx, scope).with(Paragraph::new(purpose)), Holder::client_scope(scope)))
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let scope = scope(&cx)?;
+    let resources = [
+        format!("client-scopes/{}", scope.id),
+        format!("default-default-client-scopes/{}", scope.id),
+        format!("default-optional-client-scopes/{}", scope.id),
+    ];
+    history::show(&cx, frame(&cx, scope), &scope_path(scope), &resources).await
 }

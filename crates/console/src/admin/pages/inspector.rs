@@ -1,7 +1,33 @@
-//! The pages of inspector.
+//! The token inspector: evaluates the tokens that a user would get, and decodes a pasted token.
+
+pub(super) mod claims;
+mod decode;
+mod evaluate;
+mod reasons;
 
 use crate::admin::prelude::*;
 
+/// The maximum size of the form with a pasted token.
+const MAX_BODY: usize = 1024 * 1024;
+
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let evaluations = [
+        "generate-example-access-token",
+        "generate-example-id-token",
+        "generate-example-userinfo",
+        "protocol-mappers",
+        "scope-mappings/{roleContainerId}/granted",
+        "scope-mappings/{roleContainerId}/not-granted",
+    ];
+    vec![
+        Route::page("inspector", Permission::ViewClients, evaluate::show)
+            .api(evaluations.map(|path| format!("GET clients/{{client-uuid}}/evaluate-scopes/{path}"))),
+        Route::action("inspector/decode", Permission::ViewClients, decode::show).max_body(MAX_BODY),
+    ]
+}
+
+/// The head and tabs of the inspector's pages.
+fn frame(cx: &Context, lede: impl Into<String>) -> Page {
+    Page::new("Token inspector", lede)
+        .tabs([cx.link("Evaluate", "inspector"), cx.link("Decode a token", "inspector/decode")])
 }

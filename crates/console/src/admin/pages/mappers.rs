@@ -1,7 +1,275 @@
-//! The pages of mappers.
+//! The protocol mappers of a client or a client scope.
 
-use crate::admin::prelude::*;
+use keyraft_core::admin::mappers::{self, MapperOwner};
+use keyraft_model::{ProtocolMapper, text};
+use keyraft_oidc::mappers::catalog::{self, MapperType};
+
+use super::{
+    client_scopes::{self, OPENID_CONNECT},
+    clients,
+};
+use crate::admin::{form::provider, history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageClients, ViewClients};
+    let of = |owner: &str| {
+        let (base, api) = (format!("{owner}/mappers"), format!("{owner}/protocol-mappers/models"));
+        // A mapper can put roles into tokens, so saving one counts as granting privileges.
+        [
+            Route::page(&base, ViewClients, list).api([format!("GET {api}")]),
+            Route::action(format!("{base}/new"), ManageClients, create).fresh().api([format!("POST {api}")]),
+            Route::edit(format!("{base}/{{id}}"), ViewClients, ManageClients, settings)
+                .fresh()
+                .api([format!("GET {api}/{{id}}"), format!("PUT {api}/{{id}}")]),
+            Route::action(format!("{base}/{{id}}/delete"), ManageClients, delete)
+                .fresh()
+                .api([format!("DELETE {api}/{{id}}")]),
+            Route::page(format!("{base}/{{id}}/history"), ViewClients, show_history),
+        ]
+    };
+    ["clients/{client-uuid}", "client-scopes/{client-scope-id}"].into_iter().flat_map(of).collect()
+}
+
+/// The client or client scope in the path.
+struct Owner {
+    id: MapperOwner,
+    name: String,
+    /// The path of its page, which is also its path in the admin API.
+    path: String,
+    mappers: Vec<ProtocolMapper>,
+    is_openid_connect: bool,
+    is_read_only: bool,
+}
+
+impl Owner {
+    async fn of(cx: &Context) -> Result<Self, Error> {
+        if cx.parameter("client-uuid").is_empty() {
+            let scope = client_scopes::scope(cx)?;
+            return Ok(Self {
+                id: MapperOwner::Scope(scope.id.clone()),
+                name: scope.name.clone(),
+                path: client_scopes::scope_path(scope),
+                mappers: scope.protocol_mappers.clone(),
+                is_openid_connect: client_scopes::protocol(scope) == OPENID_CONNECT,
+                is_read_only: false,
+            });
+        }
+        let view = cx.client().await?;
+        let client = &view.client;
+        Ok(Self {
+            id: MapperOwner::Client(client.id.clone()),
+            name: client.client_id.clone(),
+            path: path!("clients/{}", client.id),
+            mappers: client.protocol_mappers.clone(),
+            is_openid_connect: client.is_openid_connect(),
+            is_read_only: cx.core.is_management(&cx.realm, &client.id).await?,
+        })
+    }
+
+    /// The mapper in the path.
+    fn mapper(&self, cx: &Context) -> Result<&ProtocolMapper, Error> {
+        self.mappers.iter().find(|mapper| mapper.id == cx.parameter("id")).ok_or(Error::NotFound("mapper"))
+    }
+
+    fn list_path(&self) -> String {
+        format!("{}/mappers", self.path)
+    }
+
+    fn mapper_path(&self, id: &str) -> String {
+        self.list_path() + &path!("/{}", id)
+    }
+
+    /// A page below the list of mappers.
+    fn page(&self, cx: &Context, title: &str, lede: impl Into<String>) -> Page {
+        let area = match self.id {
+            MapperOwner::Client(_) => cx.link("Clients", "clients"),
+            MapperOwner::Scope(_) => cx.link("Client scopes", "client-scopes"),
+        };
+        Page::new(title, lede).crumb(area).crumb(cx.link(&self.name, &self.list_path()))
+    }
+}
+
+/// The mapper's name, which may be empty in an import.
+pub(super) fn display_name(name: &str) -> &str {
+    if name.trim().is_empty() { "Unnamed mapper" } else { name }
+}
+
+fn type_name(mapper: &ProtocolMapper) -> &str {
+    MapperType::find(&mapper.protocol_mapper).map_or(&mapper.protocol_mapper, |kind| kind.name)
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let owner = Owner::of(&cx).await?;
+    let page = match owner.id {
+        MapperOwner::Client(_) => clients::frame(&cx, &*cx.client().await?).await?,
+        MapperOwner::Scope(_) => client_scopes::frame(&cx, client_scopes::scope(&cx)?),
+    };
+    let may_add = owner.is_openid_connect && !owner.is_read_only;
+    let add = cx.link("Add mapper", &format!("{}/new", owner.list_path())).only_if(may_add);
+    if owner.mappers.is_empty() && !may_add {
+        return Ok(page.with(Paragraph::new("It has no mappers, and none can be added.")));
+    }
+    if owner.mappers.is_empty() {
+        let example = json!({
+            "name": "groups", "protocol": OPENID_CONNECT, "protocolMapper": "oidc-group-membership-mapper",
+            "config": {"claim.name": "groups", "access.token.claim": "true"},
+        });
+        let call = ApiCall::new("POST", format!("{}/protocol-mappers/models", owner.path)).json(&example);
+        let purpose = match owner.id {
+            MapperOwner::Client(_) => {
+                "A mapper puts a claim into tokens. This client has only those of its client scopes."
+            }
+            MapperOwner::Scope(_) => {
+                "A mapper puts a claim into the tokens of every client that uses this scope."
+            }
+        };
+        return Ok(page.with(Empty::new(purpose, add, call.command(&cx))));
+    }
+    let is_match = |mapper: &&ProtocolMapper| {
+        let texts =
+            [mapper.name.as_str(), type_name(mapper), mapper.config("claim.name").unwrap_or_default()];
+        cx.search().is_none_or(|search| texts.iter().any(|own| text::holds(own, search)))
+    };
+    let mut mappers: Vec<_> = owner.mappers.iter().filter(is_match).collect();
+    mappers.sort_by_key(|mapper| text::lower(&mapper.name));
+    let (mappers, pager) = Paging::of(&cx).slice(&cx, mappers);
+    let row = |mapper: &ProtocolMapper| {
+        let state = match catalog::idle_reason(mapper) {
+            Some(reason) => Text::state(State::Care, "Does not run") + Text::meta(reason),
+            None => Text::state(State::On, "Runs"),
+        };
+        Row::new(cx.link(display_name(&mapper.name), &owner.mapper_path(&mapper.id)))
+            .cell(type_name(mapper))
+            .cell(mapper.config("claim.name").map(Text::code))
+            .cell(state)
+    };
+    let columns =
+        [Column::new("Name"), Column::secondary("Type"), Column::secondary("Claim"), Column::new("State")];
+    Ok(page
+        .action(add.primary())
+        .with(Filters::new(&cx).search("Name, type or claim"))
+        .with(Table::new("Mappers", columns).rows(mappers.into_iter().map(row)).pager(pager)))
+}
+
+/// Adds the fields of a type. In a stored mapper an unset boolean is off, whatever the default of a new one.
+fn with_config<'a>(form: Form<'a>, kind: &'static MapperType, is_stored: bool) -> Form<'a> {
+    let field = |property: &Value| {
+        let field = provider::field("config", property);
+        let is_unset_empty = property["type"] == "boolean" || property["required"] == true;
+        if is_stored && is_unset_empty { field.default("") } else { field }
+    };
+    form.fields(kind.settings().iter().map(field))
+        .heading("Tokens")
+        .fields(kind.targets().iter().map(field))
+        .map_body(move |body| {
+            let is_empty = |key: &str| body["config"][key].as_str().is_none_or(str::is_empty);
+            if kind.id == catalog::AUDIENCE
+                && is_empty("included.client.audience")
+                && is_empty("included.custom.audience")
+            {
+                return Err(invalid("included.client.audience", "Name a client or another audience."));
+            }
+            Ok(body)
+        })
+}
+
+fn choose_type(cx: &Context, owner: &Owner) -> Page {
+    let row = |kind: &MapperType| {
+        Row::new(cx.link(kind.name, &cx.here_with(&[("type", kind.id)])).current(false)).cell(kind.help)
+    };
+    let table = Table::new("Mapper types", [Column::new("Type"), Column::new("Effect")]);
+    owner
+        .page(cx, "Add mapper", "Choose what the mapper puts into tokens.")
+        .with(table.rows(catalog::TYPES.iter().map(row)))
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let owner = Owner::of(&cx).await?;
+    if !owner.is_openid_connect {
+        return Err(invalid("", "Keyraft runs only OpenID Connect mappers, and this uses another protocol."));
+    }
+    let Some(id) = cx.query.filled("type") else { return Ok(choose_type(&cx, &owner).into()) };
+    let kind = MapperType::find(id).ok_or(Error::NotFound("mapper type"))?;
+    let form = Form::action("Add mapper")
+        .initial(json!({"protocol": OPENID_CONNECT, "protocolMapper": kind.id}))
+        .field(
+            Field::text("name", "Name")
+                .hint("Only administrators see it. It cannot be changed later.")
+                .required(),
+        )
+        .read_only(owner.is_read_only)
+        .cancel(cx.link("Cancel", &owner.list_path()));
+    let page = owner.page(&cx, &format!("Add mapper: {}", kind.name), kind.help);
+    with_config(form, kind, false)
+        .serve(&cx, page, async |submission| {
+            let id = cx.core.add_mapper(&cx.actor, &cx.realm, &owner.id, &submission.input()?).await?;
+            Ok(cx.done(&owner.mapper_path(&id), format!("The mapper {} is added.", submission.text("name"))))
+        })
+        .await
+}
+
+/// The head and tabs of a mapper's pages.
+fn frame(cx: &Context, owner: &Owner, mapper: &ProtocolMapper) -> Page {
+    let (base, idle) = (owner.mapper_path(&mapper.id), catalog::idle_reason(mapper));
+    let running = MapperType::find(&mapper.protocol_mapper).filter(|_| idle.is_none());
+    owner
+        .page(
+            cx,
+            display_name(&mapper.name),
+            running.map_or("This mapper is stored, but does not run.", |kind| kind.help),
+        )
+        .detail(Text::from("Type: ") + Text::code(&mapper.protocol_mapper))
+        .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog().only_if(!owner.is_read_only))
+        .tabs([cx.link("Settings", &base), cx.link("History", &format!("{base}/history"))])
+        .with_all(idle.map(Notice::warning))
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let owner = Owner::of(&cx).await?;
+    let mut mapper = owner.mapper(&cx)?.clone();
+    let form = if let Some(kind) = MapperType::find(&mapper.protocol_mapper) {
+        kind.pin_targets(&mut mapper);
+        with_config(Form::edit(json!(mapper)), kind, true)
+    } else {
+        Form::edit(json!(mapper)).field(Field::pairs("config", "Configuration"))
+    };
+    // `core` refuses to change a mapper of an unknown type.
+    let form =
+        form.read_only(owner.is_read_only || !mappers::TYPES.contains(&mapper.protocol_mapper.as_str()));
+    form.serve(&cx, frame(&cx, &owner, &mapper), async |submission| {
+        cx.core.update_mapper(&cx.actor, &cx.realm, &owner.id, &mapper.id, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let owner = Owner::of(&cx).await?;
+    let mapper = owner.mapper(&cx)?;
+    let name = display_name(&mapper.name);
+    let effect = if mapper.protocol_mapper == mappers::pairwise::KIND {
+        "The sub claim of every user changes, and the salt is lost."
+    } else {
+        "New tokens are built without it."
+    };
+    let form = Form::destructive(format!("Delete {name}"))
+        .consequence(effect)
+        .consequence("Tokens that were issued already keep their claims until they expire.")
+        .cancel(cx.link("Keep it", &owner.mapper_path(&mapper.id)));
+    let page = owner.page(&cx, name, format!("Delete the mapper {name} of {}?", owner.name));
+    form.serve(&cx, page, async |_| {
+        cx.core.remove_mapper(&cx.actor, &cx.realm, &owner.id, &mapper.id).await?;
+        Ok(cx.done(&owner.list_path(), format!("The mapper {name} is deleted.")))
+    })
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let owner = Owner::of(&cx).await?;
+    let mapper = owner.mapper(&cx)?;
+    let resource = match &owner.id {
+        MapperOwner::Client(id) => format!("clients/{id}/protocol-mappers/models/{}", mapper.id),
+        MapperOwner::Scope(id) => format!("client-scopes/{id}/protocol-mappers/models/{}", mapper.id),
+    };
+    history::show(&cx, frame(&cx, &owner, mapper), &owner.mapper_path(&mapper.id), &[resource]).await
 }

@@ -1,7 +1,198 @@
-//! The pages of test sign in.
+//! The test sign-in: a real authorization code flow at a client, which ends on a page with the tokens' claims.
+//!
+//! The client is not changed: the redirect URI carries a ticket of `keyraft_oidc::test_redirect`. `state` holds the PKCE
+//! verifier, sealed for the console session, so only the administrator who began a test can complete it.
 
-use crate::admin::prelude::*;
+mod result;
+
+use keyraft_core::{ClientView, auth::eligibility};
+use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_model::{Client, ClientUuid, client_attribute};
+use keyraft_oidc::{test_redirect, tokens::GrantedScopes};
+use serde::{Deserialize, Serialize};
+
+use crate::admin::{prelude::*, session};
+
+/// The maximum number of clients in the list. With more, the administrator types the client ID.
+const MAX_LISTED: usize = 100;
+
+/// The maximum length of the `scope` parameter and of the username, in bytes.
+const MAX_PARAMETER: usize = 1_000;
+
+/// The built-in clients that can be tested. They are listed after the realm's own.
+const BUILT_IN: [&str; 2] = ["account", "account-console"];
+
+const TITLE: &str = "Test sign-in";
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    vec![
+        Route::action("test-sign-in", Permission::ManageClients, start).fresh(),
+        Route::page("test-sign-in/result", Permission::ManageClients, result::show),
+        Route::action("test-sign-in/sign-out", Permission::ManageUsers, result::sign_out)
+            .api(["DELETE sessions/{session}"]),
+    ]
+}
+
+/// A test in progress.
+#[derive(Serialize, Deserialize)]
+struct Pending {
+    client: ClientUuid,
+    redirect_uri: String,
+    verifier: String,
+}
+
+impl Pending {
+    fn keys(cx: &Context) -> DataKeys {
+        cx.core.keys.derive("test sign-in", cx.realm.id.as_str())
+    }
+
+    /// Returns the `state` parameter.
+    fn seal(&self, cx: &Context) -> String {
+        let sealed =
+            Self::keys(cx).seal_bytes(cx.session.ticket.sid.as_bytes(), json!(self).to_string().as_bytes());
+        encoding::base64url(&sealed)
+    }
+
+    /// Reads a `state` that was sealed in this console session and for this realm.
+    fn open(cx: &Context, state: &str) -> Option<Self> {
+        let opened =
+            Self::keys(cx).open_bytes(cx.session.ticket.sid.as_bytes(), &encoding::from_base64url(state)?);
+        serde_json::from_slice(&opened.ok()?).ok()
+    }
+}
+
+/// Whether the test runs in the realm that the administrator is signed in to.
+fn is_own_realm(cx: &Context) -> bool {
+    cx.realm.id == cx.principal().realm.id
+}
+
+/// The reason why a client cannot be tested.
+fn obstacle(client: &Client) -> Option<&'static str> {
+    let reasons = [
+        (client.client_id == session::CLIENT, "This is the console's own client. Choose another one."),
+        (!client.enabled, "This client is disabled. Enable it first."),
+        (!client.is_openid_connect(), "This client does not use OpenID Connect."),
+        (
+            client.bearer_only || !client.standard_flow_enabled,
+            "This client does not sign users in: its standard flow is off.",
+        ),
+        (
+            client.is_attribute(client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS),
+            "This client requires pushed authorization requests, which the test does not send.",
+        ),
+        (
+            client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS),
+            "This client requires DPoP proofs, which the test does not send.",
+        ),
+    ];
+    reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
+}
+
+/// Rejects a client whose redirect URIs the administrator could not change, or whose secret they could not read. The test
+/// needs neither, and must not be a way around those rules.
+async fn require_control(cx: &Context, view: &ClientView) -> Result<(), Error> {
+    if cx.core.view_client(&cx.actor, &cx.realm, &view.client).await?.is_management {
+        return Err(Error::Denied("a management client is read-only"));
+    }
+    let account = cx.core.service_account(&cx.realm, &view.client.id).await?;
+    if account.is_some_and(|account| !cx.actor.has_all_permissions_of_user(&cx.realm, &account)) {
+        return Err(Error::Denied("the client's service account has permissions that you lack"));
+    }
+    Ok(())
+}
+
+async fn client_field(cx: &Context) -> Result<Field, Error> {
+    let limit = i64::try_from(MAX_LISTED + 1).ok();
+    let clients = cx.core.list_clients(&cx.realm, None, 0, limit).await?;
+    let named = cx.query.filled("client");
+    if clients.len() > MAX_LISTED {
+        return Ok(Field::text("client", "Client ID").default(named.unwrap_or_default()).required());
+    }
+    let testable = clients.iter().filter(|client| obstacle(client).is_none());
+    let mut ids: Vec<_> = testable.map(|client| client.client_id.as_str()).collect();
+    ids.sort_by_key(|id| BUILT_IN.contains(id));
+    let chosen = named.or(ids.first().copied()).unwrap_or_default();
+    Ok(Field::select("client", "Client", ids).default(chosen).required())
+}
+
+fn own_realm_notice(cx: &Context) -> Option<Notice> {
+    is_own_realm(cx).then(|| {
+        Notice::warning(format!(
+            "This browser is signed in to this realm as {}, so the test can sign in only as you. You stay \
+             signed in. To test other users, open their realm from the console of master.",
+            cx.principal().user.user.username,
+        ))
+    })
+}
+
+async fn start(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new(TITLE, "Sign in as a user, and see the tokens that a client gets.")
+        .detail("It is a real sign-in: it starts a session, and wrong passwords count. The client is not changed.")
+        .with_all(own_realm_notice(&cx));
+    let username =
+        Field::text("username", "Username").hint("It fills in the sign-in page. You can leave it empty.");
+    let form = Form::query("Prepare the sign-in")
+        .field(client_field(&cx).await?)
+        .fields((!is_own_realm(&cx)).then(|| username.default(cx.query.get("user").unwrap_or_default())))
+        .field(
+            Field::text("scope", "Scopes")
+                .hint("The client's default scopes always apply.")
+                .default("openid")
+                .required(),
+        );
+    form.serve(&cx, page, async |submission| {
+        let view = cx.core.client(&cx.realm, submission.text("client")).await?;
+        let view = view.ok_or_else(|| invalid("client", "This realm has no such client."))?;
+        if let Some(reason) = obstacle(&view.client) {
+            return Err(invalid("client", reason));
+        }
+        require_control(&cx, &view).await?;
+        eligibility::check_realm(&cx.realm)
+            .map_err(|_| invalid("", "The realm is disabled. Enable it first."))?;
+        if let Some(key) =
+            ["scope", "username"].into_iter().find(|key| submission.text(key).len() > MAX_PARAMETER)
+        {
+            return Err(invalid(key, format!("Use at most {MAX_PARAMETER} characters.")));
+        }
+        GrantedScopes::request(&cx.realm, &view, Some(submission.text("scope"))).map_err(|_| {
+            invalid("scope", "Name only openid and the scopes of this client, with one space between them.")
+        })?;
+        Ok(ready(&cx, &view.client, &submission).into())
+    })
+    .await
+}
+
+/// The page with the link to the authorization endpoint. The form's `form-action` forbids a redirect to another host.
+fn ready(cx: &Context, client: &Client, submission: &Submission) -> Page {
+    let page = cx.origin.console_url(&cx.principal().realm.settings)
+        + &path!("{}/test-sign-in/result", cx.realm.name);
+    let pending = Pending {
+        client: client.id.clone(),
+        redirect_uri: test_redirect::issue(&cx.core, &cx.realm, client, &page, cx.now()),
+        verifier: random::base64url(32),
+    };
+    let (method, challenge) = match client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD) {
+        Some("plain") => ("plain", pending.verifier.clone()),
+        _ => ("S256", digest::sha256_base64url(pending.verifier.as_bytes())),
+    };
+    let mut query = path!(
+        "client_id={}&redirect_uri={}&response_type=code&scope={}&prompt=login&state={}&nonce={}&code_challenge={}\
+         &code_challenge_method={}",
+        client.client_id,
+        pending.redirect_uri,
+        submission.text("scope"),
+        pending.seal(cx),
+        random::alphanumeric(22),
+        challenge,
+        method,
+    );
+    if !submission.text("username").is_empty() {
+        query += &path!("&login_hint={}", submission.text("username"));
+    }
+    let url = format!("{}/protocol/openid-connect/auth?{query}", cx.origin.issuer(&cx.realm.settings));
+    let advice =
+        "You come back here after the sign-in. The link works for 30 minutes, and only in this browser.";
+    Page::new(TITLE, format!("The test of {} is ready.", client.client_id))
+        .with_all(own_realm_notice(cx))
+        .with(Rows::default().with(advice, [Link::to("Open the sign-in page", url).primary()]))
 }

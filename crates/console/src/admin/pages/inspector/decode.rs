@@ -1,0 +1,101 @@
+//! Decodes a pasted token. The token arrives in a `POST`, and the result does not repeat it.
+
+use keyraft_oidc::{
+    inspect::{Inspection, Refusal, inspect},
+    tokens::verify::Kind,
+};
+
+use super::{claims, frame};
+use crate::admin::prelude::*;
+
+pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
+    let page = frame(&cx, "Paste a token to see whether this realm accepts it.")
+        .detail("The token is neither stored nor logged, and decoding it does not use it up.");
+    let field =
+        Field::paragraph("token", "Token").hint("An access, ID or refresh token.").required().secret();
+    let form = Form::query("Decode").field(field);
+    form.serve(&cx, page, async |submission| {
+        // A token that was copied from a log or a header may be wrapped, or start with its scheme.
+        let words = submission.text("token").split_whitespace();
+        let token: String =
+            words.skip_while(|word| matches!(*word, "Authorization:" | "Bearer" | "DPoP")).collect();
+        let issuer = cx.origin.issuer(&cx.realm.settings);
+        let found = inspect(&cx.oidc, &cx.actor, &cx.realm, &issuer, &token).await?;
+        Ok(result(&cx, &found, &issuer).into())
+    })
+    .await
+}
+
+fn kind_name(found: &Inspection) -> &'static str {
+    match found.kind {
+        Some(Kind::Access | Kind::BoundAccess) => "access token",
+        Some(Kind::Id | Kind::IdHint) => "ID token",
+        Some(Kind::Refresh | Kind::RefreshHint) if found.token.is_offline() => "offline token",
+        Some(Kind::Refresh | Kind::RefreshHint) => "refresh token",
+        None => "token",
+    }
+}
+
+fn result(cx: &Context, found: &Inspection, issuer: &str) -> Page {
+    let (kind, sees_users) = (kind_name(found), cx.has(Permission::ViewUsers));
+    let lede = match found.refusals.first() {
+        Some(refusal) => format!("This {kind} would be refused: {refusal}."),
+        None if !sees_users => format!("This {kind} has a valid signature and has not expired."),
+        None if found.token.key().is_some() => format!("This {kind} is valid with a DPoP proof of its key."),
+        None => format!("This {kind} is valid."),
+    };
+    let further = found.refusals.iter().skip(1).map(|refusal| Notice::warning(format!("Also, {refusal}.")));
+    let unchecked = (!sees_users).then(|| {
+        Notice::warning(
+            "Its user, its session and revocation were not checked, because you may not view users.",
+        )
+    });
+    let claims = Value::Object(found.token.claims.clone());
+    let heading = if found.is_signed { "Claims" } else { "Claims, not verified" };
+    frame(cx, lede)
+        .action(cx.link("Decode another token", "inspector/decode").primary())
+        .with_all(further)
+        .with_all(unchecked)
+        .with(facts(cx, found, issuer))
+        .with(Section::new(heading).with(claims::table(cx, heading, &claims)))
+        .with(Section::new("Header").with(Code::json("the header", &found.header)))
+}
+
+fn facts(cx: &Context, found: &Inspection, issuer: &str) -> Facts {
+    let token = &found.token;
+    let signature = if found.is_signed {
+        Text::state(State::On, "Valid, by a key of this realm")
+    } else {
+        Text::state(State::Failed, "Not verified by any key of this realm")
+    };
+    let expected = found
+        .refusals
+        .contains(&Refusal::Issuer)
+        .then(|| Text::meta(format!("This realm's issuer is {issuer}.")));
+    let time = |name| token.number(name).and_then(|seconds| claims::time(cx, seconds));
+    let binding = token.key().map_or_else(
+        || Text::from("None: holding the token is enough to present it"),
+        |key| Text::from("DPoP key ") + Text::code(key),
+    );
+    let client = found
+        .client
+        .as_ref()
+        .map(|view| cx.link(&view.client.client_id, &path!("clients/{}", view.client.id)));
+    let user =
+        found.user.as_ref().map(|record| cx.link(&record.user.username, &path!("users/{}", record.user.id)));
+    let session = match found.is_session_active {
+        Some(true) => Text::state(State::On, "Active"),
+        Some(false) => Text::state(State::Off, "Ended"),
+        None if token.text("sid").is_none() => "It has none".into(),
+        None => "Not checked".into(),
+    };
+    Facts::new()
+        .with("Signature", signature)
+        .with("Issuer", Text::from(token.text("iss").map(Text::code)) + expected)
+        .with("Issued", time("iat"))
+        .with("Expiry", time("exp"))
+        .with("Binding", binding)
+        .with("Client", client)
+        .with("User", user)
+        .with("Session", session)
+}

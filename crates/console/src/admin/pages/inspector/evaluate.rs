@@ -1,0 +1,212 @@
+//! Shows the claims that a user would get at a client, each with its origin.
+
+use std::sync::Arc;
+
+use askama::Template;
+use keyraft_core::{ClientView, UserRecord};
+use keyraft_oidc::{
+    example::{
+        Example, ExampleRequest,
+        explain::{Effect, ExplainedClaim, Explanation, explain},
+    },
+    tokens::GrantedScopes,
+};
+
+use super::{claims, frame, reasons};
+use crate::admin::prelude::*;
+
+/// The maximum number of client IDs that the form suggests.
+const MAX_SUGGESTED: i64 = 100;
+
+/// The kinds of example with their values of the parameter `token`, their labels and their API operations.
+const KINDS: [(Example, &str, &str, &str); 3] = [
+    (Example::AccessToken, "", "Access token", "generate-example-access-token"),
+    (Example::IdToken, "id", "ID token", "generate-example-id-token"),
+    (Example::UserInfo, "userinfo", "Userinfo", "generate-example-userinfo"),
+];
+
+/// The form that chooses client, user and scopes. It sends a `GET`, so that a result can be shared.
+#[derive(Template)]
+#[template(path = "console/inspector-form.html")]
+struct Chooser {
+    cx: Context,
+    clients: Vec<String>,
+}
+
+impl Chooser {
+    fn value(&self, name: &str) -> &str {
+        self.cx.query.get(name).unwrap_or_default()
+    }
+
+    fn scope(&self) -> &str {
+        requested_scope(&self.cx)
+    }
+
+    fn sees_users(&self) -> bool {
+        self.cx.has(Permission::ViewUsers)
+    }
+}
+
+/// The value of the `scope` parameter that is evaluated.
+pub(super) fn requested_scope(cx: &Context) -> &str {
+    parameter(cx, "scope").unwrap_or("openid")
+}
+
+fn parameter<'a>(cx: &'a Context, name: &str) -> Option<&'a str> {
+    cx.query.get(name).map(str::trim).filter(|text| !text.is_empty())
+}
+
+pub(super) async fn show(cx: Context) -> Result<Page, Error> {
+    let clients = cx.core.list_clients(&cx.realm, None, 0, Some(MAX_SUGGESTED)).await?;
+    let clients = clients.into_iter().filter(|client| client.is_openid_connect() && !client.bearer_only);
+    let chooser = Chooser { cx: cx.clone(), clients: clients.map(|client| client.client_id).collect() };
+    let columns = Columns::split().second(chooser);
+    let Some(client_id) = parameter(&cx, "client") else {
+        let purpose =
+            "You will see each claim with the mapper that writes it, and why other claims are missing.";
+        let page = frame(&cx, "Choose a client and a user to see their tokens.");
+        return Ok(page.with(columns.first(Paragraph::new(purpose))));
+    };
+    let client = cx.core.client(&cx.realm, client_id).await?;
+    let Some(client) = client.filter(|view| view.client.is_openid_connect()) else {
+        let problem = Notice::error(format!(
+            "This realm has no OpenID Connect client {client_id}. Check the client ID."
+        ));
+        return Ok(frame(&cx, "There is nothing to evaluate.").with(columns.first(problem)));
+    };
+    let username = parameter(&cx, "user");
+    let user = match username {
+        Some(name) if cx.has(Permission::ViewUsers) => find_user(&cx, &client, name).await?,
+        _ => None,
+    };
+    let scopes = GrantedScopes::of(&cx.realm, &client, Some(requested_scope(&cx)));
+    let (page, columns, scopes) = if let Some(user) = &user {
+        let (page, columns) = with_claims(&cx, &client, user, columns).await?;
+        (page, columns, scopes.permitted(&cx.realm, user))
+    } else {
+        let (page, columns) = without_user(&cx, &client, &scopes, columns);
+        (page, columns, scopes)
+    };
+    let columns = columns
+        .first(reasons::scopes(&cx, &client, &scopes))
+        .first(reasons::roles(&cx, &client, user.as_deref(), &scopes).await?);
+    Ok(page.with(columns))
+}
+
+/// Finds a user by username or email address, or the client's own service account by its username.
+async fn find_user(cx: &Context, client: &ClientView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+    let found = match cx.core.find_user(&cx.realm, name).await? {
+        None => {
+            let account = cx.core.service_account(&cx.realm, &client.client.id).await?;
+            account.filter(|account| account.user.username.eq_ignore_ascii_case(name))
+        }
+        found => found,
+    };
+    let Some(found) = found else { return Ok(None) };
+    cx.core.example_token_user(&cx.actor, &cx.realm, &client.client, &found.user.id).await
+}
+
+/// Lists the mappers that apply, which needs no user.
+fn without_user(
+    cx: &Context,
+    client: &ClientView,
+    scopes: &GrantedScopes<'_>,
+    columns: Columns,
+) -> (Page, Columns) {
+    let of_scopes = scopes.iter().map(|scope| (Some(&scope.id), &scope.protocol_mappers));
+    let owners = of_scopes.chain([(None, &client.client.protocol_mappers)]);
+    let rows: Vec<_> = owners
+        .flat_map(|(scope, mappers)| mappers.iter().map(move |mapper| (scope, mapper)))
+        .map(|(scope, mapper)| {
+            Row::new(reasons::mapper_link(cx, client, scope, &mapper.id, &mapper.name))
+                .cell(mapper.config("claim.name").map(Text::code))
+        })
+        .collect();
+    let lede =
+        format!("{} to {}.", count(rows.len(), "mapper applies", "mappers apply"), client.client.client_id);
+    let advice = match parameter(cx, "user") {
+        _ if !cx.has(Permission::ViewUsers) => {
+            Notice::warning("To see claims, you need the permission to view users.")
+        }
+        Some(name) => Notice::error(format!("This realm has no user {name}. Check the username.")),
+        None => Notice::warning("Name a user to see the claims."),
+    };
+    let table = Table::new("Mappers that apply", [Column::new("Mapper"), Column::new("Claim")]);
+    let mappers = Section::new("Mappers").with(table.rows(rows).empty("No mapper applies."));
+    (frame(cx, lede), columns.first(advice).first(mappers))
+}
+
+async fn with_claims(
+    cx: &Context,
+    client: &Arc<ClientView>,
+    user: &UserRecord,
+    mut columns: Columns,
+) -> Result<(Page, Columns), Error> {
+    let chosen = KINDS.into_iter().find(|(_, value, ..)| cx.query.get("token") == Some(*value));
+    let (kind, _, label, operation) = chosen.unwrap_or(KINDS[0]);
+    let (issuer, scope) = (cx.origin.issuer(&cx.realm.settings), requested_scope(cx));
+    let base_url = cx.origin.realm_base(&cx.realm.settings);
+    let case =
+        ExampleRequest { realm: &cx.realm, issuer: &issuer, base_url, client, user, scope: Some(scope) };
+    let explained = explain(&cx.oidc, case, kind).await?;
+    let (username, client_id) = (&user.user.username, &client.client.client_id);
+    let lede = match &explained.refusal {
+        Some(_) => format!("{username} would get no tokens for {client_id}."),
+        None => format!(
+            "{username} would get {} for {client_id}.",
+            count(explained.claims.len(), "claim", "claims")
+        ),
+    };
+    if let Some(cause) = &explained.refusal {
+        columns = columns.first(Notice::error(format!("A real request is refused: {cause}.")));
+    }
+    if kind != Example::AccessToken && !scope.split(' ').any(|word| word == "openid") {
+        columns = columns.first(Notice::warning("A real request gets this only with the scope openid."));
+    }
+    let row = |claim: &ExplainedClaim| {
+        claims::row(cx, &claim.path, &claim.value).cell(origins(cx, client, &explained, claim))
+    };
+    let table = Table::new(
+        format!("{label}: claims and their origins"),
+        [Column::new("Claim"), Column::new("Value"), Column::new("Put there by")],
+    );
+    let claims = Section::new("Claims")
+        .with(Filters::new(cx).facets("token", KINDS.map(|(_, value, label, _)| (value, label))))
+        .with(table.rows(explained.claims.iter().map(row)));
+    let call = path!(
+        "clients/{}/evaluate-scopes/{}?userId={}&scope={}",
+        client.client.id,
+        operation,
+        user.user.id,
+        scope
+    );
+    let json = Folded { summary: "Show as JSON", code: Code::json("the claims", &explained.token) };
+    let call = Folded {
+        summary: "Show as API call",
+        code: Code::new("the API call", ApiCall::new("GET", call).command(cx)),
+    };
+    columns = columns.first(claims.with(json).with(call));
+    let without_claim: Vec<_> =
+        explained.mappers.iter().filter(|mapper| mapper.effect != Effect::Wrote).collect();
+    if !without_claim.is_empty() {
+        columns = columns.first(reasons::mappers(cx, client, &without_claim));
+    }
+    Ok((frame(cx, lede).detail("Nothing is issued: this token has no signature and works nowhere."), columns))
+}
+
+/// Code that is shown on request.
+#[derive(Template)]
+#[template(source = "<details><summary>{{ summary }}</summary>{{ code|safe }}</details>", ext = "html")]
+struct Folded {
+    summary: &'static str,
+    code: Code,
+}
+
+fn origins(cx: &Context, client: &ClientView, explained: &Explanation, claim: &ExplainedClaim) -> Text {
+    let mappers = claim.mappers.iter().filter_map(|index| explained.mappers.get(*index));
+    let links = mappers
+        .map(|mapper| reasons::mapper_link(cx, client, mapper.scope.as_ref(), &mapper.id, &mapper.name));
+    let origins = Text::join(claim.is_built_in.then(|| Text::from("Built in")).into_iter().chain(links), " ");
+    // Roles that one mapper wrote are merged into those of another only when both run.
+    if origins.is_empty() { "Several mappers together".into() } else { origins }
+}

@@ -1,0 +1,143 @@
+//! The end of a test sign-in: redeems the code, shows the claims, and offers to end the test user's session.
+
+use std::sync::Arc;
+
+use http::{HeaderMap, StatusCode};
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::{ClientView, UserRecord};
+use keyraft_crypto::jose;
+use keyraft_oidc::{
+    local_client::{self, Redemption},
+    realm_request::RealmRequest,
+    tokens::issue::TokenSet,
+};
+
+use super::{Pending, TITLE, require_control};
+use crate::admin::{pages::inspector::claims, prelude::*};
+
+/// The redirect URI of a test. Like the console's own, it redeems the code on a `GET`, which `state` protects from CSRF.
+pub(super) async fn show(cx: Context) -> Result<Page, Error> {
+    let Some(pending) = cx.query.get("state").and_then(|state| Pending::open(&cx, state)) else {
+        return Ok(failed(
+            &cx,
+            "test-sign-in",
+            "It began in another browser, or before you last signed in to the console.",
+        ));
+    };
+    let view = cx.core.client_by_id(&cx.realm, &pending.client).await?.ok_or(Error::NotFound("client"))?;
+    require_control(&cx, &view).await?;
+    let again = path!("test-sign-in?client={}", view.client.client_id);
+    let Some(code) = cx.query.filled("code") else {
+        let cause = cx.query.filled("error_description").or(cx.query.filled("error")).unwrap_or("no code");
+        return Ok(failed(&cx, &again, &format!("The authorization endpoint answered: {cause}")));
+    };
+    let req = RealmRequest {
+        realm: Arc::clone(&cx.realm),
+        origin: cx.origin.clone(),
+        issuer: cx.origin.issuer(&cx.realm.settings),
+        headers: HeaderMap::new(),
+        id: Some(cx.id),
+    };
+    let redemption = Redemption {
+        client_id: &view.client.client_id,
+        code,
+        redirect_uri: &pending.redirect_uri,
+        verifier: &pending.verifier,
+    };
+    match local_client::redeem(&cx.oidc, &req, redemption).await? {
+        Ok(tokens) => succeeded(&cx, &view, &tokens, &again).await,
+        Err(cause) => {
+            let cause = format!(
+                "The token endpoint answered: {cause}. A code works only once, so this page cannot be reloaded."
+            );
+            Ok(failed(&cx, &again, &cause)
+                .with_all(cx.query.filled("session_state").map(|sid| session_row(&cx, sid))))
+        }
+    }
+}
+
+fn failed(cx: &Context, again: &str, cause: &str) -> Page {
+    Page::new(TITLE, "The test gave no tokens.")
+        .status(StatusCode::BAD_REQUEST)
+        .action(cx.link("Start again", again).primary())
+        .with(Notice::error(cause))
+}
+
+async fn succeeded(cx: &Context, view: &ClientView, tokens: &TokenSet, again: &str) -> Result<Page, Error> {
+    let (sid, client_id) = (tokens.sid().unwrap_or_default(), &view.client.client_id);
+    let user =
+        if cx.has(Permission::ViewUsers) { user_of(cx, &sessions(cx, sid).await?).await? } else { None };
+    let username = user.as_ref().map(|record| record.user.username.as_str());
+    let explain = path!("inspector?client={}&user={}", client_id, username.unwrap_or_default());
+    let mut page =
+        Page::new(TITLE, format!("It works: {} signed in to {client_id}.", username.unwrap_or("the user")))
+            .detail("These are the claims of the real tokens. The tokens themselves are discarded.")
+            .action(cx.link("Explain the claims", &explain).button())
+            .action(cx.link("Test again", again).button())
+            .with(session_row(cx, sid));
+    let response = json!(tokens);
+    for (field, heading) in
+        [("access_token", "Access token"), ("id_token", "ID token"), ("refresh_token", "Refresh token")]
+    {
+        if let Some(token) = response[field].as_str().and_then(|token| jose::decode_unverified(token).ok()) {
+            page = page.with(Section::new(heading).with(claims::table(cx, heading, &token.claims.into())));
+        }
+    }
+    Ok(page)
+}
+
+/// The state of the test's session, with the way to end it.
+fn session_row(cx: &Context, sid: &str) -> Rows {
+    if sid == cx.session.ticket.sid {
+        return Rows::default()
+            .with("The test used your own session, so there is no test user to sign out.", None);
+    }
+    let link = if cx.has(Permission::ManageUsers) {
+        cx.link("Sign the test user out…", &path!("test-sign-in/sign-out?session={}", sid)).dialog()
+    } else {
+        let logout = format!("{}/protocol/openid-connect/logout", cx.origin.issuer(&cx.realm.settings));
+        Link::to("Sign the test user out…", logout).only_if(!super::is_own_realm(cx))
+    };
+    let state = "This browser is now signed in to the realm as the test user. Sign them out before you test another user.";
+    Rows::default().with(state, [link.button()])
+}
+
+/// The online and offline sessions with an id.
+async fn sessions(cx: &Context, sid: &str) -> Result<Vec<Arc<UserSession>>, Error> {
+    let mut found = Vec::new();
+    for kind in [Kind::Online, Kind::Offline] {
+        found.extend(cx.core.sessions.find(&cx.realm, sid, kind).await?);
+    }
+    Ok(found)
+}
+
+async fn user_of(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Option<Arc<UserRecord>>, Error> {
+    let Some(session) = sessions.first() else { return Ok(None) };
+    cx.core.user(&cx.realm, &session.user).await
+}
+
+pub(super) async fn sign_out(cx: Context) -> Result<Reply, Error> {
+    let sid = cx.query.get("session").unwrap_or_default();
+    if sid == cx.session.ticket.sid {
+        return Err(invalid("", "This is your own session. To end it, sign out of the console."));
+    }
+    let sessions = sessions(&cx, sid).await?;
+    let user = user_of(&cx, &sessions).await?.ok_or(Error::NotFound("session"))?;
+    let username = &user.user.username;
+    let clients = sessions.iter().map(|session| session.clients.len()).max().unwrap_or_default();
+    let call = |session: &Arc<UserSession>| {
+        ApiCall::new("DELETE", path!("sessions/{}?isOffline={}", sid, session.kind == Kind::Offline))
+    };
+    let form = Form::action(format!("Sign {username} out"))
+        .consequence(format!("This session ends at {}.", count(clients, "client", "clients")))
+        .consequence("The user's other sessions stay.")
+        .api_calls(|_| sessions.iter().map(call).collect())
+        .cancel(cx.link("Cancel", "home"));
+    form.serve(&cx, Page::new(TITLE, format!("Sign {username} out?")), async |_| {
+        for session in &sessions {
+            cx.core.end_session(&cx.actor, &cx.realm, sid, session.kind).await?;
+        }
+        Ok(cx.done("home", format!("{username} is signed out.")))
+    })
+    .await
+}
