@@ -65,16 +65,6 @@ fn basic(step: &Execution, output: &mut Map<String, Value>) {
     output.insert("autheticatorFlow".into(), json!(is_flow));
 }
 
-/// Returns the requirements that a sub-flow of this type may have.
-fn choices(flow: &Flow) -> &'static [&'static str] {
-    match flow.provider_id.as_str() {
-        "form-flow" => &["REQUIRED", "DISABLED"],
-        "client-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED"],
-        "basic-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED", "CONDITIONAL"],
-        _ => &[],
-    }
-}
-
 /// `AuthenticationExecutionInfoRepresentation`.
 ///
 /// # Errors
@@ -87,7 +77,7 @@ pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
         if let Some(description) = &flow.description {
             output["description"] = json!(description);
         }
-        output["requirementChoices"] = json!(choices(flow));
+        output["requirementChoices"] = json!(catalog::sub_flow_choices(flow));
         output["configurable"] = json!(false);
         output["authenticationFlow"] = json!(true);
         if let Some(authenticator) =

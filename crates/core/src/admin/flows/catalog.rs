@@ -91,14 +91,28 @@ pub fn form_ids() -> impl Iterator<Item = &'static str> {
     CATALOG.forms.iter().filter_map(|form| form["id"].as_str())
 }
 
-/// The provider with that id, if it fits the type of the flow.
-pub(super) fn fitting(flow: &Flow, id: &str) -> Option<&'static Provider> {
-    let list = match flow.provider_id.as_str() {
+/// Returns the requirements that a sub-flow of this type may have.
+pub fn sub_flow_choices(flow: &Flow) -> &'static [&'static str] {
+    match flow.provider_id.as_str() {
+        "form-flow" => &["REQUIRED", "DISABLED"],
+        "client-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED"],
+        "basic-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED", "CONDITIONAL"],
+        _ => &[],
+    }
+}
+
+/// The providers that fit the type of a flow.
+pub fn for_flow(flow: &Flow) -> &'static [Provider] {
+    match flow.provider_id.as_str() {
         "client-flow" => &CATALOG.client_authenticators,
         "form-flow" => &CATALOG.form_actions,
         _ => &CATALOG.authenticators,
-    };
-    list.iter().find(|provider| provider.id == id)
+    }
+}
+
+/// The provider with that id, if it fits the type of the flow.
+pub(super) fn fitting(flow: &Flow, id: &str) -> Option<&'static Provider> {
+    for_flow(flow).iter().find(|provider| provider.id == id)
 }
 
 /// Returns the providers of required actions.

@@ -20,6 +20,21 @@ pub struct Provider {
     pub properties: Vec<Map<String, Value>>,
 }
 
+impl Provider {
+    /// Returns the properties that it shares with other types. Keycloak's admin API does not describe them.
+    pub fn common_properties(&self) -> impl Iterator<Item = &'static Map<String, Value>> {
+        let groups = CATALOG.common.iter().filter(|group| group.providers.contains(&self.id));
+        groups.flat_map(|group| &group.properties)
+    }
+}
+
+/// Configuration properties that several identity provider types have.
+#[derive(Debug, Deserialize)]
+struct CommonProperties {
+    providers: Vec<String>,
+    properties: Vec<Map<String, Value>>,
+}
+
 /// A mapper type.
 #[derive(Debug, Deserialize)]
 pub struct MapperType {
@@ -36,6 +51,7 @@ pub struct MapperType {
 #[derive(Debug, Deserialize)]
 struct Catalog {
     providers: Vec<Provider>,
+    common: Vec<CommonProperties>,
     mappers: Vec<MapperType>,
 }
 
@@ -72,6 +88,9 @@ mod tests {
         assert!(CATALOG.providers.len() >= 17);
         for id in CATALOG.providers.iter().flat_map(|provider| &provider.mappers) {
             assert!(mapper_type(id).is_some(), "{id}");
+        }
+        for id in CATALOG.common.iter().flat_map(|group| &group.providers) {
+            assert!(provider(id).is_some(), "{id}");
         }
     }
 }

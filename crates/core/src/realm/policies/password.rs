@@ -294,7 +294,7 @@ impl Rule {
 }
 
 /// Splits a line into policy names and their arguments.
-fn entries(line: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
+pub fn entries(line: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
     let entries = line.split(" and ").map(str::trim).filter(|entry| !entry.is_empty());
     entries.map(|entry| match entry.find('(') {
         None => (entry, None),
