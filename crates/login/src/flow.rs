@@ -14,6 +14,7 @@ mod completion;
 mod facts;
 mod interpreter;
 pub mod levels;
+pub mod review;
 mod selection;
 pub(crate) mod tree;
 

@@ -1,7 +1,7 @@
 //! `registration-page-form`: creates an account, with the form actions of its sub-flow.
 
 pub(super) mod page;
-mod parts;
+pub(crate) mod parts;
 mod recaptcha;
 
 use axum::response::Response;

@@ -5,6 +5,7 @@ mod cases;
 mod notation;
 mod properties;
 mod recorded;
+mod warnings;
 
 use keyraft_core::{RealmView, UserRecord};
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, RequiredAction, User};

@@ -1,0 +1,324 @@
+//! Finds flows that admit nobody or anybody, by running the interpreter for sample users who answer correctly.
+
+use keyraft_core::{
+    RealmView, UserRecord,
+    admin::flows::providers::{self, Authenticator, Condition, EMAIL, Kind},
+    realm::support::Support,
+};
+use keyraft_model::{
+    Execution, Flow, FlowId, Requirement,
+    credential_type::{OTP, PASSWORD},
+};
+
+use super::{
+    Facts, FlowFailure, Flows, Progress, Prompt, Step, interpreter,
+    tree::{Node, ROOT, Tree},
+};
+use crate::{
+    auth_session::FlowBinding,
+    authenticators::{is_answerable, registration_form::parts::Parts},
+};
+
+/// The credentials of the sample users. The first one's failure explains a flow that admits nobody.
+const CREDENTIALS: [&[&str]; 3] = [&[PASSWORD, OTP], &[PASSWORD], &[]];
+
+/// The maximum number of roles, scopes, attributes and levels whose combinations are tried.
+const MAX_TRAITS: usize = 6;
+
+/// The limit on one review: runs of the interpreter times the steps of the flow.
+const MAX_WORK: usize = 40_000;
+
+/// The use of a flow, among those that this release runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// Sign-in in a browser.
+    Browser,
+    /// The resource owner password credentials grant.
+    DirectGrant,
+    /// Self-registration.
+    Registration,
+    /// Resetting a forgotten password.
+    ResetCredentials,
+    /// Client authentication.
+    Clients,
+}
+
+/// A likely mistake in a flow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Warning {
+    /// Every step is disabled, or there is none.
+    NoEnabledStep,
+    /// No user without a session, or no client, passes. Holds the first failure.
+    AdmitsNobody(FlowFailure),
+    /// A username is enough to pass.
+    AdmitsAnybody,
+    /// Some users reach the end without a credential check. They are refused, where Keycloak would admit them.
+    SkipsCredentials,
+    /// A password can be reset without the emailed link.
+    SkipsEmail,
+    /// The flow does not begin with the form of its purpose, so the sign-in page does not link to it.
+    NotOffered,
+    /// A login that reaches the step with this provider id is refused, because the step cannot run in this flow.
+    NotRun(String),
+    /// A login that reaches the step with this provider id is refused, because of its configuration.
+    Misconfigured(String),
+    /// The conditional sub-flow with this alias has no condition, so it never runs.
+    NoCondition(String),
+    /// The alternatives in the flow with this alias never run, because it also has a required or conditional step.
+    IgnoredAlternatives(String),
+    /// The client flow does not run `client-secret`, which also identifies public clients.
+    RefusesPublicClients,
+}
+
+/// Returns the warnings of the flow `alias` if it is used for `purpose`, the most severe first.
+///
+/// [`Warning::AdmitsNobody`] is reported only if every combination of the flow's conditions could be tried.
+pub fn review(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<Warning> {
+    let flows = Flows::of(realm);
+    if purpose == Purpose::Clients {
+        return flows.find_by_alias(alias).map(review_clients).unwrap_or_default();
+    }
+    let tree = match Tree::build(flows, alias) {
+        Ok(tree) => tree,
+        Err(failure) => return vec![Warning::AdmitsNobody(failure)],
+    };
+    if tree.nodes.iter().all(|node| node.is_flow) {
+        return vec![Warning::NoEnabledStep];
+    }
+    let mut warnings = Vec::new();
+    for warning in Trial::run(realm, &tree, purpose).warnings().into_iter().chain(structure(&tree)) {
+        if !warnings.contains(&warning) {
+            warnings.push(warning);
+        }
+    }
+    warnings
+}
+
+/// Reviews a client flow, in which the first required execution runs alone, or else all alternatives.
+fn review_clients(flow: &Flow) -> Vec<Warning> {
+    let with = |requirement| flow.executions.iter().filter(move |step| step.requirement == requirement);
+    let name = |step: &Execution| step.authenticator.clone().unwrap_or_default();
+    let required = with(Requirement::Required).min_by_key(|step| step.priority);
+    let running: Vec<_> =
+        required.map_or_else(|| with(Requirement::Alternative).map(name).collect(), |step| vec![name(step)]);
+    let Some(first) = running.first() else { return vec![Warning::NoEnabledStep] };
+    let is_built = |id: &String| providers::find(id).is_some_and(|row| row.kind == Kind::ClientAuthenticator);
+    let mut warnings = Vec::new();
+    if !running.iter().any(is_built) {
+        warnings.push(Warning::AdmitsNobody(FlowFailure::NotBuilt(first.clone())));
+    } else if !running.iter().any(|id| id == "client-secret") {
+        warnings.push(Warning::RefusesPublicClients);
+    }
+    if required.is_some() && with(Requirement::Alternative).next().is_some() {
+        warnings.push(Warning::IgnoredAlternatives(flow.alias.clone()));
+    }
+    warnings
+}
+
+/// The warnings that follow from the tree alone.
+fn structure(tree: &Tree<'_>) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for (id, node) in tree.nodes.iter().enumerate() {
+        let steps = || node.steps.iter().map(|step| &tree.nodes[*step]);
+        if !node.is_flow {
+            let is_refused = node.provider.is_none_or(|row| row.support == Support::Refuses);
+            warnings
+                .extend((is_refused && !node.is_alternative()).then(|| Warning::NotRun(node.name.into())));
+            continue;
+        }
+        let has_condition = !node.conditions.is_empty() || steps().any(Node::is_third_party);
+        if node.requirement == Requirement::Conditional && !has_condition {
+            warnings.push(Warning::NoCondition(node.name.into()));
+        }
+        if tree.required(id).next().is_some() && steps().any(Node::is_alternative) {
+            warnings.push(Warning::IgnoredAlternatives(node.name.into()));
+        }
+    }
+    warnings
+}
+
+/// A property of a user or request that a condition asks about.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trait<'a> {
+    Role(&'a str),
+    Scope(&'a str),
+    Attribute(&'a str, &'a str),
+    Level(i64),
+}
+
+/// Returns the traits that a flow's conditions name, and whether they can make each condition hold and fail.
+fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
+    let (mut traits, mut is_complete) = (Vec::new(), true);
+    for &(id, condition) in tree.nodes.iter().flat_map(|node| &node.conditions) {
+        let config = tree.nodes[id].config;
+        let found = match condition {
+            Condition::UserRole => config.get("condUserRole").map(Trait::Role),
+            Condition::ClientScope => config.get("client_scope").map(Trait::Scope),
+            Condition::Level => Some(Trait::Level(super::levels::Level::of(config).number)),
+            Condition::UserAttribute => {
+                let name = config.get("attribute_name");
+                let is_field = matches!(name, Some("username" | "email" | "firstName" | "lastName"));
+                is_complete &= !is_field && !config.flag("regex");
+                let pair = name.zip(config.get("attribute_expected_value"));
+                pair.map(|(name, value)| Trait::Attribute(name, value))
+            }
+            Condition::Credential | Condition::SubFlowExecuted | Condition::UserConfigured => None,
+        };
+        if let Some(found) = found.filter(|found| !traits.contains(found)) {
+            traits.push(found);
+        }
+    }
+    is_complete &= traits.len() <= MAX_TRAITS;
+    traits.truncate(MAX_TRAITS);
+    (traits, is_complete)
+}
+
+/// The results of every path through a flow.
+struct Trial<'a> {
+    tree: &'a Tree<'a>,
+    purpose: Purpose,
+    runs_left: usize,
+    /// Whether every path was tried.
+    is_complete: bool,
+    is_offered: bool,
+    /// For each path that passes, the things that it verified.
+    passes: Vec<Vec<&'static str>>,
+    failures: Vec<FlowFailure>,
+}
+
+impl<'a> Trial<'a> {
+    fn run(realm: &RealmView, tree: &'a Tree<'a>, purpose: Purpose) -> Self {
+        let (traits, is_complete) = traits(tree);
+        let first = match purpose {
+            Purpose::Registration => Some(Authenticator::RegistrationForm),
+            Purpose::ResetCredentials => Some(Authenticator::ChooseUser),
+            Purpose::Browser | Purpose::DirectGrant | Purpose::Clients => None,
+        };
+        let is_offered = first.is_none_or(|first| {
+            let step = interpreter::run(tree, &Progress::default(), &Facts::anonymous(realm));
+            matches!(step, Ok(Step::Ask(prompt)) if prompt.authenticator == first)
+        });
+        let runs_left = MAX_WORK / tree.nodes.len();
+        let mut trial =
+            Self { tree, purpose, runs_left, is_complete, is_offered, passes: vec![], failures: vec![] };
+        for combination in 0..1_usize << traits.len() {
+            let (mut user, mut roles, mut scopes, mut level) = (UserRecord::default(), vec![], vec![], None);
+            for (_, held) in traits.iter().enumerate().filter(|(bit, _)| (combination >> bit) & 1 == 1) {
+                match *held {
+                    Trait::Role(name) => roles.push(name),
+                    Trait::Scope(name) => scopes.push(name),
+                    Trait::Level(number) => level = level.max(Some(number)),
+                    Trait::Attribute(name, value) => {
+                        user.user.attributes.entry(name.to_owned()).or_default().push(value.to_owned());
+                    }
+                }
+            }
+            for credentials in CREDENTIALS {
+                trial.explore(&Facts {
+                    user: Some(&user),
+                    credentials,
+                    roles: &roles,
+                    scopes: &scopes,
+                    level,
+                    is_interactive: purpose != Purpose::DirectGrant,
+                    ..Facts::anonymous(realm)
+                });
+            }
+        }
+        trial
+    }
+
+    /// Follows every choice that one user has.
+    fn explore(&mut self, facts: &Facts<'_>) {
+        let mut open = vec![Progress::default()];
+        while let Some(mut progress) = open.pop() {
+            if self.runs_left == 0 {
+                self.is_complete = false;
+                return;
+            }
+            self.runs_left -= 1;
+            match interpreter::run(self.tree, &progress, facts) {
+                Ok(Step::Done(_)) => {
+                    let verified = progress.passed.keys().filter_map(|id| self.verified_by(id)).collect();
+                    self.passes.push(verified);
+                }
+                Ok(Step::Redirect(_)) => self.fail(not_built(Authenticator::IdentityProviderRedirector)),
+                Ok(Step::Ask(prompt)) => {
+                    let may_choose = facts.is_interactive && !progress.chosen.contains_key(&prompt.origin);
+                    let others = prompt.alternatives.iter().filter(|(id, _)| *id != prompt.execution);
+                    for (other, _) in others.filter(|_| may_choose) {
+                        let mut branch = progress.clone();
+                        branch.chosen.insert(prompt.origin.clone(), other.clone());
+                        open.push(branch);
+                    }
+                    if let Some(failure) = self.obstacle(&prompt, facts) {
+                        self.fail(failure);
+                    } else if progress.passed.insert(prompt.execution, String::new()).is_none() {
+                        open.push(progress);
+                    }
+                }
+                Err(failure) => self.fail(failure),
+            }
+        }
+    }
+
+    fn fail(&mut self, failure: FlowFailure) {
+        if !self.failures.contains(&failure) {
+            self.failures.push(failure);
+        }
+    }
+
+    fn verified_by(&self, execution: &FlowId) -> Option<&'static str> {
+        self.tree.nodes[ROOT + 1..].iter().find(|node| node.id == execution)?.provider?.verifies
+    }
+
+    /// The reason why the user cannot answer a step.
+    fn obstacle(&self, prompt: &Prompt, facts: &Facts<'_>) -> Option<FlowFailure> {
+        use Authenticator as A;
+        let step = prompt.authenticator;
+        let has_answer = match self.purpose {
+            Purpose::Browser => is_answerable(step, FlowBinding::SignIn),
+            Purpose::Registration => is_answerable(step, FlowBinding::Registration),
+            Purpose::ResetCredentials => is_answerable(step, FlowBinding::ResetCredentials),
+            Purpose::DirectGrant => matches!(step, A::DirectUsername | A::DirectPassword | A::DirectOtp),
+            Purpose::Clients => false,
+        };
+        let name = || providers::id_of(step).to_owned();
+        if !has_answer {
+            Some(not_built(step))
+        } else if step == A::RegistrationForm && !Parts::of(facts.realm, &prompt.execution).creates_user {
+            Some(FlowFailure::Broken(name()))
+        } else if self.verified_by(&prompt.execution) == Some(PASSWORD) && facts.credentials.is_empty() {
+            Some(FlowFailure::NotConfigured(name()))
+        } else {
+            None
+        }
+    }
+
+    fn warnings(self) -> Vec<Warning> {
+        if self.passes.is_empty() && self.is_complete {
+            let failure = self.failures.into_iter().next();
+            return vec![Warning::AdmitsNobody(failure.unwrap_or(FlowFailure::NoAlternativeSucceeded))];
+        }
+        let mut warnings = Vec::new();
+        if self.passes.iter().any(Vec::is_empty) {
+            warnings.push(Warning::AdmitsAnybody);
+        } else if self.purpose == Purpose::ResetCredentials
+            && self.passes.iter().any(|verified| !verified.contains(&EMAIL))
+        {
+            warnings.push(Warning::SkipsEmail);
+        }
+        warnings.extend((!self.is_offered).then_some(Warning::NotOffered));
+        warnings.extend(self.failures.into_iter().filter_map(|failure| match failure {
+            FlowFailure::NoCredential => Some(Warning::SkipsCredentials),
+            FlowFailure::NotBuilt(name) => Some(Warning::NotRun(name)),
+            FlowFailure::Broken(name) => Some(Warning::Misconfigured(name)),
+            _ => None,
+        }));
+        warnings
+    }
+}
+
+fn not_built(authenticator: Authenticator) -> FlowFailure {
+    FlowFailure::NotBuilt(providers::id_of(authenticator).to_owned())
+}
