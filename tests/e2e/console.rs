@@ -1,6 +1,7 @@
 //! The admin console without scripts: each test uses its pages, and checks the result through the admin API.
 
 mod agent;
+mod authentication;
 mod client_policies;
 mod client_scopes;
 mod clients;
@@ -10,6 +11,7 @@ mod history;
 mod inspector;
 mod keys;
 mod organizations;
+mod providers;
 mod realms;
 mod roles;
 mod settings;

@@ -1,7 +1,127 @@
-//! The pages of authentication.
+//! Authentication flows and their bindings, required actions, and the password and OTP policies.
 
-use crate::admin::prelude::*;
+mod bindings;
+mod configs;
+mod editor;
+mod flows;
+mod otp_policy;
+mod password_policy;
+mod required_actions;
+mod review;
+mod steps;
+
+use keyraft_core::{
+    RealmView,
+    admin::flows::{Direction, FlowError},
+    realm::support::Support,
+};
+use keyraft_model::Flow;
+
+use crate::admin::{history, prelude::*};
+
+/// The last path segments that move a step or required action, as in the admin API.
+const MOVES: [(&str, Direction); 2] =
+    [("raise-priority", Direction::Raise), ("lower-priority", Direction::Lower)];
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    let areas = [
+        flows::routes(),
+        editor::routes(),
+        steps::routes(),
+        configs::routes(),
+        bindings::routes(),
+        required_actions::routes(),
+        password_policy::routes(),
+        otp_policy::routes(),
+        vec![Route::page("authentication/history", Permission::ViewRealm, show_history)],
+    ];
+    areas.into_iter().flatten().collect()
+}
+
+/// Returns the warnings of the flows that are bound to the realm and in use, each with the path of its flow.
+///
+/// The caller must have `Permission::ViewRealm` to see them.
+pub(super) fn warnings(realm: &RealmView) -> Vec<(String, String)> {
+    let mut all = Vec::new();
+    for binding in bindings::BINDINGS.iter().filter(|binding| binding.is_in_use(realm)) {
+        let alias = binding.alias(realm);
+        let path = realm.flow_by_alias(alias).map_or_else(|| "authentication/bindings".to_owned(), flow_path);
+        for finding in review::findings(realm, alias, binding.purpose) {
+            all.push((path.clone(), format!("{} {alias}: {}", binding.label, finding.sentence)));
+        }
+    }
+    all
+}
+
+/// Returns the path and the fields of each policy page.
+pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
+    vec![(password_policy::PATH, password_policy::fields()), (otp_policy::PATH, otp_policy::fields())]
+}
+
+/// The head and tabs of the area.
+fn frame(cx: &Context, lede: impl Into<String>) -> Page {
+    Page::new("Authentication", lede).tabs([
+        cx.link("Flows", "authentication"),
+        cx.link("Bindings", "authentication/bindings"),
+        cx.link("Required actions", required_actions::PATH),
+        cx.link("Password policy", password_policy::PATH),
+        cx.link("OTP policy", otp_policy::PATH),
+        cx.link("History", "authentication/history"),
+    ])
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let page = frame(&cx, "These changes affected how users authenticate.");
+    history::show(&cx, page, "authentication", &["authentication".to_owned()]).await
+}
+
+fn flow_path(flow: &Flow) -> String {
+    path!("authentication/flows/{}", flow.id)
+}
+
+/// The flow in the path parameter `id`.
+fn flow(cx: &Context) -> Result<&Flow, Error> {
+    cx.realm.flows.iter().find(|flow| flow.id.as_str() == cx.parameter("id")).ok_or(Error::NotFound("flow"))
+}
+
+/// Describes a rejected change of flows. `name` is the key of the form's field that holds the alias.
+fn refused(error: FlowError, name: &str) -> Error {
+    match error {
+        FlowError::NoFlow => Error::NotFound("flow"),
+        FlowError::NoExecution => Error::NotFound("step"),
+        FlowError::NoConfig => Error::NotFound("configuration"),
+        FlowError::BuiltIn => invalid("", "This flow is built in. Copy it, and change the copy."),
+        FlowError::Taken => invalid(name, "This name is in use. Choose another."),
+        FlowError::NoAlias => invalid(name, "Fill in this field."),
+        FlowError::NoKind => invalid("", "Choose the type of the flow."),
+        FlowError::Endless => invalid("", "The flow would contain itself, or too many steps."),
+        FlowError::Bound => invalid("", "The realm or a client uses this flow. Bind another flow first."),
+        FlowError::Rejected(text) => invalid(name, text),
+        FlowError::Core(error) => error,
+    }
+}
+
+/// Adds to a field's hint that Keyraft does not run its setting.
+fn with_support(field: Field, support: Option<Support>) -> Field {
+    let note = match support {
+        None | Some(Support::Run) => return field,
+        Some(Support::Harmless(reason)) => format!("Keyraft ignores this: {reason}."),
+        Some(Support::Refuses) => {
+            "Keyraft does not run this, and refuses a sign-in that needs it.".to_owned()
+        }
+    };
+    let hint = format!("{note} {}", field.hint);
+    field.hint(hint.trim_end())
+}
+
+/// Refuses to swap two neighbors with the same priority, which would change nothing.
+fn check_move(priorities: &[i64], index: usize, direction: Direction) -> Result<(), Error> {
+    let neighbor = if direction == Direction::Raise { index.checked_sub(1) } else { Some(index + 1) };
+    if neighbor.and_then(|neighbor| priorities.get(neighbor)) == priorities.get(index) {
+        return Err(invalid(
+            "",
+            "Its neighbor has the same priority. Open one of them and change its priority.",
+        ));
+    }
+    Ok(())
 }

@@ -1,7 +1,220 @@
-//! The pages of identity providers.
+//! Identity providers. They are stored, but sign nobody in yet.
 
-use crate::admin::prelude::*;
+mod create;
+mod mappers;
+
+use keyraft_core::admin::identity_providers::{self as providers, Provider};
+use keyraft_model::{IdentityProvider, JsonObject, secrets::MASKED, text};
+
+use crate::admin::{form::provider, history, prelude::*};
+
+const PATH: &str = "identity-providers";
+
+const API: &str = "identity-provider/instances";
+
+/// The keys and labels of the fields that name a flow.
+const FLOWS: [(&str, &str); 2] =
+    [("firstBrokerLoginFlowAlias", "First login flow"), ("postBrokerLoginFlowAlias", "Post login flow")];
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageIdentityProviders as Manage, ViewIdentityProviders as View};
+    let mut routes = vec![
+        Route::page(PATH, View, list).api([format!("GET {API}")]),
+        Route::edit(format!("{PATH}/{{alias}}"), View, Manage, settings)
+            .fresh()
+            .api([format!("GET {API}/{{alias}}"), format!("PUT {API}/{{alias}}")]),
+        Route::action(format!("{PATH}/{{alias}}/delete"), Manage, delete)
+            .fresh()
+            .api([format!("DELETE {API}/{{alias}}")]),
+        Route::page(format!("{PATH}/{{alias}}/history"), View, show_history),
+    ];
+    routes.extend(create::routes());
+    routes.extend(mappers::routes());
+    routes
+}
+
+fn notice() -> Notice {
+    Notice::warning(
+        "This release stores identity providers and their mappers, but signs nobody in through them.",
+    )
+}
+
+/// Whether a path with this alias leads to its provider.
+fn is_addressable(alias: &str) -> bool {
+    !matches!(alias, "" | "new" | "." | "..")
+}
+
+/// The path of a provider's page. It has the internal id if the alias would lead elsewhere.
+fn idp_path(idp: &IdentityProvider) -> String {
+    let id = idp.internal_id.as_ref().filter(|_| !is_addressable(&idp.alias));
+    path!("identity-providers/{}", id.unwrap_or(&idp.alias))
+}
+
+/// The provider in the path, with its secrets.
+fn idp(cx: &Context) -> Result<IdentityProvider, Error> {
+    providers::find_by_alias_or_id(&cx.realm.settings, cx.parameter("alias"))
+        .ok_or(Error::NotFound("identity provider"))
+}
+
+fn type_name(idp: &IdentityProvider) -> &str {
+    providers::provider(&idp.provider_id).map_or(&idp.provider_id, |provider| &provider.name)
+}
+
+/// The head and tabs of a provider's pages.
+fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
+    let (base, mappers) = (idp_path(idp), providers::mappers_of(&cx.realm.settings, &idp.alias).count());
+    Page::new(&idp.alias, format!("{} is stored as a provider of the type {}.", idp.alias, type_name(idp)))
+        .crumb(cx.link("Identity providers", PATH))
+        .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
+        .tabs([
+            cx.link("Settings", &base),
+            cx.link("Mappers", &format!("{base}/mappers")).count(mappers),
+            cx.link("History", &format!("{base}/history")),
+        ])
+}
+
+/// The field for a described key of `config`.
+pub(super) fn described(property: &JsonObject) -> Field {
+    provider::field("config", &property.clone().into())
+}
+
+/// Returns a field for each key of a masked `config` that `known` lacks.
+pub(super) fn undescribed(config: &Value, known: &[Field]) -> Vec<Field> {
+    let field = |(name, value): (&String, &Value)| {
+        let (key, label) = (Field::key_in("config", name), provider::words(name));
+        let first = value.get(0).unwrap_or(value).as_str().unwrap_or_default();
+        match value.as_array() {
+            _ if first == MASKED => Field::text(key, label).secret(),
+            Some(values) if values.len() > 1 => Field::lines(key, label),
+            _ if first.contains('\n') => Field::paragraph(key, label),
+            _ => Field::text(key, label),
+        }
+    };
+    let fields = config.as_object().into_iter().flatten().map(field);
+    fields.filter(|field| known.iter().all(|own| own.key != field.key)).collect()
+}
+
+/// The fields of `config` that a type of provider has.
+fn config_fields(kind: &Provider) -> Vec<Field> {
+    let mut fields: Vec<_> = kind.common_properties().map(described).collect();
+    fields.extend(kind.properties.iter().map(described));
+    fields
+}
+
+/// Adds the fields of a provider to a form. `config` is the masked configuration that the form starts with.
+fn with_fields<'a>(cx: &'a Context, form: Form<'a>, kind: Option<&Provider>, config: &Value) -> Form<'a> {
+    let known = kind.map(config_fields).unwrap_or_default();
+    let other = undescribed(config, &known);
+    let flows = FLOWS.map(|(key, label)| {
+        let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
+        let flows = flows.filter(|flow| cx.has(Permission::ViewFlows) && flow.provider_id != "client-flow");
+        let choices = flows.map(|flow| Choice::from(flow.alias.as_str()));
+        Field::select(key, label, [Choice::new("", "Not set")].into_iter().chain(choices))
+            .when_empty(Value::Null)
+    });
+    form.field(Field::text("displayName", "Display name"))
+        .field(Field::toggle("enabled", "Enabled"))
+        .heading("Connection")
+        .fields(known)
+        .heading("Sign-in")
+        .fields([
+            Field::toggle("trustEmail", "Trust email addresses"),
+            Field::toggle("linkOnly", "Account linking only"),
+            Field::toggle("hideOnLogin", "Hide on the sign-in page"),
+            Field::toggle("storeToken", "Store tokens"),
+            Field::toggle("addReadTokenRoleOnCreate", "New users can read stored tokens"),
+        ])
+        .fields(flows)
+        .heading("Other configuration")
+        .fields(other)
+        .map_body(|body| {
+            // `core` reports a flow that was deleted as an internal error, as Keycloak does.
+            let is_missing = |alias: &str| !alias.is_empty() && cx.realm.flow_by_alias(alias).is_none();
+            match FLOWS.iter().find(|(key, _)| body[key].as_str().is_some_and(is_missing)) {
+                Some((key, _)) => Err(invalid(key, "This flow does not exist. Choose another.")),
+                None => Ok(body),
+            }
+        })
+}
+
+/// Moves an error of `core` to its field, where Keycloak's message names the field differently.
+fn at_field(error: Error) -> Error {
+    let (field, rule) = match error {
+        Error::Invalid { field, rule } => (field, rule),
+        other => return other,
+    };
+    let key = match field.as_str() {
+        "reserved" => "alias",
+        "authorization_url" => "authorizationUrl",
+        "token_url" => "tokenUrl",
+        "logout_url" => "logoutUrl",
+        "userinfo_url" => "userInfoUrl",
+        "jwks_url" => "jwksUrl",
+        "introspection_url" => "tokenIntrospectionUrl",
+        other => other,
+    };
+    invalid(key, rule)
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let mut all = providers::all(&cx.realm.settings);
+    let add = cx.link("Add an identity provider", &format!("{PATH}/new"));
+    if all.is_empty() {
+        let config = json!({"issuer": "https://id.partner.example", "clientId": "…", "clientSecret": "…"});
+        let body = json!({"alias": "partner", "providerId": "oidc", "config": config});
+        let purpose = "An identity provider is a service at which users already have an account, such as a \
+            partner company or a public service.";
+        let empty = Empty::new(purpose, add, ApiCall::new("POST", API).json(&body).command(&cx));
+        return Ok(Page::new("Identity providers", "No identity provider is stored.")
+            .with(notice())
+            .with(empty));
+    }
+    let lede = count(all.len(), "identity provider is stored.", "identity providers are stored.");
+    all.retain(|idp| cx.search().is_none_or(|search| text::holds(&idp.alias, search)));
+    let (all, pager) = Paging::of(&cx).slice(&cx, all);
+    let row = |idp: &IdentityProvider| {
+        Row::new(Text::from(cx.link(&idp.alias, &idp_path(idp))) + idp.display_name.as_ref().map(Text::meta))
+            .cell(type_name(idp))
+            .cell(Text::enabled(idp.is_enabled()))
+    };
+    let columns = [Column::new("Alias"), Column::secondary("Type"), Column::new("State")];
+    Ok(Page::new("Identity providers", lede)
+        .action(add.primary())
+        .with(notice())
+        .with(Filters::new(&cx).search("Alias"))
+        .with(Table::new("Identity providers", columns).rows(all.iter().map(row)).pager(pager)))
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let idp = idp(&cx)?;
+    let current = Value::from(providers::shown(&idp, false));
+    let kind = providers::provider(&idp.provider_id);
+    let form = with_fields(&cx, Form::edit(current.clone()), kind, &current["config"]);
+    form.serve(&cx, frame(&cx, &idp).with(notice()), async |submission| {
+        let input = submission.input()?;
+        cx.core.update_identity_provider(&cx.actor, &cx.realm, &idp.alias, &input).await.map_err(at_field)?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let idp = idp(&cx)?;
+    let mappers = providers::mappers_of(&cx.realm.settings, &idp.alias).count();
+    let form = Form::destructive(format!("Delete {}", idp.alias))
+        .consequence(count(mappers, "mapper is", "mappers are") + " deleted with it.")
+        .consequence("Every user loses their link to an account at this provider. The users stay.")
+        .cancel(cx.link("Keep it", &idp_path(&idp)));
+    let page = Page::new(&idp.alias, format!("Delete the identity provider {}?", idp.alias))
+        .crumb(cx.link("Identity providers", PATH));
+    form.serve(&cx, page, async |_| {
+        cx.core.delete_identity_provider(&cx.actor, &cx.realm, &idp.alias).await?;
+        Ok(cx.done(PATH, format!("The identity provider {} is deleted.", idp.alias)))
+    })
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let idp = idp(&cx)?;
+    history::show(&cx, frame(&cx, &idp), &idp_path(&idp), &[format!("{API}/{}", idp.alias)]).await
 }

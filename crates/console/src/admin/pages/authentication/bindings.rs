@@ -1,0 +1,192 @@
+//! The realm's flow bindings.
+
+use keyraft_core::{RealmView, admin::flows::top_level};
+use keyraft_login::flow::review::Purpose;
+use keyraft_model::{Flow, Realm, text};
+
+use super::{flow, flow_path, frame, review};
+use crate::admin::prelude::*;
+
+const PATH: &str = "authentication/bindings";
+
+/// A use for which the realm names a flow.
+pub(super) struct Binding {
+    /// The field of the realm's representation.
+    key: &'static str,
+    pub(super) label: &'static str,
+    /// `None` if Keyraft stores the binding and never runs it.
+    pub(super) purpose: Option<Purpose>,
+    stored: fn(&Realm) -> &str,
+}
+
+pub(super) static BINDINGS: [Binding; 7] = [
+    Binding {
+        key: "browserFlow",
+        label: "Browser flow",
+        purpose: Some(Purpose::Browser),
+        stored: |realm| &realm.browser_flow,
+    },
+    Binding {
+        key: "directGrantFlow",
+        label: "Direct grant flow",
+        purpose: Some(Purpose::DirectGrant),
+        stored: |realm| &realm.direct_grant_flow,
+    },
+    Binding {
+        key: "registrationFlow",
+        label: "Registration flow",
+        purpose: Some(Purpose::Registration),
+        stored: |realm| &realm.registration_flow,
+    },
+    Binding {
+        key: "resetCredentialsFlow",
+        label: "Reset credentials flow",
+        purpose: Some(Purpose::ResetCredentials),
+        stored: |realm| &realm.reset_credentials_flow,
+    },
+    Binding {
+        key: "clientAuthenticationFlow",
+        label: "Client authentication flow",
+        purpose: Some(Purpose::Clients),
+        stored: |realm| &realm.client_authentication_flow,
+    },
+    Binding {
+        key: "firstBrokerLoginFlow",
+        label: "First broker login flow",
+        purpose: None,
+        stored: |realm| &realm.first_broker_login_flow,
+    },
+    Binding {
+        key: "dockerAuthenticationFlow",
+        label: "Docker authentication flow",
+        purpose: None,
+        stored: |realm| &realm.docker_authentication_flow,
+    },
+];
+
+impl Binding {
+    /// The alias of the bound flow.
+    pub(super) fn alias<'a>(&self, realm: &'a RealmView) -> &'a str {
+        (self.stored)(&realm.settings)
+    }
+
+    /// Whether requests can reach the bound flow.
+    pub(super) fn is_in_use(&self, realm: &RealmView) -> bool {
+        match self.purpose {
+            Some(Purpose::Registration) => realm.registration_allowed,
+            Some(Purpose::ResetCredentials) => realm.reset_password_allowed,
+            purpose => purpose.is_some(),
+        }
+    }
+
+    fn path(&self) -> String {
+        format!("{PATH}/{}", self.key)
+    }
+
+    /// The path of the confirmation that binds a flow.
+    fn bind_path(&self, flow: &Flow) -> String {
+        self.path() + &path!("/{}", flow.id)
+    }
+
+    fn accepts(&self, flow: &Flow) -> bool {
+        flow.top_level && (flow.provider_id == "client-flow") == (self.purpose == Some(Purpose::Clients))
+    }
+}
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm};
+    vec![
+        Route::page(PATH, ViewRealm, list).api(["GET"]),
+        Route::page(format!("{PATH}/{{binding}}"), ViewRealm, candidates),
+        Route::action(format!("{PATH}/{{binding}}/{{id}}"), ManageRealm, bind).fresh().api(["PUT"]),
+    ]
+}
+
+/// The button that binds a flow for its likely purpose, unless it is bound for that already.
+pub(super) fn bind_link(cx: &Context, flow: &Flow) -> Link {
+    let purpose = review::likely_purpose(&cx.realm, flow);
+    match BINDINGS.iter().find(|binding| purpose.is_some() && binding.purpose == purpose) {
+        Some(binding) => cx
+            .link("Bind…", &binding.bind_path(flow))
+            .dialog()
+            .only_if(binding.alias(&cx.realm) != flow.alias),
+        None => cx.link("Bindings", PATH),
+    }
+}
+
+fn binding(cx: &Context) -> Result<&'static Binding, Error> {
+    BINDINGS.iter().find(|binding| binding.key == cx.parameter("binding")).ok_or(Error::NotFound("binding"))
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let row = |binding: &Binding| {
+        let alias = binding.alias(&cx.realm);
+        let note = match binding.purpose {
+            None => Some("Stored only: Keyraft does not run it"),
+            Some(_) if !binding.is_in_use(&cx.realm) => Some("Turned off in the realm's login settings"),
+            Some(_) => None,
+        };
+        let link = cx.realm.flow_by_alias(alias).map(|flow| cx.link(alias, &flow_path(flow)));
+        Row::new(Text::from(binding.label) + note.map(Text::meta))
+            .cell(link.map_or_else(|| Text::from(alias), Text::from))
+            .cell(review::summary(&review::findings(&cx.realm, alias, binding.purpose)))
+            .action(
+                cx.link("Change", &binding.path())
+                    .about(binding.label)
+                    .only_if(cx.has(Permission::ManageRealm)),
+            )
+    };
+    let columns = [Column::new("Binding"), Column::new("Flow"), Column::secondary("Warnings")];
+    let page = frame(&cx, "These flows run unless a client or a client policy names another.");
+    Ok(page.with(Table::new("Flow bindings", columns).rows(BINDINGS.iter().map(row))))
+}
+
+async fn candidates(cx: Context) -> Result<Page, Error> {
+    let binding = binding(&cx)?;
+    let mut flows = top_level(&cx.realm.flows);
+    flows.retain(|flow| binding.accepts(flow) && cx.search().is_none_or(|q| text::holds(&flow.alias, q)));
+    let (flows, pager) = Paging::of(&cx).slice(&cx, flows);
+    let row = |flow: &Flow| {
+        let is_bound = binding.alias(&cx.realm) == flow.alias;
+        Row::new(
+            Text::from(cx.link(&flow.alias, &flow_path(flow))) + is_bound.then(|| Text::meta("Bound now")),
+        )
+        .cell(review::summary(&review::findings(&cx.realm, &flow.alias, binding.purpose)))
+        .action(cx.link("Bind…", &binding.bind_path(flow)).about(&flow.alias).dialog().only_if(!is_bound))
+    };
+    let table = Table::new("Flows", [Column::new("Flow"), Column::new("Warnings in this binding")]);
+    Ok(Page::new(binding.label, format!("Choose the flow that replaces {}.", binding.alias(&cx.realm)))
+        .crumb(cx.link("Authentication", PATH))
+        .with(Filters::new(&cx).search("Name"))
+        .with(table.rows(flows.into_iter().map(row)).pager(pager)))
+}
+
+async fn bind(cx: Context) -> Result<Reply, Error> {
+    let (binding, flow) = (binding(&cx)?, flow(&cx)?);
+    if !binding.accepts(flow) {
+        return Err(invalid("", "The type of this flow does not fit this binding."));
+    }
+    let (name, findings) =
+        (binding.label.to_lowercase(), review::findings(&cx.realm, &flow.alias, binding.purpose));
+    let mut form = if findings.iter().any(|finding| finding.is_severe) {
+        Form::destructive("Bind it anyway")
+    } else {
+        Form::action("Bind flow")
+    };
+    form = form.consequence(format!("It replaces {} at once.", binding.alias(&cx.realm)));
+    for finding in &findings {
+        form = form.consequence(Text::strong(&finding.sentence));
+    }
+    if binding.purpose == Some(Purpose::Browser) && cx.principal().realm.id == cx.realm.id {
+        form =
+            form.consequence("You sign in to this console through this realm. Test it before you sign out.");
+    }
+    let form = form.initial(json!({binding.key: flow.alias})).cancel(cx.link("Cancel", PATH));
+    let page = Page::new(binding.label, format!("Bind {} as the {name}?", flow.alias))
+        .crumb(cx.link("Authentication", PATH));
+    form.serve(&cx, page, async |submission| {
+        cx.core.update_realm(&cx.actor, &cx.realm, &submission.input()?).await?;
+        Ok(cx.done(PATH, format!("The {name} is now {}.", flow.alias)))
+    })
+    .await
+}

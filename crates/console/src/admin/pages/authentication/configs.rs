@@ -1,0 +1,105 @@
+//! The configuration of a step.
+
+use keyraft_core::admin::flows::providers;
+
+use super::{
+    editor::limitation,
+    flow_path, flows, refused,
+    steps::{self, PlacedStep, ROUTE},
+    with_support,
+};
+use crate::admin::{form::provider, prelude::*};
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm};
+    vec![
+        Route::edit(format!("{ROUTE}/config"), ViewRealm, ManageRealm, configure).fresh().api([
+            // Named first because a read-only form shows it: `{id}` is the flow's here.
+            "GET authentication/executions/{executionId}",
+            "GET authentication/config/{id}",
+            "GET authentication/config-description/{providerId}",
+            "PUT authentication/config/{id}",
+            "POST authentication/executions/{executionId}/config",
+        ]),
+        Route::action(format!("{ROUTE}/config/delete"), ManageRealm, delete)
+            .fresh()
+            .api(["DELETE authentication/config/{id}"]),
+    ]
+}
+
+/// The fields that the step's provider describes.
+fn fields(placed: &PlacedStep<'_>) -> Vec<Field> {
+    let Some(described) = placed.provider() else { return Vec::new() };
+    let keys = providers::find(&described.id).map_or(&[][..], |row| row.keys);
+    let field = |property: &Value| {
+        let support = keys.iter().find(|(key, _)| property["name"] == *key).map(|(_, support)| *support);
+        with_support(provider::field("config", property), support)
+    };
+    described.properties.iter().map(field).collect()
+}
+
+async fn configure(cx: Context) -> Result<Reply, Error> {
+    let placed = steps::step(&cx)?;
+    let execution = placed.step.execution;
+    let stored = placed.config(&cx).and_then(|config| cx.realm.masked_config(config.id.as_str()));
+    let alias = Field::text("alias", "Name of the configuration").required();
+    let (form, method, api) = if let Some(stored) = &stored {
+        // A default is only a proposal for a new configuration: a step does not apply it to a missing key.
+        let fields = fields(&placed).into_iter().map(|field| field.default(""));
+        let form = Form::edit(json!(stored)).field(alias).fields(fields);
+        (form, "PUT", path!("authentication/config/{}", stored.id))
+    } else {
+        let id: String = execution.id.as_str().chars().take(8).collect();
+        let name = format!("{}-{id}", execution.authenticator.as_deref().unwrap_or("step"));
+        let form = Form::action("Save configuration").initial(json!({"alias": name}));
+        (
+            form.field(alias).fields(fields(&placed)),
+            "POST",
+            path!("authentication/executions/{}/config", execution.id),
+        )
+    };
+    let form = form
+        .api_calls(|body| vec![ApiCall::new(method, &api).json(body)])
+        .cancel(cx.link("Back to the flow", &flow_path(placed.flow)));
+    let state = if stored.is_some() { "runs with this configuration" } else { "has no configuration yet" };
+    let remove = cx.link("Delete configuration…", &format!("{}/config/delete", placed.path()));
+    let page = flows::subpage(&cx, placed.flow, placed.name(), format!("{} {state}.", placed.name()))
+        .action(remove.button().dialog().only_if(stored.is_some()))
+        .with_all(execution.authenticator.as_deref().and_then(limitation).map(Notice::warning));
+    form.serve(&cx, page, async |submission| {
+        let (core, input) = (&cx.core, submission.input()?);
+        let saved = match &stored {
+            Some(stored) => core.update_authenticator_config(&cx.actor, &cx.realm, &stored.id, &input).await,
+            None => core
+                .create_authenticator_config(&cx.actor, &cx.realm, Some(&execution.id), &input)
+                .await
+                .map(drop),
+        };
+        saved.map_err(|error| refused(error, "alias"))?;
+        Ok(cx.done(&flow_path(placed.flow), "The configuration is saved."))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let placed = steps::step(&cx)?;
+    let config = placed.config(&cx).ok_or(Error::NotFound("configuration"))?;
+    let executions = cx.realm.flows.iter().flat_map(|flow| &flow.executions);
+    let users = executions.filter(|step| step.config.as_ref() == Some(&config.id)).count();
+    let form = Form::destructive("Delete configuration")
+        .consequence(count(users, "step then runs", "steps then run") + " without a configuration.")
+        .api_calls(|_| vec![ApiCall::new("DELETE", path!("authentication/config/{}", config.id))])
+        .cancel(cx.link("Keep it", &format!("{}/config", placed.path())));
+    let page = flows::subpage(
+        &cx,
+        placed.flow,
+        placed.name(),
+        format!("Delete the configuration {}?", config.alias),
+    );
+    form.serve(&cx, page, async |_| {
+        let deleted = cx.core.delete_authenticator_config(&cx.actor, &cx.realm, &config.id).await;
+        deleted.map_err(|error| refused(error, ""))?;
+        Ok(cx.done(&flow_path(placed.flow), "The configuration is deleted."))
+    })
+    .await
+}

@@ -1,0 +1,238 @@
+//! The realm's password policy, with one field for each part of Keycloak's policy string.
+
+use keyraft_core::realm::policies::password::{HASH_ALGORITHMS, PasswordPolicy, entries};
+
+use super::frame;
+use crate::admin::prelude::*;
+
+pub(super) const PATH: &str = "authentication/password-policy";
+
+/// The key of the field that holds the parts without a field of their own.
+const OTHER: &str = "other";
+
+const PATTERN: &str = "regexPattern";
+
+/// The policies without an argument.
+const FLAGS: [&str; 3] = ["notUsername", "notContainsUsername", "notEmail"];
+
+/// The policies whose argument is a name.
+const NAMED: [&str; 2] = ["passwordBlacklist", "hashAlgorithm"];
+
+/// The policies whose argument is a number, each with the number that it has without an argument.
+const NUMBERS: [(&str, i32); 11] = [
+    ("length", 8),
+    ("maxLength", 64),
+    ("digits", 1),
+    ("lowerCase", 1),
+    ("upperCase", 1),
+    ("specialChars", 1),
+    ("passwordHistory", 3),
+    ("passwordAge", 30),
+    ("forceExpiredPasswordChange", 365),
+    ("maxAuthAge", 300),
+    ("hashIterations", -1),
+];
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::edit(PATH, Permission::ViewRealm, Permission::ManageRealm, edit).fresh().api(["GET", "PUT"])]
+}
+
+fn groups() -> [(&'static str, Vec<Field>); 4] {
+    let algorithms =
+        [Choice::new("", "Default (argon2)")].into_iter().chain(HASH_ALGORITHMS.map(Choice::from));
+    [
+        (
+            "Length and characters",
+            vec![
+                Field::integer("length", "Minimum length"),
+                Field::integer("maxLength", "Maximum length"),
+                Field::integer("digits", "Minimum digits"),
+                Field::integer("lowerCase", "Minimum lowercase letters"),
+                Field::integer("upperCase", "Minimum uppercase letters"),
+                Field::integer("specialChars", "Minimum special characters"),
+                Field::lines(PATTERN, "Regular expressions")
+                    .hint("One on each line, without spaces. A password must match all of them."),
+            ],
+        ),
+        (
+            "Forbidden passwords",
+            vec![
+                Field::toggle("notUsername", "Not the username"),
+                Field::toggle("notContainsUsername", "Not containing the username"),
+                Field::toggle("notEmail", "Not the email address"),
+                Field::text("passwordBlacklist", "Password blacklist")
+                    .hint("The name of a file in the blacklist folder. Every node needs the file."),
+                Field::integer("passwordHistory", "Not recently used")
+                    .hint("The number of recent passwords that cannot be used again."),
+                Field::integer("passwordAge", "Not recently used, in days"),
+            ],
+        ),
+        (
+            "Changing a password",
+            vec![
+                Field::integer("forceExpiredPasswordChange", "Expire passwords after, in days"),
+                Field::duration("maxAuthAge", "Maximum authentication age")
+                    .hint("A user whose sign-in is older must sign in again to change their password."),
+            ],
+        ),
+        (
+            "Hashing",
+            vec![
+                Field::select("hashAlgorithm", "Hashing algorithm", algorithms),
+                Field::integer("hashIterations", "Hashing iterations")
+                    .hint("Leave it empty for the default."),
+            ],
+        ),
+    ]
+}
+
+pub(super) fn fields() -> Vec<Field> {
+    groups().into_iter().flat_map(|(_, fields)| fields).collect()
+}
+
+/// One part of a policy string, such as `length(8)`.
+struct Part {
+    /// The key of its field.
+    key: String,
+    value: Value,
+    /// The part as it is written.
+    text: String,
+}
+
+fn parts(line: &str) -> Vec<Part> {
+    let texts = line.split(" and ").map(str::trim).filter(|text| !text.is_empty());
+    let part = |(text, (name, argument)): (&str, (&str, Option<&str>))| {
+        let argument = argument.map(str::trim);
+        let value = match NUMBERS.iter().find(|(own, _)| *own == name) {
+            Some((_, default)) => argument.map_or(Some(*default), |text| text.parse().ok()).map(Value::from),
+            None if FLAGS.contains(&name) => Some(Value::Bool(true)),
+            None if name == PATTERN || NAMED.contains(&name) => {
+                argument.filter(|text| !text.is_empty()).map(Value::from)
+            }
+            None => None,
+        };
+        let key = if value.is_some() { name } else { OTHER };
+        Part { key: key.to_owned(), value: value.unwrap_or_else(|| text.into()), text: text.to_owned() }
+    };
+    texts.zip(entries(line)).map(part).collect()
+}
+
+/// Converts a policy string into the values of the fields.
+fn read(line: &str) -> Value {
+    let mut values = json!({PATTERN: [], OTHER: []});
+    for Part { key, value, .. } in parts(line) {
+        match &mut values[key] {
+            Value::Array(items) => items.push(value),
+            single => *single = value,
+        }
+    }
+    values
+}
+
+/// Applies the values of the fields to a policy string. Unchanged parts keep their text and their order.
+fn write(line: &str, values: &Value) -> Result<String, Error> {
+    let stored = read(line);
+    let mut parts = parts(line);
+    for key in fields().into_iter().map(|field| field.key).chain([OTHER.to_owned()]) {
+        if values[&key] == stored[&key] {
+            continue;
+        }
+        let at = parts.iter().take_while(|part| part.key != key).count();
+        parts.retain(|part| part.key != key);
+        let value = &values[&key];
+        let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        let mut written = Vec::new();
+        for item in items {
+            written.extend(text_of(&key, item)?.map(|text| Part {
+                key: key.clone(),
+                value: item.clone(),
+                text,
+            }));
+        }
+        parts.splice(at..at, written);
+    }
+    let number = |key: &str| values[key].as_i64();
+    let kinds: i64 =
+        ["digits", "lowerCase", "upperCase", "specialChars"].into_iter().filter_map(number).sum();
+    if number("maxLength").is_some_and(|most| most < number("length").unwrap_or(1).max(kinds)) {
+        return Err(invalid(
+            "maxLength",
+            "No password is this short and meets the minimums. Raise this number.",
+        ));
+    }
+    Ok(parts.into_iter().map(|part| part.text).collect::<Vec<_>>().join(" and "))
+}
+
+/// Writes and validates the part for one value; `None` if the value turns the policy off.
+fn text_of(key: &str, value: &Value) -> Result<Option<String>, Error> {
+    let text = match value {
+        // Keycloak's console writes this argument.
+        Value::Bool(true) => format!("{key}(undefined)"),
+        Value::Number(number) if number.is_u64() => format!("{key}({number})"),
+        Value::Number(_) => return Err(invalid(key, "Write a number that is not negative.")),
+        Value::String(text) if text.contains(" and ") => {
+            return Err(invalid(key, "Remove the word \"and\", which separates policies."));
+        }
+        Value::String(text) if key == OTHER => text.clone(),
+        Value::String(text) if !text.is_empty() => format!("{key}({text})"),
+        _ => return Ok(None),
+    };
+    PasswordPolicy::parse(&text).map_err(|message| invalid(key, message))?;
+    Ok(Some(text))
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let line = cx.realm.password_policy.as_deref().unwrap_or_default();
+    let current = read(line);
+    let has_other = current[OTHER] != json!([]);
+    let other =
+        Field::lines(OTHER, "Other policies").hint("One on each line, as in Keycloak's policy string.");
+    let form = groups()
+        .into_iter()
+        .fold(Form::edit(current), |form, (heading, fields)| form.heading(heading).fields(fields))
+        .heading("Without a field")
+        .fields(has_other.then_some(other))
+        .map_body(|values| Ok(json!({"passwordPolicy": write(line, &values)?})));
+    let lede = match parts(line).len() {
+        0 => "Any password is accepted.".to_owned(),
+        rules => count(rules, "policy applies", "policies apply") + " to passwords.",
+    };
+    let unenforceable = PasswordPolicy::unenforceable(line).map(|part| {
+        let effect = ", so it rejects every new password. Change or remove it.";
+        Notice::error(Text::from("Keyraft cannot enforce ") + Text::code(part) + effect)
+    });
+    let page = frame(&cx, lede)
+        .detail("An empty field sets no rule. Stored passwords are not checked again.")
+        .with_all(unenforceable);
+    form.serve(&cx, page, async |submission| {
+        cx.core.update_realm(&cx.actor, &cx.realm, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_core::realm::policies::password::NAMES;
+
+    use super::*;
+
+    #[test]
+    fn every_password_policy_that_runs_has_a_field() {
+        let keys: Vec<_> = fields().into_iter().map(|field| field.key).collect();
+        let missing: Vec<_> = NAMES.into_iter().filter(|name| keys.iter().all(|key| key != name)).collect();
+        assert_eq!(missing, ["recoveryCodesWarningThreshold"]);
+    }
+
+    #[test]
+    fn changing_one_policy_keeps_the_text_of_the_others() {
+        let line =
+            "notEmail and length and acme(1) and digits(x) and regexPattern((a|b)+) and hashIterations(-1)";
+        let mut values = read(line);
+        assert_eq!((&values["length"], &values[OTHER]), (&json!(8), &json!(["acme(1)", "digits(x)"])));
+        assert_eq!(write(line, &values).unwrap(), line);
+
+        values["length"] = json!(12);
+        assert_eq!(write(line, &values).unwrap(), line.replace("length", "length(12)"));
+    }
+}

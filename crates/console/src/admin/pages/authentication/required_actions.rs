@@ -1,0 +1,204 @@
+//! The realm's required actions.
+
+use keyraft_core::{
+    admin::flows::{Direction, catalog},
+    realm::{
+        settings::{Provider, required_actions::ACTIONS},
+        support::Support,
+    },
+};
+use keyraft_model::RequiredAction;
+
+use super::{MOVES, check_move, refused, with_support};
+use crate::admin::{form::provider, history, prelude::*};
+
+pub(super) const PATH: &str = "authentication/required-actions";
+
+const NOT_RUN: &str = "Keyraft does not run this action, and refuses a sign-in that needs it.";
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm, ViewRequiredActions};
+    let one = format!("{PATH}/{{alias}}");
+    let mut routes = vec![
+        Route::page(PATH, ViewRequiredActions, list).api([format!("GET {PATH}")]),
+        Route::action(format!("{PATH}/new"), ManageRealm, register).fresh().api([
+            "POST authentication/register-required-action",
+            "GET authentication/unregistered-required-actions",
+        ]),
+        Route::edit(&one, ViewRealm, ManageRealm, settings).fresh().api([
+            format!("GET {one}"),
+            format!("PUT {one}"),
+            format!("GET {one}/config"),
+            format!("GET {one}/config-description"),
+        ]),
+        Route::action(format!("{one}/reset"), ManageRealm, reset)
+            .fresh()
+            .api([format!("DELETE {one}/config")]),
+        Route::action(format!("{one}/delete"), ManageRealm, delete).fresh().api([format!("DELETE {one}")]),
+        Route::page(format!("{one}/history"), ViewRealm, show_history),
+    ];
+    routes.extend(MOVES.map(|(segment, direction)| {
+        Route::action(format!("{one}/{segment}"), ManageRealm, move |cx| shift(cx, direction))
+            .api([format!("POST {one}/{segment}")])
+    }));
+    routes
+}
+
+fn action_path(action: &RequiredAction) -> String {
+    path!("authentication/required-actions/{}", action.alias)
+}
+
+fn name(action: &RequiredAction) -> &str {
+    if action.name.is_empty() { &action.alias } else { &action.name }
+}
+
+fn is_run(provider_id: &str) -> bool {
+    Provider::find(ACTIONS, provider_id).is_some_and(|provider| provider.support == Support::Run)
+}
+
+/// The action in the path.
+fn action(cx: &Context) -> Result<&RequiredAction, Error> {
+    let found = cx.realm.required_actions.iter().find(|action| action.alias == cx.parameter("alias"));
+    found.ok_or(Error::NotFound("required action"))
+}
+
+fn unregistered(cx: &Context) -> Vec<&'static catalog::ActionProvider> {
+    let is_registered = |id: &str| cx.realm.required_actions.iter().any(|action| action.provider_id == id);
+    catalog::required_actions().iter().filter(|provider| !is_registered(&provider.id)).collect()
+}
+
+fn subpage(cx: &Context, title: &str, lede: impl Into<String>) -> Page {
+    Page::new(title, lede)
+        .crumb(cx.link("Authentication", "authentication"))
+        .crumb(cx.link("Required actions", PATH))
+}
+
+/// The head and tabs of an action's pages.
+fn frame(cx: &Context, action: &RequiredAction) -> Page {
+    let base = action_path(action);
+    let lede = match (action.enabled, action.default_action) {
+        (false, _) => "No user is asked to do this, because it is disabled.",
+        (true, true) => "Every new user must do this.",
+        (true, false) => "Users must do this when it is assigned to them or a setting triggers it.",
+    };
+    let can_reset = !action.config.is_empty() && catalog::action_properties(&action.provider_id).is_some();
+    subpage(cx, name(action), lede)
+        .action(
+            cx.link("Reset configuration…", &format!("{base}/reset")).button().dialog().only_if(can_reset),
+        )
+        .action(cx.link("Unregister…", &format!("{base}/delete")).button().dialog())
+        .tabs([cx.link("Settings", &base), cx.link("History", &format!("{base}/history"))])
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let actions = &cx.realm.required_actions;
+    let row = |(index, action): (usize, &RequiredAction)| {
+        let base = action_path(action);
+        let shift =
+            |text, segment: &str| cx.link(text, &format!("{base}/{segment}")).about(name(action)).post();
+        let note = (!is_run(&action.provider_id)).then(|| Text::meta("Keyraft does not run this action."));
+        Row::new(Text::from(cx.link(name(action), &base)) + note)
+            .cell(Text::enabled(action.enabled))
+            .cell(if action.default_action { "Yes" } else { "No" })
+            .action(shift("Up", "raise-priority").only_if(index > 0))
+            .action(shift("Down", "lower-priority").only_if(index + 1 < actions.len()))
+    };
+    let (rows, pager) = Paging::of(&cx).slice(&cx, actions.iter().enumerate().collect());
+    let columns = [Column::new("Action"), Column::new("State"), Column::secondary("For new users")];
+    let table = Table::new("Required actions in the order in which they run", columns)
+        .rows(rows.into_iter().map(row))
+        .empty("No required action is registered.");
+    let enabled = count(actions.iter().filter(|action| action.enabled).count(), "action", "actions");
+    let register = cx.link("Register action", &format!("{PATH}/new")).primary();
+    Ok(super::frame(&cx, format!("{enabled} can be required of users before they finish signing in."))
+        .action(register.only_if(!unregistered(&cx).is_empty()))
+        .with(table.pager(pager)))
+}
+
+async fn register(cx: Context) -> Result<Reply, Error> {
+    let choices = unregistered(&cx).into_iter().map(|provider| {
+        Choice::new(&provider.id, &provider.name).hint(if is_run(&provider.id) { "" } else { NOT_RUN })
+    });
+    let form = Form::action("Register action")
+        .field(Field::radios("providerId", "Action", choices).required())
+        .cancel(cx.link("Cancel", PATH));
+    let page = subpage(&cx, "Register action", "The action is enabled, and runs after the others.");
+    form.serve(&cx, page, async |submission| {
+        let registered = cx.core.register_required_action(&cx.actor, &cx.realm, &submission.input()?).await;
+        registered.map_err(|error| refused(error, "providerId"))?;
+        Ok(cx.done(PATH, "The action is registered."))
+    })
+    .await
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let action = action(&cx)?;
+    let row = Provider::find(ACTIONS, &action.provider_id).filter(|row| row.support == Support::Run);
+    let config = catalog::action_properties(&action.provider_id).unwrap_or_default().iter().map(|property| {
+        let support = row.and_then(|row| row.key(property["name"].as_str().unwrap_or_default()));
+        with_support(provider::field("config", property).when_empty(Value::Null), support)
+    });
+    let form = Form::edit(json!(action))
+        .fields([
+            Field::text("name", "Name"),
+            Field::toggle("enabled", "Enabled"),
+            Field::toggle("defaultAction", "Require it of new users"),
+            Field::integer("priority", "Priority")
+                .hint("An action with a lower number runs earlier.")
+                .required(),
+        ])
+        .heading("Configuration")
+        .fields(config);
+    let page = frame(&cx, action).with_all(row.is_none().then(|| Notice::warning(NOT_RUN)));
+    form.serve(&cx, page, async |submission| {
+        cx.core.update_required_action(&cx.actor, &cx.realm, &action.alias, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
+    let (action, actions) = (action(&cx)?, &cx.realm.required_actions);
+    let word = if direction == Direction::Raise { "up" } else { "down" };
+    let form = Form::action(format!("Move {word}")).cancel(cx.link("Cancel", PATH));
+    form.serve(&cx, subpage(&cx, name(action), format!("Move {} {word}?", name(action))), async |_| {
+        let priorities: Vec<_> = actions.iter().map(|action| action.priority).collect();
+        let index = actions.iter().take_while(|other| other.alias != action.alias).count();
+        check_move(&priorities, index, direction)?;
+        cx.core.move_required_action(&cx.actor, &cx.realm, &action.alias, direction).await?;
+        Ok(cx.done(PATH, format!("{} is moved {word}.", name(action))))
+    })
+    .await
+}
+
+async fn reset(cx: Context) -> Result<Reply, Error> {
+    let action = action(&cx)?;
+    let form = Form::destructive("Reset configuration")
+        .consequence(count(action.config.len(), "setting returns", "settings return") + " to the default.")
+        .cancel(cx.link("Keep it", &action_path(action)));
+    let page = subpage(&cx, name(action), format!("Reset the configuration of {}?", name(action)));
+    form.serve(&cx, page, async |_| {
+        let cleared = cx.core.configure_required_action(&cx.actor, &cx.realm, &action.alias, None).await;
+        cleared.map_err(|error| refused(error, ""))?;
+        Ok(cx.done(&action_path(action), "The configuration is reset."))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let action = action(&cx)?;
+    let form = Form::destructive(format!("Unregister {}", name(action)))
+        .consequence("Users are no longer asked to do it.")
+        .consequence("Its settings are deleted.")
+        .cancel(cx.link("Keep it", &action_path(action)));
+    form.serve(&cx, subpage(&cx, name(action), format!("Unregister {}?", name(action))), async |_| {
+        cx.core.delete_required_action(&cx.actor, &cx.realm, &action.alias).await?;
+        Ok(cx.done(PATH, format!("{} is unregistered.", name(action))))
+    })
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let action = action(&cx)?;
+    history::show(&cx, frame(&cx, action), &action_path(action), &[format!("{PATH}/{}", action.alias)]).await
+}

@@ -1,0 +1,191 @@
+//! Changes, moves and removes one step of a flow.
+
+use keyraft_core::admin::flows::{Direction, Step, catalog, walk};
+use keyraft_model::{AuthenticatorConfig, Flow, Requirement};
+
+use super::{MOVES, check_move, editor::limitation, flow, flow_path, flows, refused, review::provider_name};
+use crate::admin::prelude::*;
+
+pub(super) const ROUTE: &str = "authentication/flows/{id}/steps/{executionId}";
+
+const API: &str = "authentication/executions/{executionId}";
+
+/// The requirements, with their names in the admin API and their meanings.
+const REQUIREMENTS: [(Requirement, &str, &str); 4] = [
+    (Requirement::Required, "REQUIRED", "It must succeed."),
+    (
+        Requirement::Alternative,
+        "ALTERNATIVE",
+        "One of the alternatives must succeed. Beside a required or conditional step, they never run.",
+    ),
+    (
+        Requirement::Conditional,
+        "CONDITIONAL",
+        "It is required if all its conditions hold, and skipped otherwise.",
+    ),
+    (Requirement::Disabled, "DISABLED", "It does not run."),
+];
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm};
+    let mut routes = vec![
+        Route::edit(ROUTE, ViewRealm, ManageRealm, settings)
+            .fresh()
+            .api([format!("GET {API}"), "PUT authentication/flows/{flowAlias}/executions".to_owned()]),
+        Route::action(format!("{ROUTE}/delete"), ManageRealm, delete).fresh().api([format!("DELETE {API}")]),
+    ];
+    routes.extend(MOVES.map(|(segment, direction)| {
+        Route::action(format!("{ROUTE}/{segment}"), ManageRealm, move |cx| shift(cx, direction))
+            .fresh()
+            .api([format!("POST {API}/{segment}")])
+    }));
+    routes
+}
+
+/// A step with the flows that contain it.
+pub(super) struct PlacedStep<'a> {
+    /// The flow of the page.
+    pub(super) flow: &'a Flow,
+    /// That flow, or the subflow that directly contains the step.
+    pub(super) parent: &'a Flow,
+    pub(super) step: Step<'a>,
+}
+
+impl PlacedStep<'_> {
+    /// The alias of a subflow, or the display name of a provider.
+    pub(super) fn name(&self) -> &str {
+        let provider = self.step.execution.authenticator.as_deref().unwrap_or("Unknown step");
+        self.step.flow.map_or_else(|| provider_name(provider), |below| below.alias.as_str())
+    }
+
+    pub(super) fn path(&self) -> String {
+        flow_path(self.flow) + &path!("/steps/{}", self.step.execution.id)
+    }
+
+    pub(super) fn provider(&self) -> Option<&'static catalog::Provider> {
+        self.step.execution.authenticator.as_deref().and_then(catalog::find)
+    }
+
+    /// The step's configuration, with its secrets.
+    pub(super) fn config<'c>(&self, cx: &'c Context) -> Option<&'c AuthenticatorConfig> {
+        let id = self.step.execution.config.as_ref()?;
+        cx.realm.configs.iter().find(|config| config.id == *id)
+    }
+
+    pub(super) fn is_configurable(&self) -> bool {
+        self.step.execution.config.is_some() || self.provider().is_some_and(|provider| provider.configurable)
+    }
+
+    fn allows(&self, requirement: &str) -> bool {
+        match (self.step.flow, self.provider()) {
+            (Some(below), _) => catalog::sub_flow_choices(below).contains(&requirement),
+            (None, Some(provider)) => provider.choices.iter().any(|choice| choice == requirement),
+            // A third-party provider cannot run, so it can only be turned off.
+            (None, None) => requirement == "DISABLED",
+        }
+    }
+}
+
+/// Returns the steps of a flow and its subflows, in order.
+pub(super) fn all<'a>(cx: &'a Context, flow: &'a Flow) -> Vec<PlacedStep<'a>> {
+    let mut parents = vec![flow];
+    let place = |step: Step<'a>| {
+        parents.truncate(step.level + 1);
+        let parent = parents.last().copied().unwrap_or(flow);
+        parents.extend(step.flow);
+        PlacedStep { flow, parent, step }
+    };
+    walk(&cx.realm, flow).into_iter().map(place).collect()
+}
+
+/// The step in the path, which must belong to the flow in the path.
+pub(super) fn step(cx: &Context) -> Result<PlacedStep<'_>, Error> {
+    let is_it = |placed: &PlacedStep<'_>| placed.step.execution.id.as_str() == cx.parameter("executionId");
+    all(cx, flow(cx)?).into_iter().find(is_it).ok_or(Error::NotFound("step"))
+}
+
+pub(super) fn requirement_label(requirement: Requirement) -> &'static str {
+    match requirement {
+        Requirement::Required => "Required",
+        Requirement::Alternative => "Alternative",
+        Requirement::Conditional => "Conditional",
+        Requirement::Disabled => "Disabled",
+    }
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let placed = step(&cx)?;
+    let execution = placed.step.execution;
+    let choices = REQUIREMENTS
+        .iter()
+        .filter(|(requirement, name, _)| *requirement == execution.requirement || placed.allows(name))
+        .map(|(requirement, name, hint)| Choice::new(*name, requirement_label(*requirement)).hint(*hint));
+    let mut current =
+        json!({"id": execution.id, "requirement": execution.requirement, "priority": execution.priority});
+    let mut fields = vec![
+        Field::radios("requirement", "Requirement", choices).required(),
+        Field::integer("priority", "Priority").hint("A step with a lower number runs earlier.").required(),
+    ];
+    if let Some(below) = placed.step.flow.filter(|below| !below.built_in) {
+        current["displayName"] = json!(below.alias);
+        current["description"] = json!(below.description);
+        fields.extend([
+            Field::text("displayName", "Name").required(),
+            Field::text("description", "Description"),
+        ]);
+    }
+    let api = path!("authentication/flows/{}/executions", placed.flow.alias);
+    let form = Form::edit(current)
+        .fields(fields)
+        .api_calls(|body| vec![ApiCall::new("PUT", &api).json(body)])
+        .cancel(cx.link("Back to the flow", &flow_path(placed.flow)));
+    let lede = format!("{} is step {} of {}.", placed.name(), placed.step.index + 1, placed.parent.alias);
+    let limitation = execution.authenticator.as_deref().and_then(limitation);
+    let configure = cx.link("Configure", &format!("{}/config", placed.path()));
+    let page = flows::subpage(&cx, placed.flow, placed.name(), lede)
+        .detail(placed.provider().map(|provider| &provider.description))
+        .action(configure.button().only_if(placed.is_configurable()))
+        .with_all(limitation.map(Notice::warning));
+    form.serve(&cx, page, async |submission| {
+        let updated = cx.core.update_execution(&cx.actor, &cx.realm, placed.flow, &submission.input()?).await;
+        updated.map_err(|error| refused(error, "displayName"))?;
+        Ok(cx.done(&flow_path(placed.flow), "Your changes are saved."))
+    })
+    .await
+}
+
+async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
+    let placed = step(&cx)?;
+    let word = if direction == Direction::Raise { "up" } else { "down" };
+    let page = flows::subpage(&cx, placed.flow, placed.name(), format!("Move {} {word}?", placed.name()));
+    let form = Form::action(format!("Move {word}")).cancel(cx.link("Cancel", &flow_path(placed.flow)));
+    form.serve(&cx, page, async |_| {
+        let priorities: Vec<_> = placed.parent.executions.iter().map(|step| step.priority).collect();
+        check_move(&priorities, placed.step.index, direction)?;
+        let moved = cx.core.move_execution(&cx.actor, &cx.realm, &placed.step.execution.id, direction).await;
+        moved.map_err(|error| refused(error, ""))?;
+        Ok(cx.done(&flow_path(placed.flow), format!("{} is moved {word}.", placed.name())))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let placed = step(&cx)?;
+    let mut form = Form::destructive(format!("Remove {}", placed.name()))
+        .consequence("Sign-ins that use this flow no longer run it.")
+        .cancel(cx.link("Keep it", &flow_path(placed.flow)));
+    if let Some(below) = placed.step.flow {
+        let steps = count(walk(&cx.realm, below).len(), "step is", "steps are");
+        form = form.consequence(format!("{steps} removed with it."));
+    }
+    if placed.config(&cx).is_some() {
+        form = form.consequence("Its configuration is deleted.");
+    }
+    let lede = format!("Remove {} from {}?", placed.name(), placed.parent.alias);
+    form.serve(&cx, flows::subpage(&cx, placed.flow, placed.name(), lede), async |_| {
+        let deleted = cx.core.delete_execution(&cx.actor, &cx.realm, &placed.step.execution.id).await;
+        deleted.map_err(|error| refused(error, ""))?;
+        Ok(cx.done(&flow_path(placed.flow), format!("{} is removed.", placed.name())))
+    })
+    .await
+}

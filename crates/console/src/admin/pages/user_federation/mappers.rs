@@ -1,0 +1,142 @@
+//! The mappers of a user federation provider.
+
+use keyraft_core::admin::components;
+use keyraft_model::Component;
+
+use super::{PATH, edit, fields, frame, name, notice, storage, storage_path};
+use crate::admin::{history, prelude::*};
+
+/// `providerType` of LDAP mappers.
+const LDAP_MAPPER: &str = "org.keycloak.storage.ldap.mappers.LDAPStorageMapper";
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm};
+    let base = format!("{PATH}/{{parentId}}/mappers");
+    vec![
+        Route::page(&base, ViewRealm, list).api(["GET components"]),
+        Route::page(format!("{base}/new"), ManageRealm, choose)
+            .api(["GET components/{id}/sub-component-types"]),
+        Route::action(format!("{base}/new/{{type}}"), ManageRealm, create).api(["POST components"]),
+        Route::edit(format!("{base}/{{id}}"), ViewRealm, ManageRealm, settings)
+            .api(["GET components/{id}", "PUT components/{id}"]),
+        Route::action(format!("{base}/{{id}}/delete"), ManageRealm, delete)
+            .fresh()
+            .api(["DELETE components/{id}"]),
+        Route::page(format!("{base}/{{id}}/history"), ViewRealm, show_history),
+    ]
+}
+
+/// Returns the mappers of a provider.
+pub(super) fn of<'a>(cx: &'a Context, storage: &Component) -> Vec<&'a Component> {
+    cx.realm.components.iter().filter(|component| component.parent_id == storage.id.as_str()).collect()
+}
+
+fn list_path(storage: &Component) -> String {
+    format!("{}/mappers", storage_path(storage))
+}
+
+fn mapper_path(storage: &Component, mapper: &Component) -> String {
+    list_path(storage) + &path!("/{}", mapper.id)
+}
+
+/// The types of mapper that a provider can have.
+fn types(storage: &Component) -> &'static [components::Provider] {
+    components::of_type(LDAP_MAPPER).filter(|_| storage.provider_id == "ldap").unwrap_or_default()
+}
+
+/// The provider in the path, and its mapper in the path.
+fn mapper(cx: &Context) -> Result<(&Component, &Component), Error> {
+    let storage = storage(cx, "parentId")?;
+    let found = of(cx, storage).into_iter().find(|mapper| mapper.id.as_str() == cx.parameter("id"));
+    Ok((storage, found.ok_or(Error::NotFound("mapper"))?))
+}
+
+fn subpage(cx: &Context, storage: &Component, title: &str, lede: impl Into<String>) -> Page {
+    super::subpage(cx, title, lede).crumb(cx.link(name(storage), &list_path(storage)))
+}
+
+/// The head and tabs of a mapper's pages.
+fn mapper_frame(cx: &Context, storage: &Component, mapper: &Component) -> Page {
+    let base = mapper_path(storage, mapper);
+    let lede = format!("{} is a mapper of the type {}.", name(mapper), mapper.provider_id);
+    subpage(cx, storage, name(mapper), lede)
+        .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
+        .tabs([cx.link("Settings", &base), cx.link("History", &format!("{base}/history"))])
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let storage = storage(&cx, "parentId")?;
+    let add =
+        cx.link("Add mapper", &format!("{}/new", list_path(storage))).only_if(!types(storage).is_empty());
+    let (page, mut mappers) = (frame(&cx, storage).with(notice()), of(&cx, storage));
+    if mappers.is_empty() {
+        let body = json!({
+            "name": "email",
+            "providerId": "user-attribute-ldap-mapper",
+            "providerType": LDAP_MAPPER,
+            "parentId": storage.id,
+            "config": {"user.model.attribute": ["email"], "ldap.attribute": ["mail"]},
+        });
+        let purpose =
+            "A mapper relates entries of an LDAP directory to a user's attributes, roles and groups.";
+        return Ok(page.with(Empty::new(
+            purpose,
+            add,
+            ApiCall::new("POST", "components").json(&body).command(&cx),
+        )));
+    }
+    mappers.sort_by_key(|mapper| name(mapper));
+    let (mappers, pager) = Paging::of(&cx).slice(&cx, mappers);
+    let row = |mapper: &Component| {
+        Row::new(cx.link(name(mapper), &mapper_path(storage, mapper))).cell(Text::code(&mapper.provider_id))
+    };
+    let table = Table::new("Mappers", [Column::new("Name"), Column::secondary("Type")]);
+    Ok(page.action(add.primary()).with(table.rows(mappers.into_iter().map(row)).pager(pager)))
+}
+
+async fn choose(cx: Context) -> Result<Page, Error> {
+    let storage = storage(&cx, "parentId")?;
+    let link = |id: &str| cx.link(id, &(list_path(storage) + &path!("/new/{}", id)));
+    let table = Table::new("Types of mapper", [Column::new("Type")])
+        .rows(types(storage).iter().map(|kind| Row::new(link(&kind.id))))
+        .empty("Only LDAP providers have mappers.");
+    Ok(subpage(&cx, storage, "Add mapper", "Choose the type of mapper.").with(table))
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let storage = storage(&cx, "parentId")?;
+    let kind = types(storage).iter().find(|kind| kind.id == cx.parameter("type"));
+    let kind = kind.ok_or(Error::NotFound("mapper type"))?;
+    let form = fields::new(kind, LDAP_MAPPER, storage.id.as_str(), "Add mapper")
+        .cancel(cx.link("Cancel", &list_path(storage)));
+    let page = subpage(&cx, storage, "Add mapper", format!("Store a mapper of the type {}.", kind.id));
+    form.serve(&cx, page.with(notice()), async |submission| {
+        let mapper = cx.core.create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
+        Ok(cx.done(&mapper_path(storage, &mapper), "The mapper is added."))
+    })
+    .await
+}
+
+async fn settings(cx: Context) -> Result<Reply, Error> {
+    let (storage, mapper) = mapper(&cx)?;
+    edit(&cx, mapper, mapper_frame(&cx, storage, mapper)).await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let (storage, mapper) = mapper(&cx)?;
+    let form = Form::destructive(format!("Delete {}", name(mapper)))
+        .consequence("Users keep their attributes, roles and groups.")
+        .cancel(cx.link("Keep it", &mapper_path(storage, mapper)));
+    let page = subpage(&cx, storage, name(mapper), format!("Delete the mapper {}?", name(mapper)));
+    form.serve(&cx, page, async |_| {
+        cx.core.delete_component(&cx.actor, &cx.realm, &mapper.id).await?;
+        Ok(cx.done(&list_path(storage), format!("The mapper {} is deleted.", name(mapper))))
+    })
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let (storage, mapper) = mapper(&cx)?;
+    let resources = [format!("components/{}", mapper.id)];
+    history::show(&cx, mapper_frame(&cx, storage, mapper), &mapper_path(storage, mapper), &resources).await
+}

@@ -1,0 +1,152 @@
+//! Identity providers and user federation providers, with their mappers.
+
+use anyhow::Result;
+use http::{Method, header};
+use serde_json::json;
+
+use super::{Console, MARKUP, administrator};
+use crate::keyraft;
+
+const MASK: &str = "**********";
+
+/// Submits the import form with a file, and returns the status and the redirect's target.
+async fn import_file(console: &mut Console, http: &reqwest::Client, file: &str) -> Result<(u16, String)> {
+    let form = console.open("identity-providers/new/import").await?.form()?;
+    let part = |name: &str, rest: &str, value: &str| {
+        format!("--end\r\nContent-Disposition: form-data; name=\"{name}\"{rest}\r\n\r\n{value}\r\n")
+    };
+    let fields =
+        form.fields.iter().filter(|(name, _)| name != "file").map(|(name, value)| part(name, "", value));
+    let body: String =
+        fields.chain([part("file", "; filename=\"a.json\"", file), "--end--\r\n".into()]).collect();
+    let cookies: Vec<_> =
+        console.agent.cookies().iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let request = http.post(form.action).header(header::COOKIE, cookies.join("; "));
+    let answer =
+        request.header(header::CONTENT_TYPE, "multipart/form-data; boundary=end").body(body).send().await?;
+    let target = answer.headers().get(header::LOCATION).map(|url| url.to_str()).transpose()?;
+    Ok((answer.status().as_u16(), target.unwrap_or_default().to_owned()))
+}
+
+#[tokio::test]
+async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-idp", json!({})).await?;
+    let mut console = Console::of(&realm).await?;
+    let empty = console.open("identity-providers").await?;
+    assert!(empty.text().contains("signs nobody in"));
+    let types = console.follow(&empty, "Add an identity provider").await?;
+    assert!(console.follow(&types, "GitHub").await?.has("[name='config/apiUrl']"));
+
+    let import = "identity-providers/new/import";
+    assert_eq!(console.try_submit(import, &[]).await?.status(), 400);
+    assert_eq!(import_file(&mut console, keyraft.http(), "{}").await?.0, 400);
+    let (_, target) = import_file(&mut console, keyraft.http(), r#"{"issuer": "partner"}"#).await?;
+    assert!(target.ends_with("/new/oidc?issuer=partner"), "{target}");
+    let url = format!("{}/.well-known/openid-configuration", realm.issuer());
+    let form = console.submit(import, &[("fromUrl", &url)]).await?;
+    assert!(console.post(&form, &[("alias", "a b")]).await?.has("[name=alias][aria-invalid]"));
+    let fields = [("alias", "partner"), ("displayName", MARKUP), ("config/clientSecret", "hidden-secret")];
+    assert!(!console.post(&form, &fields).await?.ok()?.0.body.contains("hidden-secret"));
+    let (page, api) = ("identity-providers/partner", realm.path("/identity-provider/instances/partner"));
+    let mut stored = keyraft.read(&api).await?;
+    assert_eq!(stored["config"]["tokenUrl"], format!("{}/protocol/openid-connect/token", realm.issuer()));
+    assert_eq!((&stored["config"]["clientSecret"], &stored["displayName"]), (&json!(MASK), &json!(MARKUP)));
+
+    console.submit(page, &[("config/clientId", "shop"), ("postBrokerLoginFlowAlias", "browser")]).await?;
+    (stored["config"]["clientId"], stored["postBrokerLoginFlowAlias"]) = (json!("shop"), json!("browser"));
+    assert_eq!(keyraft.read(&api).await?, stored);
+    let moved = console.try_submit(page, &[("config/tokenUrl", "https://other.example/token")]).await?;
+    assert!(moved.has("[name='config/clientSecret'][aria-invalid]"), "{}", moved.text());
+
+    let none = console.open(&format!("{page}/mappers")).await?;
+    let types = console.follow(&none, "Add mapper").await?;
+    let form = console.follow(&types, "Hardcoded Role").await?;
+    let id = console
+        .post(&form, &[("name", MARKUP), ("config/role", "offline_access")])
+        .await?
+        .ok()?
+        .last_segment();
+    let mapper = format!("{page}/mappers/{id}");
+    console.submit(&mapper, &[("config/syncMode", "FORCE")]).await?;
+    let config = json!({"syncMode": "FORCE", "role": "offline_access"});
+    assert_eq!(keyraft.read(&format!("{api}/mappers/{id}")).await?["config"], config);
+
+    let manager = administrator(&realm, "manager", &["manage-identity-providers"]).await?;
+    let mut manager = Console::as_user(&realm, &manager).await?;
+    let escalation = manager.try_submit(&mapper, &[("config/role", "realm-management.realm-admin")]).await?;
+    assert_eq!(escalation.status(), 403);
+    assert_eq!(manager.get("user-federation").await?.status(), 403);
+
+    let list = console.submit("identity-providers/new/google", &[("alias", "new")]).await?;
+    assert!(console.follow(&list, "new").await?.text().contains("of the type Google"));
+    for path in [format!("{page}/mappers"), format!("{page}/history"), format!("{mapper}/history")] {
+        console.open(&path).await?;
+    }
+    console.submit(&format!("{mapper}/delete"), &[]).await?;
+    assert_eq!(keyraft.read(&format!("{api}/mappers")).await?, json!([]));
+    console.submit(&format!("{page}/delete"), &[]).await?;
+    assert!(keyraft.read(&api).await.is_err());
+    Ok(())
+}
+
+#[tokio::test]
+async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-federation", json!({})).await?;
+    let mut console = Console::of(&realm).await?;
+    assert!(console.open("user-federation").await?.text().contains("contacts no directory"));
+    console.submit("user-federation/new/kerberos", &[("name", "tickets")]).await?;
+    let fields = [
+        ("name", MARKUP),
+        ("config/editMode", "READ_ONLY"),
+        ("config/connectionUrl", "ldaps://ldap.example"),
+        ("config/bindCredential", "hidden-secret"),
+    ];
+    let created = console.submit("user-federation/new/ldap", &fields).await?;
+    assert!(!created.0.body.contains("hidden-secret"));
+    let id = created.last_segment();
+    let (page, api) = (format!("user-federation/{id}"), realm.path(&format!("/components/{id}")));
+    let mut stored = keyraft.read(&api).await?;
+    assert_eq!(stored["config"]["bindCredential"], json!([MASK]));
+    console.submit(&page, &[("config/editMode", "UNSYNCED")]).await?;
+    stored["config"]["editMode"] = json!(["UNSYNCED"]);
+    assert_eq!(keyraft.read(&api).await?, stored);
+    let moved = console.try_submit(&page, &[("config/connectionUrl", "ldaps://other.example")]).await?;
+    assert!(moved.has("[name='config/bindCredential'][aria-invalid]"), "{}", moved.text());
+
+    let none = console.open(&format!("{page}/mappers")).await?;
+    let types = console.follow(&none, "Add mapper").await?;
+    let form = console.follow(&types, "hardcoded-ldap-group-mapper").await?;
+    let mapper_id =
+        console.post(&form, &[("name", MARKUP), ("config/group", "/a")]).await?.ok()?.last_segment();
+    let (mapper, children) =
+        (format!("{page}/mappers/{mapper_id}"), realm.path(&format!("/components?parent={id}")));
+    console.submit(&mapper, &[("config/group", "/b")]).await?;
+    assert_eq!(keyraft.read(&children).await?[0]["config"], json!({"group": ["/b"]}));
+    for path in [
+        "user-federation",
+        &format!("{page}/mappers"),
+        &format!("{page}/history"),
+        &format!("{mapper}/history"),
+    ] {
+        console.open(path).await?;
+    }
+    assert_eq!(console.get(&format!("user-federation/{mapper_id}")).await?.status(), 404);
+    console.submit(&format!("{mapper}/delete"), &[]).await?;
+    assert_eq!(keyraft.read(&children).await?, json!([]));
+
+    for (name, action) in [("linked-kept", "unlink-users"), ("linked-gone", "remove-imported-users")] {
+        let user = json!({"username": name, "federationLink": id});
+        keyraft.admin(Method::POST, &realm.path("/users"), Some(user)).await?;
+        console.submit(&format!("{page}/{action}"), &[]).await?;
+    }
+    let users = keyraft.read(&realm.path("/users?username=linked")).await?;
+    assert_eq!(
+        json!([users[0]["username"], users[0]["federationLink"], users[1]]),
+        json!(["linked-kept", null, null])
+    );
+    console.submit(&format!("{page}/delete"), &[]).await?;
+    assert!(keyraft.read(&api).await.is_err());
+    Ok(())
+}
