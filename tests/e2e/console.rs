@@ -6,6 +6,7 @@ mod client_policies;
 mod client_scopes;
 mod clients;
 mod coverage;
+mod events;
 mod groups;
 mod history;
 mod inspector;

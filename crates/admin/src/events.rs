@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error as CoreError,
-    services::events::{AdminFilter, Filter, LONGEST_PAGE},
+    services::events::{AdminFilter, Filter, LONGEST_PAGE, represent},
 };
 use keyraft_model::{EventType, Operation, ResourceType};
 use serde_json::{Value, json};
@@ -42,16 +42,6 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let max = page.max.unwrap_or(usize::MAX);
     let found = cx.core.list_events(&cx.actor, &cx.realm, filter, &named, (page.first, max)).await?;
     Ok(Reply::Json(found.iter().map(represent).collect()))
-}
-
-fn represent(stored: &keyraft_core::services::events::Stored) -> Value {
-    let mut shown = representation::JsonFields::new();
-    representation::put(&mut shown, "id", stored.id.as_str());
-    shown.extend(representation::plain(&stored.event));
-    if stored.event.details.is_empty() {
-        shown.shift_remove("details");
-    }
-    shown.into()
 }
 
 /// `DELETE events`.

@@ -20,8 +20,6 @@ pub(crate) struct Page {
 /// The default page size, where Keycloak has one.
 pub(crate) const DEFAULT_MAX: usize = 100;
 
-const DAY_MS: i64 = 86_400_000;
-
 impl Query {
     /// Reads the query of a URL.
     pub(crate) fn read(text: Option<&str>) -> Self {
@@ -52,9 +50,8 @@ impl Query {
     pub(crate) fn date(&self, name: &str, is_end: bool) -> Result<Option<i64>, Error> {
         let Some(text) = self.filled(name) else { return Ok(None) };
         let of_day = || {
-            let day = text.parse::<jiff::civil::Date>().ok()?;
-            let start = jiff::tz::TimeZone::UTC.to_timestamp(day.at(0, 0, 0, 0)).ok()?.as_millisecond();
-            Some(if is_end { start + DAY_MS - 1 } else { start })
+            let (start, end) = keyraft_web::time::day(text)?;
+            Some(if is_end { end.0 } else { start.0 })
         };
         let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
         let at = if is_number { text.parse().ok() } else { of_day() };

@@ -4,6 +4,7 @@
 
 pub mod actor;
 pub(crate) mod audit;
+pub mod client_lookups;
 pub mod client_registration;
 pub mod client_scopes;
 pub mod clients;
@@ -31,5 +32,5 @@ pub mod realms;
 pub mod revisions;
 pub mod role_lists;
 pub mod roles;
-pub(crate) mod session_lists;
+pub mod session_lists;
 pub mod users;

@@ -16,6 +16,7 @@ statements! {
               AND (at_ms, pos, id) < ($4, $5, $6) ORDER BY at_ms DESC, pos DESC, id DESC LIMIT $7";
     OLDEST = "SELECT at_ms, pos, id, doc FROM admin_event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
               AND (at_ms, pos, id) > ($4, $5, $6) ORDER BY at_ms, pos, id LIMIT $7";
+    FIND = "SELECT doc FROM admin_event WHERE realm_id = $1 AND id = $2";
     DELETE_BEFORE = "DELETE FROM admin_event WHERE (realm_id, id) IN (SELECT realm_id, id FROM admin_event \
                      WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
@@ -50,6 +51,15 @@ pub async fn list(
     let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
     let found = rows.iter().map(|row| doc::read(sql, row, 3)).collect::<Result<_, Error>>()?;
     Ok((found, end))
+}
+
+/// Finds an event by id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<AdminEvent>, Error> {
+    let row = on.row(FIND, args![realm.as_str(), id]).await?;
+    row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
 /// Deletes a realm's events that are older than `before`, and returns their number.

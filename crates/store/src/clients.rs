@@ -102,6 +102,14 @@ pub async fn flow_overrides(on: &impl Source, realm: &RealmId) -> Result<Vec<Str
     Ok(found.flat_map(|client| client.authentication_flow_binding_overrides.into_values()).collect())
 }
 
+/// Returns the clients whose document contains `part`, with `%` and `_` as in SQL. SQLite also ignores its case.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn containing(on: &impl Source, realm: &RealmId, part: &str) -> Result<Vec<Client>, Error> {
+    mentioning(on, realm, &crate::users::search::substring_pattern(part)).await
+}
+
 /// Returns the clients whose document matches a pattern. The others, which may be thousands, are neither transferred
 /// nor unsealed.
 async fn mentioning(on: &impl Source, realm: &RealmId, pattern: &str) -> Result<Vec<Client>, Error> {

@@ -16,11 +16,21 @@ statements! {
     NEWEST = "SELECT at_ms, pos, id, doc FROM event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
               AND ($4 = '' OR kind = $4) AND ($5 = '' OR client_id = $5) AND ($6 = '' OR user_id = $6) \
               AND ($7 = '' OR ip = $7) AND (at_ms, pos, id) < ($8, $9, $10) \
+              AND ($12 = '' OR kind LIKE $12) \
               ORDER BY at_ms DESC, pos DESC, id DESC LIMIT $11";
     OLDEST = "SELECT at_ms, pos, id, doc FROM event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
               AND ($4 = '' OR kind = $4) AND ($5 = '' OR client_id = $5) AND ($6 = '' OR user_id = $6) \
               AND ($7 = '' OR ip = $7) AND (at_ms, pos, id) > ($8, $9, $10) \
+              AND ($12 = '' OR kind LIKE $12) \
               ORDER BY at_ms, pos, id LIMIT $11";
+    FIND = "SELECT doc FROM event WHERE realm_id = $1 AND id = $2";
+    // Unauthenticated callers choose the client of a failure, so only successes are grouped by client.
+    HOURLY = "SELECT hour_ms, outcome, signed_in_to, count(*) FROM (\
+              SELECT at_ms - (at_ms - $2) % 3600000 AS hour_ms, \
+              CASE WHEN kind IN ('LOGIN', 'LOGIN_ERROR') THEN kind ELSE '' END AS outcome, \
+              CASE WHEN kind = 'LOGIN' THEN client_id ELSE '' END AS signed_in_to \
+              FROM event WHERE realm_id = $1 AND at_ms >= $2 ORDER BY at_ms DESC LIMIT $3) AS recent \
+              GROUP BY hour_ms, outcome, signed_in_to";
     DELETE_BEFORE = "DELETE FROM event WHERE (realm_id, id) IN (SELECT realm_id, id FROM event \
                      WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
@@ -50,6 +60,8 @@ pub struct Filter {
     pub user_id: String,
     /// The IP address; empty for any.
     pub ip: String,
+    /// Whether only failures match. Their types end in `_ERROR`.
+    pub only_failures: bool,
     /// The earliest time, in Unix milliseconds.
     pub from: i64,
     /// The latest time, in Unix milliseconds.
@@ -65,11 +77,25 @@ impl Default for Filter {
             client_id: String::new(),
             user_id: String::new(),
             ip: String::new(),
+            only_failures: false,
             from: i64::MIN,
             to: i64::MAX,
             ascending: false,
         }
     }
+}
+
+/// The number of similar events in one hour.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HourlyCount {
+    /// The start of the hour.
+    pub hour: UnixMs,
+    /// `LOGIN` or `LOGIN_ERROR`; empty for all other types.
+    pub kind: String,
+    /// The client ID for `LOGIN`; empty otherwise.
+    pub client_id: String,
+    /// The number of events.
+    pub count: i64,
 }
 
 /// A position in a list of events.
@@ -164,12 +190,44 @@ pub async fn list(
         after.pos,
         &after.id,
         limit,
+        if filter.only_failures { "%_ERROR" } else { "" },
     ];
     let rows = on.rows(sql.uncached(), args).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
     let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
     let stored = |row| Ok(Stored { id: Row::text(row, sql, 2)?, event: doc::read(sql, row, 3)? });
     Ok((rows.iter().map(stored).collect::<Result<_, Error>>()?, end))
+}
+
+/// Finds an event by id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<Stored>, Error> {
+    let row = on.row(FIND, args![realm.as_str(), id]).await?;
+    row.map(|row| Ok(Stored { id: id.to_owned(), event: doc::read(FIND, &row, 0)? })).transpose()
+}
+
+/// Counts the newest `limit` events since `from`, in hours that start at `from`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn count_hourly(
+    on: &impl Source,
+    realm: &RealmId,
+    from: UnixMs,
+    limit: i64,
+) -> Result<Vec<HourlyCount>, Error> {
+    let rows = on.rows(HOURLY.uncached(), args![realm.as_str(), from.0, limit]).await?;
+    let read = |row: &Row| {
+        Ok(HourlyCount {
+            hour: UnixMs(row.int(HOURLY, 0)?),
+            kind: row.text(HOURLY, 1)?,
+            client_id: row.text(HOURLY, 2)?,
+            count: row.int(HOURLY, 3)?,
+        })
+    };
+    rows.iter().map(read).collect()
 }
 
 /// Deletes a realm's events that are older than `before`, and returns their number.

@@ -27,6 +27,14 @@ pub fn rfc3339(at: UnixMs) -> String {
     format(at, "%Y-%m-%dT%H:%M:%SZ")
 }
 
+/// Parses a date such as `2026-11-24` into the first and the last millisecond of that day in UTC.
+pub fn day(text: &str) -> Option<(UnixMs, UnixMs)> {
+    const DAY_MS: i64 = 86_400_000;
+    let day = text.parse::<jiff::civil::Date>().ok()?;
+    let start = jiff::tz::TimeZone::UTC.to_timestamp(day.at(0, 0, 0, 0)).ok()?.as_millisecond();
+    Some((UnixMs(start), UnixMs(start + DAY_MS - 1)))
+}
+
 /// Formats a time in UTC. Times beyond the years -9999 to 9999 are clamped to that range.
 fn format(at: UnixMs, pattern: &str) -> String {
     let nearest = if at.0 < 0 { Timestamp::MIN } else { Timestamp::MAX };

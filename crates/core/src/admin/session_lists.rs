@@ -1,6 +1,6 @@
 //! Lists and counts sessions for administrators, and for users on their own account.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::{
     backing::SessionOwner,
@@ -12,6 +12,21 @@ use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Permission, Resource},
 };
+
+/// The maximum number of sessions that a search by IP address reads.
+pub const MAX_SEARCHED: usize = 10_000;
+
+/// The maximum number of sessions that a count reads from the database.
+const MAX_COUNTED: usize = 1_000;
+
+/// A number of sessions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionCount {
+    /// The number.
+    pub count: u64,
+    /// Whether it is exact, and not a lower bound.
+    pub is_exact: bool,
+}
 
 impl Core {
     /// Lists a user's sessions of these kinds.
@@ -64,6 +79,82 @@ impl Core {
             None => SessionOwner::Realm(id),
         };
         self.sessions.page(&whose, kind, page).await
+    }
+
+    /// Counts a realm's sessions cheaply. Many sessions that are only in the database give a lower bound.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_realm_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        kind: Kind,
+    ) -> Result<SessionCount, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let view = self.sessions.view().await?;
+        let (count, is_exact) =
+            (view.count_of_realm(&realm.id, kind), !view.may_be_stored_of_realm(&realm.id));
+        if is_exact || count >= MAX_COUNTED as u64 {
+            return Ok(SessionCount { count, is_exact });
+        }
+        let owner = SessionOwner::Realm(realm.id.clone());
+        let listed = self.sessions.page(&owner, kind, (0, MAX_COUNTED)).await?.len();
+        Ok(SessionCount { count: listed as u64, is_exact: listed < MAX_COUNTED })
+    }
+
+    /// Finds a session by id, for a caller who may list the sessions of the realm or of its users.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_session(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        sid: &str,
+        kind: Kind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        actor
+            .require(realm, Permission::ViewRealm, Resource::Realm)
+            .or_else(|_| actor.require(realm, Permission::ViewUsers, Resource::Realm))?;
+        self.sessions.find(realm, sid, kind).await
+    }
+
+    /// Lists the sessions whose id, user id or username is `text`, or whose IP address starts with it.
+    ///
+    /// IP addresses have no index, so only the first [`MAX_SEARCHED`] sessions are searched for them.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn search_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        kind: Kind,
+        text: &str,
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let mut found = Vec::from_iter(self.sessions.find(realm, text, kind).await?);
+        // A match by email address would reveal that address to a caller who may not view users.
+        let named = self.find_user(realm, text).await?.filter(|named| {
+            actor.has(Permission::ViewUsers) || named.user.username == keyraft_model::text::lower(text)
+        });
+        for user in [named, self.user(realm, &text.into()).await?].into_iter().flatten() {
+            found.extend(self.sessions.of_user(&realm.id, &user.user.id, &[kind]).await?);
+        }
+        if text.contains(['.', ':']) && text.chars().all(|c| c.is_ascii_hexdigit() || matches!(c, '.' | ':'))
+        {
+            let first = self.list_realm_sessions(actor, realm, client, kind, (0, MAX_SEARCHED)).await?;
+            let prefix = text.to_ascii_lowercase();
+            found.extend(first.into_iter().filter(|session| session.ip_address.starts_with(&prefix)));
+        }
+        let mut seen = HashSet::new();
+        found.retain(|session| {
+            client.is_none_or(|client| session.clients.contains_key(client))
+                && seen.insert(session.sid.clone())
+        });
+        Ok(found)
     }
 
     /// Counts a client's sessions.

@@ -4,10 +4,12 @@
 //! label, where each value would be a series that stays in memory. Requests never wait for the database: events are
 //! queued and written in the background.
 
+mod activity;
 mod queue;
 mod settings;
 mod storage;
 
+pub use activity::{Activity, HourlySignIns, MAX_COUNTED};
 pub use settings::{EventSettingsInput, LISTENERS};
 use std::{cell::RefCell, collections::BTreeMap};
 pub(crate) use storage::prune;
@@ -17,6 +19,18 @@ use keyraft_model::{Event, EventType, Realm};
 pub use keyraft_store::events::{Filter, Stored};
 
 use crate::storage::cache::Caches;
+
+/// Returns a stored event as Keycloak's `EventRepresentation`.
+pub fn represent(stored: &Stored) -> serde_json::Value {
+    let mut fields = serde_json::Map::from_iter([("id".to_owned(), stored.id.as_str().into())]);
+    if let Ok(serde_json::Value::Object(event)) = serde_json::to_value(&stored.event) {
+        fields.extend(event);
+    }
+    if stored.event.details.is_empty() {
+        fields.shift_remove("details");
+    }
+    fields.into()
+}
 
 /// The event sink.
 #[derive(Clone, Debug, Default)]

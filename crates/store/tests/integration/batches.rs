@@ -203,6 +203,50 @@ async fn large_realm_is_deleted_completely_without_affecting_others() {
 }
 
 #[tokio::test]
+async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
+    const HOUR: i64 = 3_600_000;
+    for fresh in support::each().await {
+        let (db, realm) = (&fresh.db, &RealmId::from("r"));
+        let kinds = [
+            (6, "LOGIN"),
+            (7, "LOGIN"),
+            (HOUR + 6, "LOGIN"),
+            (HOUR + 7, "LOGIN_ERROR"),
+            (HOUR + 8, "LOGOUT"),
+        ];
+        let stored = kinds.map(|(time, kind)| events::Stored {
+            id: time.to_string(),
+            event: keyraft_model::Event {
+                time: UnixMs(time),
+                kind: kind.into(),
+                realm_id: realm.clone(),
+                client_id: Some("shop".into()),
+                ..Default::default()
+            },
+        });
+        events::insert(db, &stored).await.expect("inserts");
+
+        let count = async |limit| {
+            let counts = events::count_hourly(db, realm, UnixMs(7), limit).await.expect("counts");
+            let mut counts: Vec<_> = counts
+                .iter()
+                .map(|c| format!("{} {} {} {}", c.hour.0 / HOUR, c.kind, c.client_id, c.count))
+                .collect();
+            counts.sort();
+            counts
+        };
+        assert_eq!(count(9).await, ["0 LOGIN shop 2", "1   1", "1 LOGIN_ERROR  1"]);
+        assert_eq!(count(2).await, ["1   1", "1 LOGIN_ERROR  1"]);
+
+        assert_eq!(events::find(db, realm, "7").await.expect("reads").as_ref(), Some(&stored[1]));
+        assert_eq!(events::find(db, &"other".into(), "7").await.expect("reads"), None);
+        let filter = events::Filter { only_failures: true, ..Default::default() };
+        let failed = events::list(db, realm, &filter, &events::Cursor::start(false), 9).await.expect("lists");
+        assert_eq!(failed.0, stored[3..4]);
+    }
+}
+
+#[tokio::test]
 async fn old_events_are_deleted_even_if_more_than_a_batch_share_one_time() {
     for fresh in support::each().await {
         let db = &fresh.db;

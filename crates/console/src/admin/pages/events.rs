@@ -1,7 +1,294 @@
-//! The pages of events.
+//! User events and admin events: lists, details, exports and clearing.
 
-use crate::admin::prelude::*;
+mod filter;
+mod sentence;
+
+use keyraft_core::services::events::{MAX_COUNTED, Stored, represent};
+use keyraft_model::{AdminEvent, EventType, UnixMs};
+use keyraft_web::time;
+
+pub(super) use self::sentence::Names;
+use crate::admin::{csv, prelude::*, ui::number};
+
+/// The maximum number of events in an export, and the deepest row that paging reaches.
+const MAX_EVENTS: usize = 10_000;
+
+/// The interval at which a live list reloads, in seconds.
+const LIVE_INTERVAL: u32 = 5;
+
+/// One of the two lists of events.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Log {
+    User,
+    Admin,
+}
+
+impl Log {
+    /// The path in the console.
+    fn path(self) -> &'static str {
+        if self == Self::User { "events" } else { "events/admin" }
+    }
+
+    /// The path in the admin API.
+    fn api(self) -> &'static str {
+        if self == Self::User { "events" } else { "admin-events" }
+    }
+
+    fn name(self) -> &'static str {
+        if self == Self::User { "user events" } else { "admin events" }
+    }
+}
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageEvents, ViewEvents};
+    let mut routes = vec![
+        Route::page("events", ViewEvents, user_events).api(["GET events"]),
+        Route::page("events/{event-id}", ViewEvents, user_event),
+        Route::page("events/admin", ViewEvents, admin_events).api(["GET admin-events"]),
+        Route::page("events/admin/{event-id}", ViewEvents, admin_event),
+    ];
+    for log in [Log::User, Log::Admin] {
+        routes.extend([
+            Route::action(format!("{}/export", log.path()), ViewEvents, move |cx| export(cx, log)).fresh(),
+            Route::action(format!("{}/clear", log.path()), ManageEvents, move |cx| clear(cx, log))
+                .fresh()
+                .api([format!("DELETE {}", log.api())]),
+        ]);
+    }
+    routes
+}
+
+/// Whether the realm stores events of a type.
+pub(super) fn is_stored(cx: &Context, kind: EventType) -> bool {
+    let settings = cx.realm.event_settings();
+    settings.events_enabled && settings.enabled_event_types.contains(&kind.as_str())
+}
+
+/// A sentence, and a link to the event settings.
+pub(super) fn not_stored(cx: &Context, sentence: &str) -> Text {
+    let link = cx.link("Open the event settings", "settings/events");
+    Text::from(sentence) + link.is_allowed().then(|| Text::from(" ") + link)
+}
+
+/// Another page's path with this page's filters.
+fn with_filters(cx: &Context, path: &str) -> String {
+    let here = cx.here_with(&[("first", ""), ("live", "")]);
+    here.split_once('?').map_or_else(|| path.to_owned(), |(_, query)| format!("{path}?{query}"))
+}
+
+/// The head, tabs and filters of a list. A live list has no filter form, because each reload would reset it.
+fn frame(cx: &Context, log: Log, lede: String, filters: Filters) -> Page {
+    let is_live = cx.query.get("live") == Some("true");
+    let (label, live) = if is_live { ("Stop following", "") } else { ("Follow live", "true") };
+    let settings = cx.realm.event_settings();
+    let is_enabled = if log == Log::User { settings.events_enabled } else { settings.admin_events_enabled };
+    let notice = not_stored(cx, &format!("New {} do not appear here.", log.name()));
+    let page = Page::new("Events", lede)
+        .action(cx.link(label, &cx.here_with(&[("live", live), ("first", "")])).button())
+        .action(cx.link("Export CSV…", &with_filters(cx, &format!("{}/export", log.path()))).button())
+        .action(cx.link("Clear…", &format!("{}/clear", log.path())).button().dialog())
+        .tabs([cx.link("User events", "events"), cx.link("Admin events", "events/admin")])
+        .with_all((!is_enabled).then(|| Notice::warning(notice)));
+    if !is_live {
+        return page.with(filters);
+    }
+    let refresh = cx.link("Refresh", &cx.here_with(&[]));
+    page.refresh(LIVE_INTERVAL).detail(Text::from(format!("As of {}. ", time::readable(cx.now()))) + refresh)
+}
+
+/// The offset and size of the requested page. Every skipped event is read, so the offset is limited.
+fn page_range(paging: Paging) -> Result<(usize, usize), Error> {
+    let first = usize::try_from(paging.offset()).ok().filter(|first| *first < MAX_EVENTS);
+    let message = format!("The list ends after {} events. Choose dates to see others.", number(MAX_EVENTS));
+    Ok((first.ok_or_else(|| invalid("first", message))?, usize::try_from(Paging::LIMIT).unwrap_or_default()))
+}
+
+fn table(log: Log, rows: Vec<Row>) -> Table {
+    let columns = [Column::new("What happened"), Column::secondary("Time"), Column::tertiary("IP address")];
+    Table::new(format!("List of {}", log.name()), columns).rows(rows).empty("No stored event matches.")
+}
+
+fn row(cx: &Context, log: Log, (id, at): (&str, UnixMs), sentence: Text, ip: &str) -> Row {
+    let details = cx.link("Details", &format!("{}/{}", log.path(), path!("{}", id)));
+    Row::new(sentence)
+        .cell(Text::time(at))
+        .cell(ip)
+        .action(details.about(&format!("of the event at {}", time::readable(at))))
+}
+
+async fn user_lede(cx: &Context) -> Result<String, Error> {
+    if !cx.realm.events_enabled {
+        return Ok("This realm does not store user events.".to_owned());
+    }
+    if !is_stored(cx, EventType::Login) || !is_stored(cx, EventType::LoginError) {
+        return Ok("This realm stores only some types of user events.".to_owned());
+    }
+    let activity = cx.core.sign_in_activity(&cx.actor, &cx.realm, 1).await?;
+    let period = if activity.is_complete {
+        "in the last hour".to_owned()
+    } else {
+        format!("among the newest {} events", number(MAX_COUNTED))
+    };
+    let (succeeded, failed) = (count(activity.succeeded(), "sign-in", "sign-ins"), number(activity.failed()));
+    Ok(format!("{succeeded} succeeded and {failed} failed {period}."))
+}
+
+async fn user_events(cx: Context) -> Result<Page, Error> {
+    let (paging, (filter, kinds)) = (Paging::of(&cx), filter::of_user_events(&cx).await?);
+    let events = cx.core.list_events(&cx.actor, &cx.realm, filter, &kinds, page_range(paging)?).await?;
+    let (events, pager) = paging.queried(&cx, events);
+    let (mut names, mut rows) = (Names::new(&cx), Vec::new());
+    for Stored { id, event } in &events {
+        let (sentence, ip) = (names.user_event(event).await?, event.ip_address.as_deref());
+        rows.push(row(&cx, Log::User, (id, event.time), sentence, ip.unwrap_or_default()));
+    }
+    let page = frame(&cx, Log::User, user_lede(&cx).await?, filter::user_controls(&cx));
+    Ok(page.with(table(Log::User, rows).pager(pager)))
+}
+
+async fn admin_events(cx: Context) -> Result<Page, Error> {
+    let (paging, filter) = (Paging::of(&cx), filter::of_admin_events(&cx).await?);
+    let events = cx.core.list_admin_events(&cx.actor, &cx.realm, &filter, page_range(paging)?).await?;
+    let (events, pager) = paging.queried(&cx, events);
+    let (mut names, mut rows) = (Names::new(&cx), Vec::new());
+    for event in &events {
+        let sentence = names.admin_event(event).await?;
+        rows.push(row(&cx, Log::Admin, (&event.id, event.time), sentence, &event.auth_details.ip_address));
+    }
+    let settings = cx.realm.event_settings();
+    let lede = match (settings.admin_events_enabled, settings.admin_events_details_enabled) {
+        (false, _) => "This realm does not store admin events.",
+        (true, false) => "Changes by administrators are stored without their contents.",
+        (true, true) => "Changes by administrators are stored with their contents.",
+    };
+    let page = frame(&cx, Log::Admin, lede.to_owned(), filter::admin_controls(&cx));
+    Ok(page.with(table(Log::Admin, rows).pager(pager)))
+}
+
+/// A value as a link to the list that it filters.
+fn filtering(cx: &Context, log: Log, name: &str, value: Option<&str>) -> Option<Link> {
+    let value = value.filter(|value| !value.is_empty())?;
+    Some(cx.link(value, &format!("{}{}", log.path(), path!("?{}={}", name, value))))
+}
+
+async fn user_event(cx: Context) -> Result<Page, Error> {
+    let found = cx.core.find_event(&cx.actor, &cx.realm, cx.parameter("event-id")).await?;
+    let stored = found.ok_or(Error::NotFound("event"))?;
+    let (event, sentence) = (&stored.event, Names::new(&cx).user_event(&stored.event).await?);
+    let link = |name, value: &Option<String>| filtering(&cx, Log::User, name, value.as_deref());
+    let session = event.session_id.as_ref().map(|sid| cx.link(sid, &path!("sessions?q={}", sid)));
+    let facts = Facts::new()
+        .with("Id", Text::code(&stored.id))
+        .with("User", link("user", &event.user_id))
+        .with("Client", link("client", &event.client_id))
+        .with("IP address", link("ip", &event.ip_address))
+        .with("Session", session)
+        .with("Error", event.error.as_ref().map(Text::code));
+    let facts = event.details.iter().fold(facts, |facts, (name, value)| facts.with(name, value));
+    Ok(Page::new("User event", format!("{} at {}.", event.kind, time::readable(event.time)))
+        .crumb(cx.link("Events", "events"))
+        .with(Paragraph::new(sentence))
+        .with(facts)
+        .with(Section::new("As JSON").with(Code::json("the event", &represent(&stored)))))
+}
+
+async fn admin_event(cx: Context) -> Result<Page, Error> {
+    let found = cx.core.find_admin_event(&cx.actor, &cx.realm, cx.parameter("event-id")).await?;
+    let event = found.ok_or(Error::NotFound("event"))?;
+    let (by, sentence) = (&event.auth_details, Names::new(&cx).admin_event(&event).await?);
+    let link = |name, value: &str| filtering(&cx, Log::Admin, name, Some(value));
+    let facts = Facts::new()
+        .with("Id", Text::code(&event.id))
+        .with("Resource path", link("path", event.resource_path.as_deref().unwrap_or_default()))
+        .with("Administrator", link("user", by.user_id.as_str()))
+        .with("Administrator's realm", link("realm", by.realm_id.as_str()))
+        .with("Client", link("client", by.client_id.as_str()))
+        .with("IP address", link("ip", &by.ip_address))
+        .with("Error", event.error.as_ref().map(Text::code));
+    let contents = event.representation.as_deref().map(|text| {
+        let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
+        Section::new("Representation").with(Code::json("the representation", &value))
+    });
+    let lede = format!("{} {} at {}.", event.operation_type, event.resource_type, time::readable(event.time));
+    Ok(Page::new("Admin event", lede)
+        .crumb(cx.link("Admin events", "events/admin"))
+        .with(Paragraph::new(sentence))
+        .with(facts)
+        .with_all(contents)
+        .with(Section::new("As JSON").with(Code::json("the event", &json!(event)))))
+}
+
+fn user_csv(events: &[Stored]) -> String {
+    let header = ["id", "time", "type", "userId", "clientId", "sessionId", "ipAddress", "error", "details"];
+    let line = |Stored { id, event }: &Stored| {
+        let optional = [&event.user_id, &event.client_id, &event.session_id, &event.ip_address, &event.error];
+        let (time, details) = (time::rfc3339(event.time), json!(event.details).to_string());
+        let optional = optional.map(|text| text.as_deref().unwrap_or_default());
+        csv::line([id.as_str(), &time, &event.kind].into_iter().chain(optional).chain([details.as_str()]))
+    };
+    std::iter::once(csv::line(header)).chain(events.iter().map(line)).collect()
+}
+
+fn admin_csv(events: &[AdminEvent]) -> String {
+    let header =
+        "id,time,operationType,resourceType,resourcePath,authRealm,authClient,authUser,authIpAddress,error";
+    let line = |event: &AdminEvent| {
+        let by = &event.auth_details;
+        csv::line([
+            event.id.as_str(),
+            &time::rfc3339(event.time),
+            &event.operation_type,
+            &event.resource_type,
+            event.resource_path.as_deref().unwrap_or_default(),
+            by.realm_id.as_str(),
+            by.client_id.as_str(),
+            by.user_id.as_str(),
+            &by.ip_address,
+            event.error.as_deref().unwrap_or_default(),
+        ])
+    };
+    std::iter::once(csv::line(header.split(','))).chain(events.iter().map(line)).collect()
+}
+
+async fn export(cx: Context, log: Log) -> Result<Reply, Error> {
+    let query = match log {
+        Log::User => filter::user_api_query(&filter::of_user_events(&cx).await?),
+        Log::Admin => filter::admin_api_query(&filter::of_admin_events(&cx).await?),
+    };
+    let (list, call) = (with_filters(&cx, log.path()), format!("{}?max={MAX_EVENTS}{query}", log.api()));
+    let page = Page::new("Export CSV", format!("Export the {} of this view?", log.name()))
+        .crumb(cx.link("Events", &list));
+    let form = Form::query("Download CSV")
+        .consequence(format!("The file has the first {} events that match the filters.", number(MAX_EVENTS)))
+        .consequence("Choose dates in the list to export the others.")
+        .api_calls(|_| vec![ApiCall::new("GET", &call)])
+        .cancel(cx.link("Cancel", &list));
+    form.serve(&cx, page, async |_| {
+        let body = if log == Log::User {
+            let (filter, kinds) = filter::of_user_events(&cx).await?;
+            user_csv(&cx.core.list_events(&cx.actor, &cx.realm, filter, &kinds, (0, MAX_EVENTS)).await?)
+        } else {
+            let filter = filter::of_admin_events(&cx).await?;
+            admin_csv(&cx.core.list_admin_events(&cx.actor, &cx.realm, &filter, (0, MAX_EVENTS)).await?)
+        };
+        Ok(Reply::download(&format!("{}-{}.csv", cx.realm.name, log.api()), "text/csv; charset=utf-8", body))
+    })
+    .await
+}
+
+async fn clear(cx: Context, log: Log) -> Result<Reply, Error> {
+    let page = Page::new("Clear events", format!("Delete all {} of this realm?", log.name()))
+        .crumb(cx.link("Events", log.path()));
+    let form = Form::destructive(format!("Delete all {}", log.name()))
+        .consequence("All of them are deleted, not only those that match a filter.")
+        .consequence("They cannot be restored. Export them first if you need them.")
+        .cancel(cx.link("Keep them", log.path()));
+    form.serve(&cx, page, async |_| {
+        match log {
+            Log::User => cx.core.clear_events(&cx.actor, &cx.realm).await?,
+            Log::Admin => cx.core.clear_admin_events(&cx.actor, &cx.realm).await?,
+        }
+        Ok(cx.done(log.path(), format!("All {} are deleted.", log.name())))
+    })
+    .await
 }

@@ -1,7 +1,134 @@
-//! The pages of find.
+//! The search over a realm's entities, the console's pages and settings, and any id.
+//!
+//! The palette's script loads this page and reads `#results`.
+
+mod entities;
+mod pages;
+
+use askama::Template;
+use keyraft_model::text;
 
 use crate::admin::prelude::*;
 
+/// The maximum number of results of one kind.
+const MAX_OF_KIND: usize = 6;
+
+/// The maximum length of a query, in characters.
+const MAX_QUERY: usize = 255;
+
 pub(super) fn routes() -> Vec<Route> {
+    vec![Route::page("find", Permission::Anyone, show)]
+}
+
+/// One result.
+struct Hit {
+    link: Link,
+    kind: &'static str,
+}
+
+impl Hit {
+    /// A result that leads to a path below the realm.
+    fn new(cx: &Context, kind: &'static str, name: impl Into<String>, path: &str) -> Self {
+        Self { link: cx.link(name, path).current(false), kind }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/results.html")]
+struct Results {
+    hits: Vec<Hit>,
+}
+
+/// The text that was searched for.
+struct Query<'a> {
+    text: &'a str,
+    lower: String,
+}
+
+impl<'a> Query<'a> {
+    fn new(text: &'a str) -> Self {
+        Self { text, lower: text::lower(text) }
+    }
+
+    /// The quality of a match, where 0 is best: the id, then a name that equals, starts with or contains every word
+    /// of the query. An earlier name counts more than a later one.
+    fn rank(&self, id: &str, names: &[&str]) -> Option<usize> {
+        if id == self.text {
+            return Some(0);
+        }
+        names.iter().enumerate().find_map(|(index, name)| {
+            let name = text::lower(name);
+            let tests = [
+                name == self.lower,
+                name.starts_with(&self.lower),
+                self.lower.split_whitespace().all(|word| name.contains(word)),
+            ];
+            tests.iter().position(|is_met| *is_met).map(|place| 1 + index * tests.len() + place)
+        })
+    }
+}
+
+/// The best few of some items, by their ranks.
+fn best<T>(items: impl IntoIterator<Item = T>, rank: impl Fn(&T) -> Option<usize>) -> Vec<T> {
+    let mut ranked: Vec<_> = items.into_iter().filter_map(|item| Some((rank(&item)?, item))).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().take(MAX_OF_KIND).map(|(_, item)| item).collect()
+}
+
+/// The pages with settings, each as its path and its fields.
+fn setting_index() -> Vec<(&'static str, Vec<Field>)> {
     Vec::new()
+}
+
+/// The settings whose label, key or hint matches, on the pages that the caller may open.
+fn settings(cx: &Context, query: &Query<'_>, index: Vec<(&'static str, Vec<Field>)>) -> Vec<Hit> {
+    let allowed = index.into_iter().filter(|(path, _)| cx.link("", path).is_allowed());
+    let fields = allowed.flat_map(|(path, fields)| fields.into_iter().map(move |field| (path, field)));
+    let found =
+        best(fields, |(_, field)| query.rank(&field.name(), &[&field.label, &field.key, &field.hint]));
+    found.into_iter().map(|(path, field)| Hit::new(cx, "Setting", field.label, path)).collect()
+}
+
+async fn search(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
+    let mut hits = entities::users(cx, query).await?;
+    hits.extend(entities::clients(cx, query).await?);
+    hits.extend(pages::matching(cx, query));
+    hits.extend(entities::roles(cx, query).await?);
+    hits.extend(entities::of_realm(cx, query));
+    hits.extend(entities::realms(cx, query).await?);
+    hits.extend(settings(cx, query, setting_index()));
+    hits.extend(entities::by_id(cx, query.text).await?);
+    Ok(hits)
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let mut hits = match cx.search() {
+        None => pages::main(&cx),
+        Some(text) if text.chars().count() > MAX_QUERY || text.contains('\0') => {
+            return Err(invalid("q", format!("Search for at most {MAX_QUERY} printable characters.")));
+        }
+        Some(text) => search(&cx, &Query::new(text)).await?,
+    };
+    hits.retain(|hit| hit.link.is_allowed());
+    let lede = match (cx.search(), hits.len()) {
+        (None, _) => "Find a user, client, role, page or setting, or paste any id.".to_owned(),
+        (Some(_), 0) => "Nothing matches.".to_owned(),
+        (Some(_), found) => count(found, "result matches.", "results match."),
+    };
+    let page = Page::new("Find", lede).with(Filters::new(&cx).search("Name, setting or id"));
+    Ok(page.with(Results { hits }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn id_ranks_before_equal_starting_and_containing_names() {
+        let items = [("1", "my shop"), ("2", "wiki"), ("3", "Shopping"), ("4", "SHOP"), ("shop", "other")];
+        let found = best(items, |(id, name)| Query::new("shop").rank(id, &[name]));
+        assert_eq!(found.iter().map(|(id, _)| *id).collect::<Vec<_>>(), ["shop", "4", "3", "1"]);
+        assert!(Query::new("idle session").rank("", &["SSO session idle"]).is_some());
+        assert_eq!(best(0..99, |_| Some(0)).len(), MAX_OF_KIND);
+    }
 }

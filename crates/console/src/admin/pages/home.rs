@@ -1,9 +1,66 @@
-//! The home page of a realm.
+//! The home page of a realm. Each part is shown only to callers who may view its data.
 
+mod activity;
+mod attention;
+mod checklist;
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::services::events::AdminFilter;
+
+use super::{
+    events::{Names, not_stored},
+    sessions,
+};
 use crate::admin::prelude::*;
 
+/// The number of rows in a summary.
+const FEW: usize = 5;
+
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::page("home", Permission::AnyAdmin, async |cx: Context| {
-        Ok(Page::new(cx.realm.title(), "Welcome."))
-    })]
+    vec![Route::page("home", Permission::AnyAdmin, show)]
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let mut online = None;
+    if cx.has(Permission::ViewRealm) {
+        online = Some(cx.core.count_realm_sessions(&cx.actor, &cx.realm, Kind::Online).await?);
+    }
+    let findings = attention::findings(&cx).await?;
+    let needs = match findings.len() {
+        0 if online.is_some() => "Nothing needs attention.".to_owned(),
+        0 => format!("You administer {}.", cx.realm.title()),
+        found => count(found, "thing needs", "things need") + " attention.",
+    };
+    let active = online.map(|online| sessions::counted(online, "session is", "sessions are") + " active. ");
+    let checklist = checklist::section(&cx, online.is_some_and(|online| online.count > 0)).await?;
+    let page = Page::new(cx.realm.title(), active.unwrap_or_default() + &needs)
+        .action(cx.link("Add a client", "clients/new").primary().only_if(checklist.is_none()))
+        .with_all(checklist)
+        .with_all(attention::section(&cx, findings));
+    let activity = activity::load(&cx).await?;
+    let clients = activity::busiest_clients(&cx, activity.as_ref(), online).await?;
+    let page = page.with_all(activity::section(&cx, activity.as_ref()));
+    Ok(match (latest_changes(&cx).await?, clients) {
+        (Some(changes), Some(clients)) => page.with(Columns::halves().first(changes).second(clients)),
+        (changes, clients) => page.with_all(changes).with_all(clients),
+    })
+}
+
+async fn latest_changes(cx: &Context) -> Result<Option<Section>, Error> {
+    if !cx.has(Permission::ViewEvents) {
+        return Ok(None);
+    }
+    let section = Section::new("Latest changes").action(cx.link("All changes", "events/admin"));
+    if !cx.realm.event_settings().admin_events_enabled {
+        return Ok(Some(
+            section.with(Paragraph::new(not_stored(cx, "This realm does not store admin events."))),
+        ));
+    }
+    let events = cx.core.list_admin_events(&cx.actor, &cx.realm, &AdminFilter::default(), (0, FEW)).await?;
+    let (mut names, mut rows) = (Names::new(cx), Vec::new());
+    for event in &events {
+        rows.push(Row::new(names.admin_event(event).await?).cell(Text::time(event.time)));
+    }
+    let table = Table::new("Latest changes", [Column::new("Change"), Column::secondary("Time")]);
+    Ok(Some(section.with(table.rows(rows).empty("No change is stored yet."))))
 }

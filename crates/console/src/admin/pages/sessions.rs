@@ -1,7 +1,244 @@
-//! The pages of sessions.
+//! The sessions of the realm, of a user and of a client, and the forms that end them.
 
-use crate::admin::prelude::*;
+mod revocation;
+mod table;
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::{
+    admin::session_lists::{MAX_SEARCHED, SessionCount},
+    services::admin_urls::{AdminAction, notify_clients},
+};
+use keyraft_model::Client;
+
+use self::table::{Origin, sessions_table};
+use super::{clients, users};
+use crate::admin::{prelude::*, ui::number};
 
 pub(super) fn routes() -> Vec<Route> {
-    Vec::new()
+    use Permission::{ManageUsers, ViewClients, ViewRealm, ViewUsers};
+    let of_client = ["user-sessions", "offline-sessions", "session-count", "offline-session-count"];
+    let mut routes = vec![
+        Route::page("sessions", ViewRealm, of_realm)
+            .api(["GET ui-ext/sessions", "GET ui-ext/sessions/client"]),
+        Route::page("sessions/clients", ViewRealm, by_client).api(["GET client-session-stats"]),
+        Route::action("sessions/sign-out", ManageUsers, sign_out_all).fresh().api(["POST logout-all"]),
+        Route::action("sessions/{session}/sign-out", ManageUsers, sign_out)
+            .api(["DELETE sessions/{session}"]),
+        Route::page("users/{user-id}/sessions", ViewUsers, of_user)
+            .api(["GET users/{user-id}/sessions", "GET users/{user-id}/offline-sessions/{clientUuid}"]),
+        Route::action("users/{user-id}/sessions/sign-out", ManageUsers, sign_out_user)
+            .api(["POST users/{user-id}/logout"]),
+        Route::page("clients/{client-uuid}/sessions", ViewClients, of_one_client)
+            .api(of_client.map(|end| format!("GET clients/{{client-uuid}}/{end}"))),
+    ];
+    routes.extend(revocation::routes());
+    routes
+}
+
+/// A number of sessions with its noun, such as "At least 1,000 sessions".
+pub(super) fn counted(sessions: SessionCount, one: &str, many: &str) -> String {
+    let text = count(sessions.count, one, many);
+    if sessions.is_exact { text } else { format!("At least {text}") }
+}
+
+/// The kind of session that the query selects.
+fn kind(cx: &Context) -> Kind {
+    if cx.query.get("type") == Some("offline") { Kind::Offline } else { Kind::Online }
+}
+
+/// The offset and size of the requested page.
+fn page_range(paging: Paging) -> (usize, usize) {
+    [paging.offset(), Paging::LIMIT].map(|n| usize::try_from(n).unwrap_or(0)).into()
+}
+
+/// The realm's online and offline sessions, as a sentence.
+async fn totals(cx: &Context) -> Result<String, Error> {
+    let online = cx.core.count_realm_sessions(&cx.actor, &cx.realm, Kind::Online).await?;
+    let offline = cx.core.count_realm_sessions(&cx.actor, &cx.realm, Kind::Offline).await?;
+    let offline = counted(offline, "offline session", "offline sessions").to_lowercase();
+    Ok(format!("{} and {offline} are active.", counted(online, "online session", "online sessions")))
+}
+
+/// The head and tabs of the realm's sessions.
+async fn frame(cx: &Context) -> Result<Page, Error> {
+    Ok(Page::new("Sessions", totals(cx).await?)
+        .action(cx.link("Sign out all…", "sessions/sign-out").button().dialog())
+        .tabs([
+            cx.link("Sessions", "sessions"),
+            cx.link("By client", "sessions/clients"),
+            cx.link("Revocation", "sessions/revocation"),
+        ]))
+}
+
+async fn of_realm(cx: Context) -> Result<Page, Error> {
+    let (paging, kind) = (Paging::of(&cx), kind(&cx));
+    let filters = Filters::new(&cx)
+        .search("Username, IP address or id")
+        .input("client", "Client ID", "text")
+        .facets("type", [("", "Online"), ("offline", "Offline")]);
+    let page = frame(&cx).await?.with(filters);
+    let client = match cx.query.filled("client") {
+        None => None,
+        Some(client_id) => match cx.core.client(&cx.realm, client_id.trim()).await? {
+            Some(view) => Some(view.client.id.clone()),
+            None => return Ok(page.with(sessions_table(&cx, Origin::Realm, &[]).await?)),
+        },
+    };
+    let client = client.as_ref();
+    let (sessions, pager) = if let Some(text) = cx.search() {
+        paging.slice(&cx, cx.core.search_sessions(&cx.actor, &cx.realm, client, kind, text).await?)
+    } else {
+        let found =
+            cx.core.list_realm_sessions(&cx.actor, &cx.realm, client, kind, page_range(paging)).await?;
+        paging.queried(&cx, found)
+    };
+    let hint = cx.search().map(|_| {
+        let limit = number(MAX_SEARCHED);
+        let hint = format!(
+            "Write a username or id in full. IP addresses are searched in the first {limit} sessions."
+        );
+        Paragraph::new(Text::meta(hint))
+    });
+    Ok(page.with(sessions_table(&cx, Origin::Realm, &sessions).await?.pager(pager)).with_all(hint))
+}
+
+async fn by_client(cx: Context) -> Result<Page, Error> {
+    let mut stats = cx.core.client_session_stats(&cx.actor, &cx.realm).await?;
+    stats.sort_by_key(|(_, online, offline)| std::cmp::Reverse((*online, *offline)));
+    let (stats, pager) = Paging::of(&cx).slice(&cx, stats);
+    let ids: Vec<_> = stats.iter().map(|(id, ..)| id.clone()).collect();
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let page = frame(&cx).await?;
+    let rows = stats.iter().filter_map(|(id, online, offline)| {
+        let name = names.get(id)?;
+        let list = path!("sessions?client={}", name);
+        let offline =
+            cx.link(number(offline), &format!("{list}&type=offline")).about(&format!("offline in {name}"));
+        Some(Row::new(cx.link(name, &list)).cell(number(online)).cell(offline))
+    });
+    let columns = [Column::new("Client"), Column::number("Online"), Column::number("Offline")];
+    Ok(page.with(
+        Table::new("Sessions by client", columns).rows(rows).empty("No client has a session.").pager(pager),
+    ))
+}
+
+async fn of_user(cx: Context) -> Result<Page, Error> {
+    let record = cx.user().await?;
+    let kinds = [Kind::Online, Kind::Offline];
+    let mut sessions = cx.core.list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &kinds).await?;
+    sessions.sort_by_key(|session| (session.kind, std::cmp::Reverse(session.last_use)));
+    let (sessions, pager) = Paging::of(&cx).slice(&cx, sessions);
+    let table = sessions_table(&cx, Origin::User, &sessions).await?.empty("This user has no session.");
+    let sign_out = cx.link("Sign out everywhere…", &format!("{}/sign-out", cx.path)).button().dialog();
+    let section = Section::new("Online and offline sessions").action(sign_out).with(table.pager(pager));
+    Ok(users::frame(&cx, &record).await?.with(section))
+}
+
+async fn of_one_client(cx: Context) -> Result<Page, Error> {
+    let (view, paging) = (cx.client().await?, Paging::of(&cx));
+    let id = &view.client.id;
+    let online = cx.core.count_client_sessions(&cx.actor, &cx.realm, id, Kind::Online).await?;
+    let offline = cx.core.count_client_sessions(&cx.actor, &cx.realm, id, Kind::Offline).await?;
+    let found = cx.core.list_client_sessions(&cx.actor, &cx.realm, id, kind(&cx), page_range(paging)).await?;
+    let (sessions, pager) = paging.queried(&cx, found);
+    let facets =
+        [("", format!("Online ({})", number(online))), ("offline", format!("Offline ({})", number(offline)))];
+    let table = sessions_table(&cx, Origin::Client(id), &sessions).await?;
+    let page = clients::frame(&cx, &view).await?;
+    Ok(page.with(Filters::new(&cx).facets("type", facets)).with(table.pager(pager)))
+}
+
+async fn sign_out(cx: Context) -> Result<Reply, Error> {
+    let (sid, kind) = (cx.parameter("session"), kind(&cx));
+    let found = cx.core.find_session(&cx.actor, &cx.realm, sid, kind).await?;
+    let session = found.ok_or(Error::NotFound("session"))?;
+    let record = cx.core.user(&cx.realm, &session.user).await?;
+    let name = record.as_ref().map_or("a deleted user", |record| &record.user.username);
+    let list = Origin::list_path(&cx, &session);
+    let (noun, query) =
+        if kind == Kind::Offline { ("offline session", "?isOffline=true") } else { ("session", "") };
+    let page = Page::new("Sign out", format!("End this {noun} of {name}?")).crumb(cx.link("Sessions", &list));
+    let clients = count(session.clients.len(), "client", "clients");
+    let mut form = Form::destructive(format!("End the {noun}"))
+        .consequence(
+            Text::from("It started at ")
+                + Text::time(session.started)
+                + format!(" from {}.", session.ip_address),
+        )
+        .consequence(format!("The tokens of its {clients} can no longer be refreshed."))
+        .api_calls(|_| vec![ApiCall::new("DELETE", path!("sessions/{}", sid) + query)])
+        .cancel(cx.link("Keep it", &list));
+    if table::is_own(&cx, &session) {
+        form = form.consequence("It is your own session: you must sign in again.");
+    }
+    form.serve(&cx, page, async |_| {
+        cx.core.end_session(&cx.actor, &cx.realm, sid, kind).await?;
+        Ok(after_sign_out(&cx, table::is_own(&cx, &session), &list, format!("The {noun} has ended.")))
+    })
+    .await
+}
+
+/// Redirects to a list. An administrator who ended their own session gets a page instead, because the form's
+/// `form-action` forbids a redirect to a sign-in page on another host.
+fn after_sign_out(cx: &Context, is_own: bool, list: &str, message: String) -> Reply {
+    if !is_own {
+        return cx.done(list, message);
+    }
+    Page::new("Signed out", "You are signed out too.")
+        .detail(message)
+        .action(cx.link("Sign in", list).primary())
+        .into()
+}
+
+async fn sign_out_user(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let (id, name) = (&record.user.id, &record.user.username);
+    let online = cx.core.list_user_sessions(&cx.actor, &cx.realm, id, &[Kind::Online]).await?.len();
+    let offline = cx.core.list_user_sessions(&cx.actor, &cx.realm, id, &[Kind::Offline]).await?.len();
+    let list = path!("users/{}/sessions", id);
+    let page = Page::new("Sign out", format!("Sign {name} out everywhere?")).crumb(cx.link(name, &list));
+    let mut form = Form::destructive(format!("Sign out {name}"))
+        .consequence(count(online, "online session ends.", "online sessions end."))
+        .consequence("The server refuses the tokens that it issued to this user before now.")
+        .cancel(cx.link("Cancel", &list));
+    if offline > 0 {
+        let stays = count(offline, "offline session stays", "offline sessions stay");
+        form = form.consequence(format!("{stays} in the list. You can end each there."));
+    }
+    form.serve(&cx, page, async |_| {
+        cx.core.log_out_user(&cx.actor, &cx.realm, id).await?;
+        let is_own = is_own_realm(&cx) && *id == cx.principal().user.user.id;
+        Ok(after_sign_out(&cx, is_own, &list, format!("{name} is signed out.")))
+    })
+    .await
+}
+
+/// Whether the administrator signed in to the administered realm.
+fn is_own_realm(cx: &Context) -> bool {
+    cx.principal().realm.id == cx.realm.id
+}
+
+async fn sign_out_all(cx: Context) -> Result<Reply, Error> {
+    let may_view = cx.has(Permission::ViewRealm);
+    let list = if may_view { "sessions" } else { "home" };
+    let totals = if may_view { totals(&cx).await? + " " } else { String::new() };
+    let page = Page::new("Sign out all", format!("Sign every user of {} out?", cx.realm.title()));
+    let mut form = Form::destructive("Sign out all")
+        .consequence(totals + "Every online and offline session ends.")
+        .consequence("The server refuses the tokens that it issued before now.")
+        .consequence("Clients with a back-channel logout URL or an admin URL are notified.")
+        .cancel(cx.link("Cancel", list));
+    if is_own_realm(&cx) {
+        form = form.consequence("Your own session ends too.");
+    }
+    form.serve(&cx, page.crumb(cx.link("Sessions", "sessions")), async |_| {
+        let cx = &cx;
+        let push = |clients: Vec<Client>, at| async move {
+            notify_clients(&cx.core, &cx.realm, &clients, |_| AdminAction::Logout(at)).await
+        };
+        let result = cx.core.log_out_realm(&cx.actor, &cx.realm, push).await?;
+        let message = format!("All sessions have ended. {}", revocation::describe(&result));
+        Ok(after_sign_out(cx, is_own_realm(cx), list, message))
+    })
+    .await
 }

@@ -156,6 +156,34 @@ impl Core {
         Ok(found.into_iter().skip(first).take(max).collect())
     }
 
+    /// Finds a user event by id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_event(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<Option<Stored>, Error> {
+        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        Ok(events::find(&self.store, &realm.id, id).await?)
+    }
+
+    /// Finds an admin event by id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_admin_event(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<Option<AdminEvent>, Error> {
+        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        Ok(admin_events::find(&self.store, &realm.id, id).await?)
+    }
+
     /// Deletes all user events of a realm.
     ///
     /// # Errors

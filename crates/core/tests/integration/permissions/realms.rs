@@ -2,26 +2,12 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    Error, RealmView,
-    admin::{
-        actor::Actor,
-        components::ComponentInput,
-        identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
-        input::AttributesInput,
-        realms::{Cache, RealmDocument, RealmInput, RealmPatch},
-    },
-    services::events::{AdminFilter, EventSettingsInput, Filter},
-    transfer::{
-        export::PartialExport,
-        import::partial::{IfExists, PartialImport},
-    },
-};
+use keyraft_core::{Error, RealmView, admin::{actor::Actor, client_lookups::ClientRisk, components::ComponentInput, identity_providers::{IdentityProviderInput, IdentityProviderMapperInput}, input::AttributesInput, realms::{Cache, RealmDocument, RealmInput, RealmPatch}}, services::events::{AdminFilter, EventSettingsInput, Filter}, transfer::{export::PartialExport, import::partial::{IfExists, PartialImport}}};
 use keyraft_store::{RolesOf, role_lists};
 use serde_json::json;
 
-use super::{Lab, denied};
 use crate::support::administrator;
+use super::{Lab, denied};
 
 async fn current(lab: &Lab) -> Arc<RealmView> {
     lab.core.realm("lab").await.expect("reads").expect("exists")
@@ -59,6 +45,8 @@ async fn realm_operations_deny_unprivileged_actors() {
         write update_component(realm, component, &ComponentInput::default());
         write delete_component(realm, component);
         write cluster_status(realm);
+        read list_risky_clients(realm, ClientRisk::ImplicitFlow);
+        read find_client_mapper(realm, "id");
     }
 }
 
@@ -76,6 +64,9 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         read revision(realm, "id");
         read last_edit(realm, "settings");
         read record_revision(realm, keyraft_core::admin::revisions::Revision::default());
+        read find_event(realm, "id");
+        read find_admin_event(realm, "id");
+        read sign_in_activity(realm, 1);
         write clear_events(realm);
         write clear_admin_events(realm);
         write update_event_settings(realm, &EventSettingsInput::default());

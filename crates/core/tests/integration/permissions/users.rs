@@ -129,6 +129,9 @@ async fn session_operations_deny_unprivileged_actors() {
         read list_realm_sessions(realm, None, Kind::Online, (0, 1));
         read count_client_sessions(realm, &client.id, Kind::Online);
         read client_session_stats(realm);
+        read count_realm_sessions(realm, Kind::Online);
+        read find_session(realm, "sid", Kind::Online);
+        read search_sessions(realm, None, Kind::Online, "alice");
         write end_session(realm, "sid", Kind::Online);
         write end_own_sessions(realm, id, |_| true);
         write log_out_user(realm, id);

@@ -1,0 +1,174 @@
+//! The filters of the event lists: their controls, their values, and the same as a query of the admin API.
+
+use std::{fmt::Display, sync::Arc};
+
+use keyraft_core::{
+    RealmView,
+    services::events::{AdminFilter, Filter},
+};
+use keyraft_model::{EventType, Operation, ResourceType};
+use keyraft_web::time;
+
+use crate::admin::prelude::*;
+
+/// The maximum length of a filter's value, in characters.
+const MAX_VALUE: usize = 255;
+
+fn options<T: Display>(all: &[T]) -> Vec<(String, String)> {
+    let named = all.iter().map(|one| (one.to_string(), one.to_string()));
+    std::iter::once((String::new(), "Any".to_owned())).chain(named).collect()
+}
+
+fn with_common_controls(cx: &Context, filters: Filters) -> Filters {
+    filters
+        .input("user", if cx.has(Permission::ViewUsers) { "Username or id" } else { "User id" }, "text")
+        .input("ip", "IP address", "text")
+        .input("from", "From", "date")
+        .input("to", "To", "date")
+        .select("order", "Order", [("", "Newest first"), ("asc", "Oldest first")])
+}
+
+pub(super) fn user_controls(cx: &Context) -> Filters {
+    let filters = Filters::new(cx)
+        .facets("result", [("", "All"), ("failed", "Failed")])
+        .select("type", "Type", options(EventType::ALL))
+        .input("client", "Client ID", "text");
+    with_common_controls(cx, filters)
+}
+
+pub(super) fn admin_controls(cx: &Context) -> Filters {
+    let filters = Filters::new(cx)
+        .select("operation", "Operation", options(Operation::ALL))
+        .select("resource", "Resource type", options(ResourceType::ALL))
+        .input("path", "Resource path", "text")
+        .input("realm", "Signed in to realm", "text")
+        .input("client", "Through client", "text");
+    with_common_controls(cx, filters)
+}
+
+fn text<'a>(cx: &'a Context, name: &str) -> Result<&'a str, Error> {
+    let value = cx.query.get(name).unwrap_or_default().trim();
+    if value.chars().count() > MAX_VALUE || value.contains(char::is_control) {
+        return Err(invalid(
+            name,
+            format!("Write the filter {name} in at most {MAX_VALUE} printable characters."),
+        ));
+    }
+    Ok(value)
+}
+
+fn named<T>(cx: &Context, name: &str, parse: fn(&str) -> Option<T>) -> Result<Vec<T>, Error> {
+    let unknown =
+        || invalid(name, format!("The filter {name} has an unknown value. Choose one from its list."));
+    cx.query
+        .all(name)
+        .filter(|value| !value.is_empty())
+        .map(|value| parse(value).ok_or_else(unknown))
+        .collect()
+}
+
+/// The first millisecond of the day `from` and the last of the day `to`.
+fn period(cx: &Context) -> Result<(Option<i64>, Option<i64>), Error> {
+    let day = |name: &str| match text(cx, name)? {
+        "" => Ok(None),
+        date => time::day(date).map(Some).ok_or_else(|| invalid(name, "Write a date as 2026-11-24.")),
+    };
+    Ok((day("from")?.map(|(start, _)| start.0), day("to")?.map(|(_, end)| end.0)))
+}
+
+/// The id of the user with that username, if the caller may view the users of `realm`.
+async fn user_id(cx: &Context, realm: &RealmView, name: &str) -> Result<Option<String>, Error> {
+    if name.is_empty() || !cx.actor_in(realm).await?.has(Permission::ViewUsers) {
+        return Ok(None);
+    }
+    Ok(cx.core.find_user(realm, name).await?.map(|record| record.user.id.to_string()))
+}
+
+/// Like [`user_id`], for a client.
+async fn client_id(cx: &Context, realm: &RealmView, name: &str) -> Result<Option<String>, Error> {
+    if name.is_empty() || !cx.actor_in(realm).await?.has(Permission::ViewClients) {
+        return Ok(None);
+    }
+    Ok(cx.core.client(realm, name).await?.map(|view| view.client.id.to_string()))
+}
+
+/// Whether the text is the id of a user. An id takes precedence, because users can choose their usernames.
+async fn is_user_id(cx: &Context, realm: &RealmView, text: &str) -> Result<bool, Error> {
+    Ok(!text.is_empty() && cx.core.user(realm, &text.into()).await?.is_some())
+}
+
+pub(super) async fn of_user_events(cx: &Context) -> Result<(Filter, Vec<EventType>), Error> {
+    let ((from, to), user) = (period(cx)?, text(cx, "user")?);
+    let by_name =
+        if is_user_id(cx, &cx.realm, user).await? { None } else { user_id(cx, &cx.realm, user).await? };
+    let filter = Filter {
+        client_id: text(cx, "client")?.to_owned(),
+        user_id: by_name.unwrap_or_else(|| user.to_owned()),
+        ip: text(cx, "ip")?.to_owned(),
+        only_failures: cx.query.get("result") == Some("failed"),
+        from: from.unwrap_or(i64::MIN),
+        to: to.unwrap_or(i64::MAX),
+        ascending: cx.query.get("order") == Some("asc"),
+        ..Filter::default()
+    };
+    Ok((filter, named(cx, "type", EventType::from_name)?))
+}
+
+/// Names are looked up in the realm of the filter `realm`; without it, in this realm and then in the caller's own.
+pub(super) async fn of_admin_events(cx: &Context) -> Result<AdminFilter, Error> {
+    let (user, client, realm) = (text(cx, "user")?, text(cx, "client")?, text(cx, "realm")?);
+    let mut realms = vec![Arc::clone(&cx.realm), Arc::clone(&cx.principal().realm)];
+    realms.retain(|view| realm.is_empty() || view.name == realm || view.id.as_str() == realm);
+    let (mut named_user, mut named_client, mut is_id) = (None, None, false);
+    for view in &realms {
+        is_id |= is_user_id(cx, view, user).await?;
+        named_user = named_user.or(user_id(cx, view, user).await?);
+        named_client = named_client.or(client_id(cx, view, client).await?);
+    }
+    let (from, to) = period(cx)?;
+    let named_realm = realms.first().filter(|_| !realm.is_empty());
+    Ok(AdminFilter {
+        operations: named(cx, "operation", Operation::from_name)?,
+        resources: named(cx, "resource", ResourceType::from_name)?,
+        path: text(cx, "path")?.to_owned(),
+        realm: named_realm.map_or(realm, |view| view.id.as_str()).to_owned(),
+        client: named_client.unwrap_or_else(|| client.to_owned()),
+        user: named_user.filter(|_| !is_id).unwrap_or_else(|| user.to_owned()),
+        ip: text(cx, "ip")?.to_owned(),
+        from,
+        to,
+        ascending: cx.query.get("order") == Some("asc"),
+    })
+}
+
+/// Query parameters, each after an `&`. Empty ones are left out, and so are times that the admin API cannot take.
+fn api_query(pairs: Vec<(&str, &str)>, (from, to): (Option<i64>, Option<i64>), ascending: bool) -> String {
+    let [from, to] = [from, to].map(|at| at.filter(|at| (0..i64::MAX).contains(at)));
+    let [from, to] = [from, to].map(|at| at.map(|at| at.to_string()).unwrap_or_default());
+    let rest =
+        [("dateFrom", from.as_str()), ("dateTo", &to), ("direction", if ascending { "asc" } else { "" })];
+    let all = pairs.into_iter().chain(rest).filter(|(_, value)| !value.is_empty());
+    all.map(|(name, value)| path!("&{}={}", name, value)).collect::<Vec<_>>().concat()
+}
+
+pub(super) fn user_api_query((filter, kinds): &(Filter, Vec<EventType>)) -> String {
+    let mut pairs =
+        vec![("user", &*filter.user_id), ("client", &filter.client_id), ("ipAddress", &filter.ip)];
+    let kinds = if kinds.is_empty() && filter.only_failures { EventType::ALL } else { kinds };
+    let wanted = kinds.iter().filter(|kind| !filter.only_failures || kind.as_str().ends_with("_ERROR"));
+    pairs.extend(wanted.map(|kind| ("type", kind.as_str())));
+    api_query(pairs, (Some(filter.from), Some(filter.to)), filter.ascending)
+}
+
+pub(super) fn admin_api_query(filter: &AdminFilter) -> String {
+    let mut pairs = vec![
+        ("resourcePath", &*filter.path),
+        ("authRealm", &filter.realm),
+        ("authClient", &filter.client),
+        ("authUser", &filter.user),
+        ("authIpAddress", &filter.ip),
+    ];
+    pairs.extend(filter.operations.iter().map(|operation| ("operationTypes", operation.as_str())));
+    pairs.extend(filter.resources.iter().map(|resource| ("resourceTypes", resource.as_str())));
+    api_query(pairs, (filter.from, filter.to), filter.ascending)
+}

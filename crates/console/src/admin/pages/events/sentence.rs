@@ -1,0 +1,176 @@
+//! Events as sentences, with the actor first and only the names that the caller may view.
+
+use std::collections::HashMap;
+
+use keyraft_model::{AdminEvent, Event, Operation, RealmId, ResourceType};
+
+use crate::admin::{pages::roles::role_path, prelude::*};
+
+/// Event types, each with its verb after a success and after "failed to", and the word in front of the client.
+const VERBS: &[(&str, &str, &str, &str)] = &[
+    ("LOGIN", "signed in", "sign in", "to"),
+    ("LOGOUT", "signed out", "sign out", "of"),
+    ("REGISTER", "registered", "register", "through"),
+    ("CODE_TO_TOKEN", "got tokens", "get tokens", "for"),
+    ("REFRESH_TOKEN", "refreshed tokens", "refresh tokens", "for"),
+    ("CLIENT_LOGIN", "got a service account token", "get a service account token", "for"),
+    ("TOKEN_EXCHANGE", "exchanged a token", "exchange a token", "through"),
+    ("GRANT_CONSENT", "gave consent", "give consent", "to"),
+    ("UPDATE_CONSENT", "changed their consent", "change their consent", "for"),
+    ("REVOKE_GRANT", "revoked a grant", "revoke a grant", "through"),
+    ("UPDATE_PASSWORD", "changed their password", "change their password", "through"),
+    ("RESET_PASSWORD", "reset their password", "reset their password", "through"),
+    ("SEND_RESET_PASSWORD", "got a password reset email", "get a password reset email", "through"),
+    ("SEND_VERIFY_EMAIL", "got a verification email", "get a verification email", "through"),
+    ("VERIFY_EMAIL", "verified their email address", "verify their email address", "through"),
+    ("UPDATE_EMAIL", "changed their email address", "change their email address", "through"),
+    ("UPDATE_PROFILE", "changed their profile", "change their profile", "through"),
+    ("UPDATE_TOTP", "set up an OTP", "set up an OTP", "through"),
+    ("REMOVE_TOTP", "removed an OTP", "remove an OTP", "through"),
+    ("UPDATE_CREDENTIAL", "set a credential", "set a credential", "through"),
+    ("REMOVE_CREDENTIAL", "removed a credential", "remove a credential", "through"),
+    ("DELETE_ACCOUNT", "deleted their account", "delete their account", "through"),
+    ("IMPERSONATE", "was impersonated", "be impersonated", "through"),
+    ("USER_DISABLED_BY_TEMPORARY_LOCKOUT", "was locked out temporarily", "be locked out", "through"),
+    ("USER_DISABLED_BY_PERMANENT_LOCKOUT", "was locked out permanently", "be locked out", "through"),
+];
+
+/// The predicate of a user event's sentence, and the word in front of the client.
+fn predicate(kind: &str) -> (String, &'static str) {
+    let failed = kind.strip_suffix("_ERROR");
+    match VERBS.iter().find(|(name, ..)| *name == failed.unwrap_or(kind)) {
+        Some((_, _, verb, word)) if failed.is_some() => (format!("failed to {verb}"), word),
+        Some((_, verb, _, word)) => ((*verb).to_owned(), word),
+        None => (format!("caused the event {kind}"), "through"),
+    }
+}
+
+/// A resource type in words, such as "realm role mapping".
+fn noun(resource_type: &str) -> String {
+    let words = resource_type.to_lowercase().replace('_', " ");
+    words.strip_prefix("auth ").map_or_else(|| words.clone(), |rest| format!("authentication {rest}"))
+}
+
+/// Describes events, and remembers the users that it looked up.
+pub(in crate::admin::pages) struct Names {
+    cx: Context,
+    users: HashMap<(RealmId, String), Option<Link>>,
+}
+
+impl Names {
+    pub(in crate::admin::pages) fn new(cx: &Context) -> Self {
+        Self { cx: cx.clone(), users: HashMap::new() }
+    }
+
+    /// A link to a user of any realm, if the user exists and the caller may view them.
+    async fn user(&mut self, realm: &RealmId, id: &str) -> Result<Option<Link>, Error> {
+        let (cx, key) = (&self.cx, (realm.clone(), id.to_owned()));
+        if let Some(known) = self.users.get(&key) {
+            return Ok(known.clone());
+        }
+        let mut link = None;
+        if let Some(view) = cx.core.realm_by_id(realm).await?
+            && cx.actor_in(&view).await?.has(Permission::ViewUsers)
+            && let Some(record) = cx.core.user(&view, &id.into()).await?
+        {
+            link = Some(Link::to(&record.user.username, cx.url_in(&view.name, &path!("users/{}", id))));
+        }
+        self.users.insert(key, link.clone());
+        Ok(link)
+    }
+
+    /// The user as the subject of a sentence: their username, or else their role and id.
+    async fn subject(&mut self, realm: &RealmId, id: &str, role: &str) -> Result<Text, Error> {
+        Ok(self.user(realm, id).await?.map_or_else(|| Text::from(role) + Text::id(id), Text::from))
+    }
+
+    pub(super) async fn user_event(&mut self, event: &Event) -> Result<Text, Error> {
+        let subject = match &event.user_id {
+            Some(id) => self.subject(&event.realm_id, id, "The user ").await?,
+            None => match event.details.get("username").filter(|_| self.cx.has(Permission::ViewUsers)) {
+                Some(typed) => Text::from("The unknown user ") + Text::strong(shortened(typed)),
+                None => "An unidentified caller".into(),
+            },
+        };
+        let (predicate, word) = predicate(&event.kind);
+        let client =
+            event.client_id.as_ref().map(|id| Text::from(format!(" {word} ")) + Text::strong(shortened(id)));
+        let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
+        Ok(subject + format!(" {predicate}") + client + "." + error)
+    }
+
+    /// The type of the entity at the start of an admin event's path, and a link to it if the caller may view it.
+    async fn entity(&mut self, collection: &str, id: &str) -> Result<Option<(ResourceType, Link)>, Error> {
+        let cx = self.cx.clone();
+        let linked = |kind, name: &str| (kind, cx.link(name, &format!("{collection}/{}", path!("{}", id))));
+        Ok(match collection {
+            "users" => self.user(&cx.realm.id, id).await?.map(|link| (ResourceType::User, link)),
+            "clients" if cx.has(Permission::ViewClients) => {
+                let view = cx.core.client_by_id(&cx.realm, &id.into()).await?;
+                view.map(|view| linked(ResourceType::Client, &view.client.client_id))
+            }
+            "client-scopes" if cx.has(Permission::ViewClients) => {
+                cx.realm.scopes.get(id).map(|scope| linked(ResourceType::ClientScope, &scope.name))
+            }
+            "groups" if cx.has(Permission::ViewGroups) => {
+                cx.realm.groups.find(&id.into()).map(|group| linked(ResourceType::Group, &group.name))
+            }
+            "organizations" if cx.has(Permission::ViewOrganizations) => {
+                let found = cx.realm.organizations.find(&id.into());
+                found.map(|organization| linked(ResourceType::Organization, &organization.name))
+            }
+            "roles" | "roles-by-id" if cx.has(Permission::ViewRealm) => {
+                let role = cx.realm.roles.find(&id.into()).or_else(|| cx.realm.roles.find_by_name(None, id));
+                let role = role.filter(|role| role.client.is_none());
+                role.map(|role| (ResourceType::RealmRole, cx.link(&role.name, &role_path(role))))
+            }
+            _ => None,
+        })
+    }
+
+    pub(in crate::admin::pages) async fn admin_event(&mut self, event: &AdminEvent) -> Result<Text, Error> {
+        let (by, path) = (&event.auth_details, event.resource_path.as_deref().unwrap_or_default());
+        let subject = self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?;
+        let verb = match Operation::from_name(&event.operation_type) {
+            Some(Operation::Create) => "created",
+            Some(Operation::Update) => "changed",
+            Some(Operation::Delete) => "deleted",
+            Some(Operation::Action) | None => "acted on",
+        };
+        let mut segments = path.split('/');
+        let entity = match (segments.next(), segments.next()) {
+            (Some(collection), Some(id)) => self.entity(collection, id).await?,
+            _ => None,
+        };
+        let object = entity.map(|(kind, link)| {
+            let is_itself = kind.as_str() == event.resource_type;
+            Text::from(if is_itself { " ".to_owned() } else { format!(" of the {} ", noun(kind.as_str())) })
+                + link
+        });
+        let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
+        let predicate = format!(" {verb} the {}", noun(&event.resource_type));
+        Ok(subject + predicate + object + "." + error + Text::meta(shortened(path)))
+    }
+}
+
+/// The start of a string whose length an unauthenticated caller may have chosen.
+fn shortened(text: &str) -> String {
+    const MAX: usize = 120;
+    text.char_indices().nth(MAX).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::EventType;
+
+    use super::*;
+
+    #[test]
+    fn every_verb_belongs_to_an_event_type_and_other_types_are_named() {
+        assert!(VERBS.iter().all(|(name, ..)| EventType::from_name(name).is_some()));
+        assert_eq!(predicate("LOGIN_ERROR"), ("failed to sign in".to_owned(), "to"));
+        assert_eq!(predicate("LATER_ERROR").0, "caused the event LATER_ERROR");
+        assert_eq!(noun("AUTH_FLOW"), "authentication flow");
+        assert_eq!(shortened(&"é".repeat(121)), "é".repeat(120) + "…");
+    }
+}

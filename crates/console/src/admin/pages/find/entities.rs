@@ -1,0 +1,185 @@
+//! A realm's entities as search results, each kind only for callers who may view it.
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::admin::{actor::MASTER, users::UserQuery};
+use keyraft_model::{Role, User};
+
+use super::{Hit, Query, best};
+use crate::admin::{pages::roles::role_path, prelude::*};
+
+/// The number of rows that are read from the database, of which the best few are shown.
+const CANDIDATES: i64 = 25;
+
+/// The same for users and a query of several words, of which the database matches only one.
+const CANDIDATES_OF_WORDS: i64 = 200;
+
+/// Finds users by id or username, and by the start of a name or email address.
+///
+/// Only one word without wildcards goes to the database, because any other search scans all users.
+pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
+    if !cx.has(Permission::ViewUsers) {
+        return Ok(Vec::new());
+    }
+    let exact =
+        [cx.core.user(&cx.realm, &query.text.into()).await?, cx.core.find_user(&cx.realm, query.text).await?];
+    let mut users: Vec<User> = exact.into_iter().flatten().map(|record| record.user.clone()).collect();
+    let words = query.text.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"'));
+    let word = words.max_by_key(|word| word.len()).unwrap_or_default();
+    if !word.is_empty() {
+        let max = if word == query.text { CANDIDATES } else { CANDIDATES_OF_WORDS };
+        let search = UserQuery { search: Some(word.to_owned()), ..UserQuery::default() };
+        users.extend(cx.core.list_users(&cx.actor, &cx.realm, &search, 0, Some(max)).await?);
+    }
+    users.sort_by(|a, b| a.username.cmp(&b.username));
+    users.dedup_by(|a, b| a.id == b.id);
+    let found = best(users, |user| {
+        let (email, name) = (user.email.as_deref().unwrap_or_default(), user.full_name().unwrap_or_default());
+        query.rank(user.id.as_str(), &[&user.username, email, &name])
+    });
+    Ok(found.iter().map(|user| Hit::new(cx, "User", &user.username, &path!("users/{}", user.id))).collect())
+}
+
+pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
+    if !cx.has(Permission::ViewClients) {
+        return Ok(Vec::new());
+    }
+    let mut clients = cx.core.list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?;
+    let by_id = cx.core.client_by_id(&cx.realm, &query.text.into()).await?;
+    let by_name = cx.core.client(&cx.realm, query.text).await?;
+    clients.extend(by_id.into_iter().chain(by_name).map(|view| view.client.clone()));
+    clients.sort_by(|a, b| a.client_id.cmp(&b.client_id));
+    clients.dedup_by(|a, b| a.id == b.id);
+    let found = best(clients, |client| query.rank(client.id.as_str(), &[&client.client_id]));
+    Ok(found
+        .iter()
+        .map(|client| Hit::new(cx, "Client", &client.client_id, &path!("clients/{}", client.id)))
+        .collect())
+}
+
+pub(super) async fn roles(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
+    let found: Vec<&Role> = best(cx.realm.roles.iter(), |role| {
+        let permission = if role.client.is_some() { Permission::ViewClients } else { Permission::ViewRealm };
+        cx.has(permission).then(|| query.rank(role.id.as_str(), &[&role.name]))?
+    });
+    let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
+    let clients = cx.core.client_ids(&cx.realm, ids).await?;
+    let hit = |role: &Role| match role.client.as_ref().and_then(|id| clients.get(id)) {
+        Some(client) => Hit::new(cx, "Client role", format!("{} ({client})", role.name), &role_path(role)),
+        None => Hit::new(cx, "Realm role", &role.name, &role_path(role)),
+    };
+    Ok(found.into_iter().map(hit).collect())
+}
+
+/// Finds the other entities that are in memory with the realm.
+pub(super) fn of_realm(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
+    let (realm, mut hits) = (&cx.realm, Vec::new());
+    let mut add = |kind, name: &str, path: String| hits.push(Hit::new(cx, kind, name, &path));
+    if cx.has(Permission::ViewGroups) {
+        for group in best(realm.groups.iter(), |group| query.rank(group.id.as_str(), &[&group.name])) {
+            add("Group", &realm.groups.path(&group.id), path!("groups/{}", group.id));
+        }
+    }
+    if cx.has(Permission::ViewOrganizations) && realm.organizations_enabled() {
+        for found in
+            best(realm.organizations.iter(), |one| query.rank(one.id.as_str(), &[&one.name, &one.alias]))
+        {
+            add("Organization", &found.name, path!("organizations/{}", found.id));
+        }
+    }
+    if cx.has(Permission::ViewClients) {
+        for scope in best(realm.scopes.values(), |scope| query.rank(scope.id.as_str(), &[&scope.name])) {
+            add("Client scope", &scope.name, path!("client-scopes/{}", scope.id));
+        }
+        for scope in realm.scopes.values() {
+            if let Some(mapper) = scope.protocol_mappers.iter().find(|mapper| mapper.id == query.text) {
+                add("Mapper", &mapper.name, path!("client-scopes/{}/mappers/{}", scope.id, mapper.id));
+            }
+        }
+    }
+    if cx.has(Permission::ViewRealm) {
+        let flows = realm.flows.iter().filter(|flow| flow.top_level);
+        for flow in best(flows, |flow| query.rank(flow.id.as_str(), &[&flow.alias])) {
+            add("Flow", &flow.alias, path!("authentication/flows/{}", flow.id));
+        }
+        for key in realm
+            .keys
+            .iter()
+            .filter(|key| [key.kid.as_str(), key.component.id.as_str()].contains(&query.text))
+        {
+            add("Key", key.component.name.as_deref().unwrap_or(&key.kid), "settings/keys".to_owned());
+        }
+    }
+    if cx.has(Permission::ViewIdentityProviders) {
+        let found = best(realm.identity_providers(), |provider| {
+            let names = [provider.alias.as_str(), provider.display_name.as_deref().unwrap_or_default()];
+            query.rank(provider.internal_id.as_deref().unwrap_or_default(), &names)
+        });
+        for provider in found {
+            add("Identity provider", &provider.alias, path!("identity-providers/{}", provider.alias));
+        }
+        for mapper in realm.identity_provider_mappers().filter(|mapper| mapper.id == query.text) {
+            let alias = mapper.identity_provider_alias.unwrap_or_default();
+            add(
+                "Mapper",
+                mapper.name.as_deref().unwrap_or(&mapper.id),
+                path!("identity-providers/{}", alias),
+            );
+        }
+    }
+    hits
+}
+
+/// Finds the realms that the caller administers. Only users of `master` administer more than one.
+pub(super) async fn realms(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
+    let hit = |name: &str| Hit { link: Link::to(name, cx.url_in(name, "home")), kind: "Realm" };
+    if cx.principal().realm.name != MASTER {
+        let rank = query.rank(cx.realm.id.as_str(), &[&cx.realm.name, cx.realm.title()]);
+        return Ok(rank
+            .filter(|_| cx.has(Permission::AnyAdmin))
+            .map(|_| hit(&cx.realm.name))
+            .into_iter()
+            .collect());
+    }
+    let found = best(cx.core.list_realms(&cx.actor).await?.into_iter().flatten(), |realm| {
+        query.rank(realm.id.as_str(), &[&realm.realm, realm.display_name.as_deref().unwrap_or_default()])
+    });
+    Ok(found.iter().map(|realm| hit(&realm.realm)).collect())
+}
+
+/// Finds sessions, events and the mappers of clients, which only their ids identify.
+pub(super) async fn by_id(cx: &Context, id: &str) -> Result<Vec<Hit>, Error> {
+    let (core, actor, realm, mut hits) = (&cx.core, &cx.actor, &cx.realm, Vec::new());
+    if cx.has(Permission::ViewRealm) || cx.has(Permission::ViewUsers) {
+        for (kind, label, name) in
+            [(Kind::Online, "Session", ""), (Kind::Offline, "Offline session", "offline")]
+        {
+            let Some(session) = core.find_session(actor, realm, id, kind).await? else { continue };
+            let Some(record) = core.user(realm, &session.user).await? else { continue };
+            let path = if cx.has(Permission::ViewRealm) {
+                path!("sessions?q={}&type={}", id, name)
+            } else {
+                path!("users/{}/sessions", session.user)
+            };
+            hits.push(Hit::new(cx, label, &record.user.username, &path));
+        }
+    }
+    // The search for a mapper scans the realm's clients, so it does not run for every typed word.
+    if id.len() != 36 || !id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
+        return Ok(hits);
+    }
+    if cx.has(Permission::ViewEvents) {
+        if let Some(stored) = core.find_event(actor, realm, id).await? {
+            hits.push(Hit::new(cx, "User event", stored.event.kind, &path!("events/{}", id)));
+        }
+        if let Some(event) = core.find_admin_event(actor, realm, id).await? {
+            let name = format!("{} {}", event.operation_type, event.resource_type);
+            hits.push(Hit::new(cx, "Admin event", name, &path!("events/admin/{}", id)));
+        }
+    }
+    if cx.has(Permission::ViewClients)
+        && let Some((name, client)) = core.find_client_mapper(actor, realm, id).await?
+    {
+        hits.push(Hit::new(cx, "Mapper", name, &path!("clients/{}/mappers/{}", client, id)));
+    }
+    Ok(hits)
+}

@@ -1,0 +1,92 @@
+//! The console's pages and actions as search results. The route table decides which of them a caller may open.
+
+use keyraft_core::admin::actor::MASTER;
+
+use super::{Hit, Query, best};
+use crate::admin::prelude::*;
+
+/// A name, a path, and further words that find it.
+type Entry = (&'static str, &'static str, &'static str);
+
+const MAIN: &[Entry] = &[
+    ("Home", "home", "dashboard"),
+    ("Users", "users", "accounts people"),
+    ("Groups", "groups", ""),
+    ("Organizations", "organizations", "tenants"),
+    ("Clients", "clients", "applications"),
+    ("Client scopes", "client-scopes", "mappers claims"),
+    ("Realm roles", "roles", ""),
+    ("Sessions", "sessions", "offline"),
+    ("Events", "events", "log sign-ins logins"),
+    ("Authentication", "authentication", "flows"),
+    ("Identity providers", "identity-providers", "broker social"),
+    ("User federation", "user-federation", "ldap"),
+    ("Realm settings", "settings", "general ssl"),
+    ("Token inspector", "inspector", "jwt decode evaluate"),
+    ("Test sign-in", "test-sign-in", "try login"),
+    ("Cluster", "cluster", "nodes raft"),
+    ("Realms", "realms", "switch"),
+    ("Server info", "server", "version providers"),
+];
+
+const OTHERS: &[Entry] = &[
+    ("Admin events", "events/admin", "audit log changes"),
+    ("Revocation", "sessions/revocation", "not-before push"),
+    ("Required actions", "authentication/required-actions", ""),
+    ("Password policy", "authentication/password-policy", ""),
+    ("OTP policy", "authentication/otp-policy", "totp"),
+    ("Login settings", "settings/login", "registration"),
+    ("Email settings", "settings/email", "smtp"),
+    ("Token settings", "settings/tokens", "lifespan"),
+    ("Session settings", "settings/sessions", "timeout"),
+    ("Keys", "settings/keys", "certificates rotation"),
+    ("Security defenses", "settings/security", "brute force headers"),
+    ("Localization", "settings/localization", "languages locales"),
+    ("User profile", "settings/user-profile", "attributes"),
+    ("Event settings", "settings/events", "listeners"),
+    ("Client policies", "settings/client-policies", "profiles fapi"),
+    ("Client registration", "settings/client-registration", "initial access tokens"),
+];
+
+const ACTIONS: &[Entry] = &[
+    ("Create user", "users/new", "add new user"),
+    ("Add a client", "clients/new", "create new client application"),
+    ("Create client scope", "client-scopes/new", "add new client scope"),
+    ("Create role", "roles/new", "add new role"),
+    ("Create group", "groups/new", "add new group"),
+    ("Create organization", "organizations/new", "add new organization"),
+    ("Create realm", "realms/new", "add new realm"),
+    ("Import realm", "realms/import", ""),
+    ("Sign out all sessions", "sessions/sign-out", "logout"),
+];
+
+/// Whether the caller may open a page. Some pages check more than the permission of their route.
+fn is_offered(cx: &Context, path: &str) -> bool {
+    let home = &cx.principal().realm;
+    cx.link("", path).is_allowed()
+        && match path {
+            "organizations" | "organizations/new" => cx.realm.organizations_enabled(),
+            "realms/new" | "realms/import" => cx.actor.may_create_realms(),
+            "cluster" => {
+                home.name == MASTER && cx.actor.privileges().allows(&home.id, Permission::RealmAdmin)
+            }
+            _ => true,
+        }
+}
+
+/// The pages of the side column.
+pub(super) fn main(cx: &Context) -> Vec<Hit> {
+    let offered = MAIN.iter().filter(|(_, path, _)| is_offered(cx, path));
+    offered.map(|(name, path, _)| Hit::new(cx, "Page", *name, path)).collect()
+}
+
+pub(super) fn matching(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
+    let mut hits = Vec::new();
+    for (kind, entries) in [("Page", [MAIN, OTHERS].concat()), ("Action", ACTIONS.to_vec())] {
+        let found = best(entries, |(name, path, words)| {
+            query.rank(path, &[name, words]).filter(|_| is_offered(cx, path))
+        });
+        hits.extend(found.into_iter().map(|(name, path, _)| Hit::new(cx, kind, name, path)));
+    }
+    hits
+}

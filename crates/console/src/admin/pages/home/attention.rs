@@ -1,0 +1,195 @@
+//! The settings of a realm that need an administrator's attention.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::admin::{actor::MASTER, client_lookups::ClientRisk, users::UserQuery};
+use keyraft_model::{ClientUuid, UnixMs, User, action_id, user_attribute};
+use keyraft_web::time;
+
+use crate::admin::prelude::*;
+
+/// The time before the end of a certificate from which it is reported, in seconds.
+const CERTIFICATE_NOTICE: i64 = 30 * 86_400;
+
+/// A function that reports one kind of problem.
+type Check = fn(&Context, &Loaded) -> Option<Finding>;
+
+/// The checks, most urgent first, each with the permission to view what it reveals.
+const CHECKS: &[(Permission, Check)] = &[
+    (Permission::ViewRealm, disabled_realm),
+    (Permission::ViewUsers, temporary_administrator),
+    (Permission::ViewRealm, expiring_certificate),
+    (Permission::ViewRealm, missing_email_server),
+    (Permission::ViewIdentityProviders, identity_providers),
+    (Permission::ViewRealm, user_federation),
+    (Permission::ViewClients, any_redirect_host),
+    (Permission::ViewClients, implicit_flow),
+    (Permission::ViewRealm, ssl_not_required),
+    (Permission::ViewRealm, no_brute_force_detection),
+    (Permission::ViewEvents, events_not_stored),
+];
+
+/// One thing that needs attention.
+pub(super) struct Finding {
+    problem: String,
+    /// The consequence, or the remedy.
+    hint: String,
+    /// The label and the path of the button.
+    button: (&'static str, String),
+}
+
+impl Finding {
+    fn new(problem: impl Into<String>, hint: impl Into<String>, (label, path): (&'static str, &str)) -> Self {
+        Self { problem: problem.into(), hint: hint.into(), button: (label, path.to_owned()) }
+    }
+}
+
+/// The data that checks need from the database. It is empty where the caller may not view it.
+#[derive(Default)]
+struct Loaded {
+    temporary_administrators: Vec<User>,
+    any_redirect_host: BTreeSet<(String, ClientUuid)>,
+    implicit_flow: BTreeSet<(String, ClientUuid)>,
+}
+
+pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
+    let (core, actor, realm, mut loaded) = (&cx.core, &cx.actor, &cx.realm, Loaded::default());
+    if realm.name == MASTER && cx.has(Permission::ViewUsers) {
+        let attributes = vec![(user_attribute::TEMPORARY_ADMIN.to_owned(), "true".to_owned())];
+        let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
+        loaded.temporary_administrators = core.list_users(actor, realm, &query, 0, Some(1)).await?;
+    }
+    if cx.has(Permission::ViewClients) {
+        loaded.any_redirect_host = core.list_risky_clients(actor, realm, ClientRisk::AnyRedirectHost).await?;
+        loaded.implicit_flow = core.list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
+    }
+    let allowed = CHECKS.iter().filter(|(permission, _)| cx.has(*permission));
+    Ok(allowed.filter_map(|(_, check)| check(cx, &loaded)).collect())
+}
+
+pub(super) fn section(cx: &Context, findings: Vec<Finding>) -> Option<Section> {
+    let row = |rows: Rows, Finding { problem, hint, button: (label, path) }| {
+        rows.with(Text::state(State::Care, problem) + Text::meta(hint), [cx.link(label, &path).button()])
+    };
+    (!findings.is_empty())
+        .then(|| Section::new("Needs attention").with(findings.into_iter().fold(Rows::default(), row)))
+}
+
+fn disabled_realm(cx: &Context, _: &Loaded) -> Option<Finding> {
+    (!cx.realm.enabled).then(|| {
+        Finding::new("This realm is disabled.", "No user can sign in.", ("Open the settings", "settings"))
+    })
+}
+
+fn temporary_administrator(_: &Context, loaded: &Loaded) -> Option<Finding> {
+    let name = &loaded.temporary_administrators.first()?.username;
+    Some(Finding::new(
+        format!("{name} is a temporary administrator."),
+        "Create a permanent user with the role admin, then delete the temporary one.",
+        ("Create a user", "users/new"),
+    ))
+}
+
+fn expiring_certificate(cx: &Context, _: &Loaded) -> Option<Finding> {
+    let signing = cx.realm.keys.iter().filter(|key| key.enabled && key.active && key.signing.is_some());
+    let (end, algorithm) =
+        signing.filter_map(|key| Some((key.material.certificate_end()?, &key.algorithm))).min()?;
+    let (now, at) = (cx.now().secs(), time::minute(UnixMs(end.saturating_mul(1_000))));
+    let verb = if end < now { "expired" } else { "expires" };
+    (end < now + CERTIFICATE_NOTICE).then(|| {
+        Finding::new(
+            format!("The certificate of an active {algorithm} key {verb} at {at}."),
+            "Applications that check it refuse tokens from then on.",
+            ("Open the keys", "settings/keys"),
+        )
+    })
+}
+
+fn missing_email_server(cx: &Context, _: &Loaded) -> Option<Finding> {
+    let realm = &cx.realm;
+    let mut defaults = realm.required_actions.iter().filter(|action| action.enabled && action.default_action);
+    let hint = if realm.verify_email || defaults.any(|action| action.alias == action_id::VERIFY_EMAIL) {
+        "Users must verify their email address, but get no message."
+    } else if realm.reset_password_allowed {
+        "Users who forgot their password get no message."
+    } else {
+        return None;
+    };
+    let is_missing = realm.smtp_server.get("host").is_none_or(String::is_empty);
+    is_missing
+        .then(|| Finding::new("No email server is configured.", hint, ("Set up email", "settings/email")))
+}
+
+fn identity_providers(cx: &Context, _: &Loaded) -> Option<Finding> {
+    let enabled = cx.realm.identity_providers().filter(keyraft_model::IdentityProvider::is_enabled).count();
+    (enabled > 0).then(|| {
+        Finding::new(
+            count(enabled, "identity provider is", "identity providers are") + " enabled but not run.",
+            "Keyraft stores identity providers, but no user can sign in through them.",
+            ("Open identity providers", "identity-providers"),
+        )
+    })
+}
+
+fn user_federation(cx: &Context, _: &Loaded) -> Option<Finding> {
+    let components = cx.realm.components.iter();
+    let found =
+        components.filter(|component| component.provider_type.ends_with(".UserStorageProvider")).count();
+    (found > 0).then(|| {
+        Finding::new(
+            count(found, "user federation provider is", "user federation providers are") + " not run.",
+            "Keyraft stores these providers, but checks no password against a directory.",
+            ("Open user federation", "user-federation"),
+        )
+    })
+}
+
+/// A finding that names the first of some clients and leads to it.
+fn of_clients(clients: &BTreeSet<(String, ClientUuid)>, problem: &str, hint: &str) -> Option<Finding> {
+    let (name, id) = clients.first()?;
+    let subject = match clients.len() - 1 {
+        0 => format!("The client {name} allows"),
+        others => format!("{name} and {} allow", count(others, "other client", "other clients")),
+    };
+    Some(Finding::new(format!("{subject} {problem}."), hint, ("Open the client", &path!("clients/{}", id))))
+}
+
+fn any_redirect_host(_: &Context, loaded: &Loaded) -> Option<Finding> {
+    let hint = "Any site can collect authorization codes. Replace the wildcard by exact redirect URIs.";
+    of_clients(&loaded.any_redirect_host, "redirects to any host", hint)
+}
+
+fn implicit_flow(_: &Context, loaded: &Loaded) -> Option<Finding> {
+    of_clients(
+        &loaded.implicit_flow,
+        "the implicit flow",
+        "It puts tokens into URLs. Use the standard flow with PKCE.",
+    )
+}
+
+fn ssl_not_required(cx: &Context, _: &Loaded) -> Option<Finding> {
+    cx.realm.ssl_required.eq_ignore_ascii_case("none").then(|| {
+        let hint = "Passwords and tokens may cross the network unencrypted.";
+        Finding::new("SSL is not required.", hint, ("Require SSL", "settings"))
+    })
+}
+
+fn no_brute_force_detection(cx: &Context, _: &Loaded) -> Option<Finding> {
+    (!cx.realm.brute_force_protected).then(|| {
+        let hint = "Wrong passwords never lock an account.";
+        Finding::new("Brute-force detection is off.", hint, ("Open security defenses", "settings/security"))
+    })
+}
+
+fn events_not_stored(cx: &Context, _: &Loaded) -> Option<Finding> {
+    let settings = cx.realm.event_settings();
+    let (problem, hint) = match (settings.events_enabled, settings.admin_events_enabled) {
+        (true, true) => return None,
+        (false, true) => ("User events are not stored.", "You cannot look up past sign-ins."),
+        (true, false) => {
+            ("Admin events are not stored.", "You cannot look up changes made through the admin API.")
+        }
+        (false, false) => ("Events are not stored.", "You cannot look up past sign-ins or changes."),
+    };
+    Some(Finding::new(problem, hint, ("Store events", "settings/events")))
+}

@@ -1,0 +1,72 @@
+//! The first steps in a new installation or realm. Each is done when the realm's state shows it.
+
+use keyraft_core::{
+    admin::{actor::MASTER, clients::is_built_in, users::UserQuery},
+    services::events::Filter,
+};
+use keyraft_model::{EventType, UserId};
+
+use crate::admin::prelude::*;
+
+/// The number of clients and of users that are read. It exceeds the number of built-in clients.
+const SAMPLE: i64 = 25;
+
+/// The checklist; `None` if it is complete, or if the caller may not view what it is derived from.
+pub(super) async fn section(cx: &Context, has_sessions: bool) -> Result<Option<Section>, Error> {
+    let rows =
+        if cx.realm.name == MASTER { in_master(cx).await? } else { in_realm(cx, has_sessions).await? };
+    Ok(rows.map(|rows| Section::new("First steps").with(rows)))
+}
+
+async fn in_master(cx: &Context) -> Result<Option<Rows>, Error> {
+    // Master has a management client for each realm.
+    if !cx.actor.may_create_realms() || cx.core.management_clients(&cx.realm).await?.len() > 1 {
+        return Ok(None);
+    }
+    let text = Text::state(State::Off, "Create a realm for your users and applications.")
+        + Text::meta("Keep master for administrators. You can also import a realm from Keycloak.");
+    let buttons = [
+        cx.link("Create a realm", "realms/new").primary(),
+        cx.link("Import a realm", "realms/import").button(),
+    ];
+    Ok(Some(Rows::default().with(text, buttons)))
+}
+
+async fn in_realm(cx: &Context, has_sessions: bool) -> Result<Option<Rows>, Error> {
+    if !(cx.has(Permission::ViewRealm) && cx.has(Permission::ViewClients) && cx.has(Permission::ViewUsers)) {
+        return Ok(None);
+    }
+    let clients = cx.core.list_clients(&cx.realm, None, 0, Some(SAMPLE)).await?;
+    let has_client = clients.iter().any(|client| !is_built_in(&client.client_id));
+    let users = cx.core.list_users(&cx.actor, &cx.realm, &UserQuery::default(), 0, Some(SAMPLE)).await?;
+    let users: Vec<_> = users.into_iter().map(|user| user.id).collect();
+    let has_sign_in = has_sessions || has_recorded_sign_in(cx, &users).await?;
+    let steps = [
+        (has_client, "Add a client", "A client is an application that users sign in to.", "clients/new"),
+        (!users.is_empty(), "Create a user", "Give the user a password to sign in with.", "users/new"),
+        (has_sign_in, "Make a test sign-in", "It shows the tokens that an application gets.", "test-sign-in"),
+    ];
+    let Some(next) = steps.iter().position(|(is_done, ..)| !is_done) else { return Ok(None) };
+    let rows =
+        steps.into_iter().enumerate().fold(Rows::default(), |rows, (index, (is_done, step, hint, path))| {
+            if is_done {
+                return rows.with(Text::state(State::On, format!("{step}: done.")), None);
+            }
+            let button =
+                if index == next { cx.link(step, path).primary() } else { cx.link(step, path).button() };
+            rows.with(Text::state(State::Off, format!("{step}.")) + Text::meta(hint), [button])
+        });
+    Ok(Some(rows))
+}
+
+async fn has_recorded_sign_in(cx: &Context, users: &[UserId]) -> Result<bool, Error> {
+    if !cx.core.last_sign_ins(&cx.actor, &cx.realm, users).await?.is_empty() {
+        return Ok(true);
+    }
+    if !cx.has(Permission::ViewEvents) {
+        return Ok(false);
+    }
+    let found =
+        cx.core.list_events(&cx.actor, &cx.realm, Filter::default(), &[EventType::Login], (0, 1)).await?;
+    Ok(!found.is_empty())
+}

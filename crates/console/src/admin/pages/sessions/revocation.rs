@@ -1,0 +1,107 @@
+//! The realm's not-before time, and pushing it to the admin URLs of clients.
+
+use keyraft_core::{
+    admin::realms::RealmPatch,
+    services::admin_urls::{AdminAction, notify_clients},
+};
+use keyraft_model::{Client, UnixMs};
+
+use crate::admin::prelude::*;
+
+const PAGE: &str = "sessions/revocation";
+
+pub(super) fn routes() -> [Route; 4] {
+    use Permission::{ManageRealm, ViewRealm};
+    [
+        Route::page(PAGE, ViewRealm, show),
+        Route::action(format!("{PAGE}/revoke"), ManageRealm, |cx| set_not_before(cx, true)).fresh(),
+        Route::action(format!("{PAGE}/clear"), ManageRealm, |cx| set_not_before(cx, false)).fresh(),
+        Route::action(format!("{PAGE}/push"), ManageRealm, push).api(["POST push-revocation"]),
+    ]
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let not_before = cx.realm.not_before;
+    let button = |text: &str, end: &str| cx.link(text, &format!("{PAGE}/{end}")).button().dialog();
+    let state = if not_before > 0 {
+        Text::from("Tokens issued before ")
+            + Text::time(UnixMs(not_before.saturating_mul(1_000)))
+            + " are refused."
+    } else {
+        "No not-before time is set.".into()
+    };
+    let rows = Rows::default()
+        .with(state, [button("Set to now…", "revoke"), button("Clear…", "clear").only_if(not_before != 0)])
+        .with(
+            "Keycloak adapters learn this time when you push it to their admin URLs.",
+            [button("Push…", "push")],
+        );
+    Ok(super::frame(&cx).await?.with(rows))
+}
+
+async fn set_not_before(cx: Context, is_now: bool) -> Result<Reply, Error> {
+    let (name, is_own) = (cx.realm.title(), is_now && super::is_own_realm(&cx));
+    let (lede, mut form) = if is_now {
+        let form = Form::destructive("Revoke the tokens")
+            .consequence(
+                "The server refuses the access, refresh and offline tokens that it issued before now.",
+            )
+            .consequence(
+                "An application that validates access tokens itself accepts them until they expire.",
+            );
+        (format!("Revoke all tokens of {name}?"), form)
+    } else {
+        let form = Form::action("Clear the not-before time").consequence(
+            "Revoked tokens are accepted again, unless they have expired or their session has ended.",
+        );
+        (format!("Clear the not-before time of {name}?"), form)
+    };
+    if is_own {
+        form = form.consequence("You must open the console again.");
+    }
+    let not_before = if is_now { cx.now().secs() } else { 0 };
+    let patch = RealmPatch(serde_json::Map::from_iter([("notBefore".to_owned(), json!(not_before))]));
+    let form = form
+        .api_calls(|_| {
+            vec![ApiCall::new("PATCH", "").body("application/merge-patch+json", json!(patch.0).to_string())]
+        })
+        .cancel(cx.link("Cancel", PAGE));
+    form.serve(&cx, Page::new("Revocation", lede).crumb(cx.link("Sessions", PAGE)), async |_| {
+        cx.core.patch_realm(&cx.actor, &cx.realm, &patch).await?;
+        let message = if is_now { "The not-before time is set." } else { "The not-before time is cleared." };
+        Ok(super::after_sign_out(&cx, is_own, PAGE, message.to_owned()))
+    })
+    .await
+}
+
+async fn push(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Revocation", "Push the not-before time?").crumb(cx.link("Sessions", PAGE));
+    let form = Form::action("Push")
+        .consequence(
+            "The server sends it to every client with an admin URL, or to each of its registered nodes.",
+        )
+        .cancel(cx.link("Cancel", PAGE));
+    form.serve(&cx, page, async |_| {
+        let (cx, action) = (&cx, AdminAction::NotBefore(cx.realm.not_before));
+        let push = |clients: Vec<Client>| async move {
+            notify_clients(&cx.core, &cx.realm, &clients, |_| action).await
+        };
+        let result = cx.core.push_realm_revocation(&cx.actor, &cx.realm, push).await?;
+        Ok(cx.done(PAGE, describe(&result)))
+    })
+    .await
+}
+
+/// Describes a `GlobalRequestResult`.
+pub(super) fn describe(result: &Value) -> String {
+    let urls = |name: &str| -> Vec<&str> {
+        result[name].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
+    };
+    let (reached, failed) = (urls("successRequests"), urls("failedRequests"));
+    let notified = count(reached.len(), "admin URL was", "admin URLs were") + " notified.";
+    match (reached.len(), failed.len()) {
+        (0, 0) => "There is no admin URL to notify.".to_owned(),
+        (_, 0) => notified,
+        (_, failures) => format!("{notified} {failures} failed: {}", failed.join(", ")),
+    }
+}

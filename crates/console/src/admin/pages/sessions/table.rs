@@ -1,0 +1,86 @@
+//! The table that lists the sessions of a realm, a user or a client.
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_model::ClientUuid;
+
+use crate::admin::prelude::*;
+
+/// The list that a session is shown in.
+#[derive(Clone, Copy)]
+pub(super) enum Origin<'a> {
+    Realm,
+    User,
+    Client(&'a ClientUuid),
+}
+
+impl Origin<'_> {
+    /// The path of the form that ends a session. Its query names the list to return to.
+    fn sign_out_path(self, session: &UserSession) -> String {
+        let kind = if session.kind == Kind::Offline { "offline" } else { "online" };
+        let list = match self {
+            Self::Realm => "&list=realm".to_owned(),
+            Self::User => String::new(),
+            Self::Client(client) => path!("&client={}", client),
+        };
+        path!("sessions/{}/sign-out?type={}", session.sid, kind) + &list
+    }
+
+    /// The path of the list that the form was opened from.
+    pub(super) fn list_path(cx: &Context, session: &UserSession) -> String {
+        let kind = if session.kind == Kind::Offline { "?type=offline" } else { "" };
+        match cx.query.filled("client").and_then(|id| session.clients.keys().find(|own| own.as_str() == id)) {
+            Some(client) => path!("clients/{}/sessions", client) + kind,
+            None if cx.query.get("list") == Some("realm") => format!("sessions{kind}"),
+            None => path!("users/{}/sessions", session.user),
+        }
+    }
+}
+
+/// Whether the administrator uses the console with this session.
+pub(super) fn is_own(cx: &Context, session: &UserSession) -> bool {
+    session.kind == Kind::Online && session.sid == cx.session.ticket.sid
+}
+
+/// Lists sessions. As in the admin API, a caller who may list them sees their usernames and client IDs.
+pub(super) async fn sessions_table(
+    cx: &Context,
+    origin: Origin<'_>,
+    sessions: &[Arc<UserSession>],
+) -> Result<Table, Error> {
+    let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let mut rows = Vec::new();
+    for session in sessions {
+        // The sessions of a deleted user are about to be removed.
+        let Some(record) = cx.core.user(&cx.realm, &session.user).await? else { continue };
+        let user = cx.link(&record.user.username, &path!("users/{}/sessions", session.user));
+        let note = match session.kind {
+            Kind::Offline => "Offline",
+            Kind::Online if is_own(cx, session) => "Your session",
+            Kind::Online if session.remember_me => "Remembered",
+            Kind::Online => "",
+        };
+        let link = |id: &ClientUuid| Some(cx.link(names.get(id)?, &path!("clients/{}/sessions", id)));
+        let sign_out = cx.link("Sign out…", &origin.sign_out_path(session));
+        rows.push(
+            Row::new(Text::from(user.only_if(!matches!(origin, Origin::User))) + Text::meta(note))
+                .cell(Text::join(session.clients.keys().filter_map(link), ", "))
+                .cell(Text::time(session.last_use))
+                .cell(Text::time(session.started))
+                .cell(&session.ip_address)
+                .cell(Text::id(&session.sid))
+                .action(sign_out.about(&record.user.username).dialog()),
+        );
+    }
+    let columns = [
+        Column::new("User"),
+        Column::new("Clients"),
+        Column::secondary("Last access"),
+        Column::tertiary("Started"),
+        Column::secondary("IP address"),
+        Column::tertiary("Id"),
+    ];
+    Ok(Table::new("Sessions", columns).rows(rows).empty("There are no such sessions."))
+}
