@@ -14,7 +14,7 @@ fn text(value: &Value) -> &str {
 
 /// Creates a public client with direct grants.
 async fn client(realm: &Realm<'_>, client_id: &str) -> Result<String> {
-    let client = json!({"clientId": client_id, "publicClient": true, "directAccessGrantsEnabled": true});
+    let client = json!({"clientId": client_id, "enabled": true, "publicClient": true, "directAccessGrantsEnabled": true});
     realm.create("/clients", client).await
 }
 
@@ -63,7 +63,10 @@ async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -
     let realm =
         keyraft.realm("console-home", json!({"verifyEmail": false, "resetPasswordAllowed": true})).await?;
     assert!(console.open("home").await?.href("Create a realm").is_err());
-    assert_eq!(console.open("find?q=console-ho").await?.texts("#results li"), ["console-home Realm"]);
+    assert_eq!(
+        console.open("find?q=console-ho").await?.texts("#results li"),
+        ["console-home-realm Client", "console-home Realm"]
+    );
     console.base = console.base.replace("console/master/", "console/console-home/");
     let home = console.open("home").await?;
     assert_eq!(home.texts(".lede"), ["0 sessions are active. 4 things need attention."]);
@@ -73,7 +76,8 @@ async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -
     realm
         .change(json!({"eventsEnabled": true, "adminEventsEnabled": true, "bruteForceProtected": true}))
         .await?;
-    let risky = json!({"clientId": MARKUP, "implicitFlowEnabled": true, "redirectUris": ["*"]});
+    let risky =
+        json!({"clientId": MARKUP, "enabled": true, "implicitFlowEnabled": true, "redirectUris": ["*"]});
     realm.create("/clients", risky).await?;
     realm
         .create(
@@ -119,7 +123,8 @@ async fn events_are_filtered_shown_exported_and_cleared() -> Result<()> {
     let (alice, _) = (realm.person("alice").await?, client(&realm, MARKUP).await?);
     sign_in(&realm, MARKUP, credentials(&alice), "openid").await?;
     sign_in(&realm, MARKUP, ("alice", "wrong"), "openid").await?;
-    sign_in(&realm, "=1+1", ("alice", "wrong"), "openid").await?;
+    client(&realm, "=1+1").await?;
+    sign_in(&realm, "=1+1", ("nobody", "wrong"), "openid").await?;
 
     let list = console.open("events?user=alice&order=asc").await?;
     let sentences = [
@@ -207,12 +212,12 @@ async fn sessions_are_listed_searched_ended_and_revoked() -> Result<()> {
         ("sessions?type=offline", 1),
         ("sessions?q=ALICE", 2),
         ("sessions?q=127.0.&client=security-admin-console", 1),
-        (&format!("sessions?q={}", text(&sid)), 1),
+        (format!("sessions?q={}", text(&sid)).as_str(), 1),
         ("sessions?q=nobody", 0),
         ("sessions?client=none", 0),
         ("sessions/clients", 2),
-        (&of_user, 3),
-        (&of_client, 2),
+        (of_user.as_str(), 3),
+        (of_client.as_str(), 2),
     ] {
         assert_eq!(console.open(path).await?.texts("tbody tr").len(), rows, "{path}");
     }
