@@ -1,7 +1,14 @@
 //! The providers that `serverinfo` lists. Tools look a provider up before they configure it.
 
-use keyraft_core::admin::{components, flows::catalog::{Provider, self as steps}, identity_providers};
-use keyraft_oidc::{installation, server_info::{self, identity_providers, running_steps}};
+use keyraft_core::admin::{
+    components,
+    flows::catalog::{self as steps, Provider},
+    identity_providers,
+};
+use keyraft_oidc::{
+    installation,
+    server_info::{self, identity_providers, running_steps},
+};
 use serde_json::{Map, Value, json};
 
 use crate::components::{described, property};

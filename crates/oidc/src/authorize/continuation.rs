@@ -3,7 +3,10 @@
 //! The login carries it sealed and opaque. A link that contains it never expires, so the checks that protect the client
 //! are repeated at the end.
 
-use keyraft_cluster::{command::{Challenge, Hash}, session::Notes};
+use keyraft_cluster::{
+    command::{Challenge, Hash},
+    session::Notes,
+};
 use keyraft_core::{Error, realm::client_policies::ClientPolicies};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
@@ -11,8 +14,11 @@ use keyraft_model::client_attribute;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::Method};
 use serde::{Deserialize, Serialize};
 
+use super::{
+    checks::{self, RedirectTarget, ValidatedRequest},
+    respond::AuthorizationResponse,
+};
 use crate::{acr, notes, par::Ticket, tokens::GrantedScopes};
-use super::{checks::{self, RedirectTarget, ValidatedRequest}, respond::AuthorizationResponse};
 
 /// A validated authorization request whose login is in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,12 +2,27 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Error, RealmView, admin::{actor::Actor, client_lookups::ClientRisk, components::ComponentInput, identity_providers::{IdentityProviderInput, IdentityProviderMapperInput}, input::AttributesInput, realms::{Cache, RealmDocument, RealmInput, RealmPatch}}, services::events::{AdminFilter, EventSettingsInput, Filter}, transfer::{export::PartialExport, import::partial::{IfExists, PartialImport}}};
+use keyraft_core::{
+    Error, RealmView,
+    admin::{
+        actor::Actor,
+        client_lookups::ClientRisk,
+        components::ComponentInput,
+        identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
+        input::AttributesInput,
+        realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+    },
+    services::events::{AdminFilter, EventSettingsInput, Filter},
+    transfer::{
+        export::PartialExport,
+        import::partial::{IfExists, PartialImport},
+    },
+};
 use keyraft_store::{RolesOf, role_lists};
 use serde_json::json;
 
-use crate::support::administrator;
 use super::{Lab, denied};
+use crate::support::administrator;
 
 async fn current(lab: &Lab) -> Arc<RealmView> {
     lab.core.realm("lab").await.expect("reads").expect("exists")
