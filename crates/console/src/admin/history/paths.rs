@@ -26,7 +26,7 @@ pub(in crate::admin) fn canonical(path: &str) -> String {
 
 /// Whether the caller may open a form. Nobody may open one that this release does not have.
 pub(in crate::admin) fn may_open(cx: &Context, form: &str) -> bool {
-    resolve(form).is_some_and(|(route, _)| cx.has(route.view))
+    resolve(form).is_some_and(|(route, _)| route.admits(cx.principal(), &cx.actor))
 }
 
 /// Whether the caller may submit a form.

@@ -75,9 +75,10 @@ fn best<T>(items: impl IntoIterator<Item = T>, rank: impl Fn(&T) -> Option<usize
     ranked.into_iter().take(MAX_OF_KIND).map(|(_, item)| item).collect()
 }
 
-/// The pages with settings, each as its path and its fields.
+/// The pages with settings, each as its path and its fields. A client's settings lead to the list of clients.
 fn setting_index() -> Vec<(&'static str, Vec<Field>)> {
-    Vec::new()
+    let of_clients = super::clients::settings_index().into_iter().map(|(_, fields)| ("clients", fields));
+    super::settings::index().into_iter().chain(super::authentication::index()).chain(of_clients).collect()
 }
 
 /// The settings whose label, key or hint matches, on the pages that the caller may open.

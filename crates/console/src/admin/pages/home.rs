@@ -7,11 +7,8 @@ mod checklist;
 use keyraft_cluster::session::Kind;
 use keyraft_core::services::events::AdminFilter;
 
-use super::{
-    events::{Names, not_stored},
-    sessions,
-};
-use crate::admin::prelude::*;
+use super::{events::Names, sessions};
+use crate::admin::{history, prelude::*};
 
 /// The number of rows in a summary.
 const FEW: usize = 5;
@@ -41,26 +38,23 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let clients = activity::busiest_clients(&cx, activity.as_ref(), online).await?;
     let page = page.with_all(activity::section(&cx, activity.as_ref()));
     Ok(match (latest_changes(&cx).await?, clients) {
-        (Some(changes), Some(clients)) => page.with(Columns::halves().first(changes).second(clients)),
-        (changes, clients) => page.with_all(changes).with_all(clients),
+        (changes, Some(clients)) => page.with(Columns::halves().first(changes).second(clients)),
+        (changes, None) => page.with(changes),
     })
 }
 
-async fn latest_changes(cx: &Context) -> Result<Option<Section>, Error> {
-    if !cx.has(Permission::ViewEvents) {
-        return Ok(None);
+/// The latest admin events or, without them, the latest changes that were made in the console.
+async fn latest_changes(cx: &Context) -> Result<Section, Error> {
+    let section = Section::new("Latest changes");
+    if !cx.has(Permission::ViewEvents) || !cx.realm.event_settings().admin_events_enabled {
+        return Ok(section.with(history::latest(cx, FEW).await?));
     }
-    let section = Section::new("Latest changes").action(cx.link("All changes", "events/admin"));
-    if !cx.realm.event_settings().admin_events_enabled {
-        return Ok(Some(
-            section.with(Paragraph::new(not_stored(cx, "This realm does not store admin events."))),
-        ));
-    }
+    let section = section.action(cx.link("All changes", "events/admin"));
     let events = cx.core.list_admin_events(&cx.actor, &cx.realm, &AdminFilter::default(), (0, FEW)).await?;
     let (mut names, mut rows) = (Names::new(cx), Vec::new());
     for event in &events {
         rows.push(Row::new(names.admin_event(event).await?).cell(Text::time(event.time)));
     }
     let table = Table::new("Latest changes", [Column::new("Change"), Column::secondary("Time")]);
-    Ok(Some(section.with(table.rows(rows).empty("No change is stored yet."))))
+    Ok(section.with(table.rows(rows).empty("No change is stored yet.")))
 }

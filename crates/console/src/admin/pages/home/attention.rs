@@ -64,7 +64,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
         loaded.implicit_flow = core.list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
     }
     let allowed = CHECKS.iter().filter(|(permission, _)| cx.has(*permission));
-    Ok(allowed.filter_map(|(_, check)| check(cx, &loaded)).collect())
+    Ok(flow_warnings(cx).into_iter().chain(allowed.filter_map(|(_, check)| check(cx, &loaded))).collect())
 }
 
 pub(super) fn section(cx: &Context, findings: Vec<Finding>) -> Option<Section> {
@@ -73,6 +73,15 @@ pub(super) fn section(cx: &Context, findings: Vec<Finding>) -> Option<Section> {
     };
     (!findings.is_empty())
         .then(|| Section::new("Needs attention").with(findings.into_iter().fold(Rows::default(), row)))
+}
+
+/// The bound flows that admit nobody or anybody.
+fn flow_warnings(cx: &Context) -> Vec<Finding> {
+    if !cx.has(Permission::ViewRealm) {
+        return Vec::new();
+    }
+    let warnings = crate::admin::pages::authentication::warnings(&cx.realm).into_iter();
+    warnings.map(|(path, sentence)| Finding::new(sentence, "", ("Open the flow", &path))).collect()
 }
 
 fn disabled_realm(cx: &Context, _: &Loaded) -> Option<Finding> {
