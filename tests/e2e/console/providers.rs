@@ -137,8 +137,8 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     assert_eq!(keyraft.read(&children).await?, json!([]));
 
     for (name, action) in [("linked-kept", "unlink-users"), ("linked-gone", "remove-imported-users")] {
-        let user = json!({"username": name, "federationLink": id});
-        keyraft.admin(Method::POST, &realm.path("/users"), Some(user)).await?;
+        let import = json!({"users": [{"username": name, "federationLink": id}]});
+        keyraft.admin(Method::POST, &realm.path("/partialImport"), Some(import)).await?;
         console.submit(&format!("{page}/{action}"), &[]).await?;
     }
     let users = keyraft.read(&realm.path("/users?username=linked")).await?;
