@@ -76,22 +76,21 @@ impl Spi {
 /// One that would refuse requests is left out, except for those that a stock realm contains or that the admin API
 /// manages: mappers, required actions, identity and storage providers.
 pub fn providers() -> Vec<Spi> {
-    let [authenticators, client_authenticators, form_actions] =
-        steps::by_kind().map(|all| running_steps(all).map(|provider| provider.id.as_str()));
+    let [authenticators, client_authenticators, form_actions] = steps::by_kind().map(step_ids);
     let signatures = Algorithm::ALL.map(Algorithm::as_str);
     let identity = |is_social| identity_providers(is_social).map(|provider| provider.id.as_str());
     let identity_mappers = identity_providers::mapper_types().iter().map(|mapper| mapper.id.as_str());
     let mut validators = Spi::of("validator", validators::VALIDATORS);
     validators.providers.extend(validators::INTERNAL.iter().map(|(id, _)| (*id, true)));
     vec![
-        Spi::running("authenticator", authenticators),
-        Spi::running("client-authenticator", client_authenticators),
+        Spi { name: "authenticator", providers: authenticators },
+        Spi { name: "client-authenticator", providers: client_authenticators },
         Spi::running("client-policy-condition", client_policies::condition_ids()),
         Spi::running("client-policy-executor", client_policies::executor_ids()),
         Spi::of("client-registration-policy", registration_policies::POLICIES),
         Spi::running("clientSignature", signatures),
         Spi::running("eventsListener", LISTENERS.into_iter().filter(|id| *id != "email")),
-        Spi::running("form-action", form_actions),
+        Spi { name: "form-action", providers: form_actions },
         Spi::running("form-authenticator", steps::form_ids()),
         Spi::stored("identity-provider-mapper", identity_mappers),
         Spi::stored("identity_provider", identity(false)),
@@ -123,6 +122,12 @@ pub fn running_steps(all: &'static [steps::Provider]) -> impl Iterator<Item = &'
     all.iter().filter(|provider| {
         flows::providers::find(&provider.id).is_some_and(|row| row.support != Support::Refuses)
     })
+}
+
+/// The ids of [`running_steps`], each with whether it has an effect.
+fn step_ids(all: &'static [steps::Provider]) -> Vec<(&'static str, bool)> {
+    let runs = |id: &str| flows::providers::find(id).is_some_and(|row| row.support == Support::Run);
+    running_steps(all).map(|provider| (provider.id.as_str(), runs(&provider.id))).collect()
 }
 
 fn component_ids(provider_type: &str) -> impl Iterator<Item = &'static str> + use<> {
