@@ -38,7 +38,11 @@ pub(super) fn fields() -> Groups {
     vec![("Sender", sender), ("Connection", connection), ("Authentication", authentication)]
 }
 
-fn check(cx: &Context, changes: &Value) -> Result<(), Error> {
+fn check(cx: &Context, changes: &mut Value) -> Result<(), Error> {
+    if changes["auth"] == "false" && changes.get("password").is_none() {
+        // Otherwise `core` would ask for the password again if the server changes too, only to drop it.
+        changes["password"] = Value::Null;
+    }
     if changes["port"].as_str().is_some_and(|port| !port.parse::<u16>().is_ok_and(|port| port > 0)) {
         return Err(invalid("smtpServer/port", "Write a port from 1 to 65535."));
     }
@@ -90,7 +94,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         .action(cx.link("Send a test email…", "settings/email/test").button().only_if(is_set_up))
         .action(cx.link("Remove…", "settings/email/remove").button().dialog().only_if(is_set_up));
     let form = form(stored(&cx), fields(), |patch| {
-        patch.get("smtpServer").map_or(Ok(()), |changes| check(&cx, changes))
+        patch.get_mut("smtpServer").map_or(Ok(()), |changes| check(&cx, changes))
     });
     form.serve(&cx, page, async |submission| {
         patch(&cx, &submission).await.map_err(at_field)?;
