@@ -21,8 +21,8 @@ pub(super) fn routes(list: &'static List) -> [Route; 5] {
     let (base, put) = (format!("{}/{{name}}/{}", list.base(), list.parts), list.operation("PUT"));
     let part = format!("{base}/{{index}}/{{provider}}");
     [
-        Route::page(&base, ViewRealm, move |cx| show(cx, list)),
-        Route::page(format!("{base}/new"), ManageRealm, move |cx| choose(cx, list)),
+        Route::page(&base, ViewRealm, move |cx| std::future::ready(show(&cx, list))),
+        Route::page(format!("{base}/new"), ManageRealm, move |cx| std::future::ready(choose(&cx, list))),
         Route::action(format!("{base}/new/{{provider}}"), ManageRealm, move |cx| add(cx, list))
             .fresh()
             .api([&put]),
@@ -109,8 +109,8 @@ fn find<'a>(cx: &Context, list: &List, entry: &'a Value) -> Result<(usize, &'a V
     found.filter(|(_, part)| id_of(list, part) == cx.parameter("provider")).ok_or(Error::NotFound(list.part))
 }
 
-async fn show(cx: Context, list: &'static List) -> Result<Page, Error> {
-    let (entry, base) = (list.find(&cx)?, base(&cx, list));
+fn show(cx: &Context, list: &List) -> Result<Page, Error> {
+    let (entry, base) = (list.find(cx)?, base(cx, list));
     let is_own = !list.is_global(name_of(&entry));
     let row = |(index, part): (usize, &Value)| {
         let (id, description) = (id_of(list, part), describe(list, id_of(list, part)));
@@ -123,25 +123,25 @@ async fn show(cx: Context, list: &'static List) -> Result<Page, Error> {
             .cell(Text::join(settings.map(|(key, value)| Text::code(format!("{key}: {value}"))), ", "))
             .action(cx.link("Remove…", &format!("{path}/delete")).dialog().about(id).only_if(is_own))
     };
-    let (parts, pager) = Paging::of(&cx).slice(&cx, list.parts_of(&entry).iter().enumerate().collect());
+    let (parts, pager) = Paging::of(cx).slice(cx, list.parts_of(&entry).iter().enumerate().collect());
     let columns = [Column::new("Provider"), Column::new("State"), Column::tertiary("Configuration")];
     let table = Table::new(provider::words(list.parts), columns)
         .rows(parts.into_iter().map(row))
         .empty(format!("This {} has no {} yet.", list.noun, list.part));
     let add = cx.link(format!("Add {}", list.part), &format!("{base}/new")).primary().only_if(is_own);
-    Ok(frame(&cx, list, &entry).action(add).with(table.pager(pager)))
+    Ok(frame(cx, list, &entry).action(add).with(table.pager(pager)))
 }
 
-async fn choose(cx: Context, list: &'static List) -> Result<Page, Error> {
-    list.find_own(&cx)?;
+fn choose(cx: &Context, list: &List) -> Result<Page, Error> {
+    list.find_own(cx)?;
     let row = |description: Description| {
-        Row::new(cx.link(description.id, &format!("{}/new/{}", base(&cx, list), description.id)))
+        Row::new(cx.link(description.id, &format!("{}/new/{}", base(cx, list), description.id)))
             .cell(description.help)
             .cell(state(description.support))
     };
     let table =
         Table::new("Providers", [Column::new("Provider"), Column::secondary("Effect"), Column::new("State")]);
-    let page = page(&cx, list, &format!("Add {}", list.part), "Choose a provider.");
+    let page = page(cx, list, &format!("Add {}", list.part), "Choose a provider.");
     Ok(page.with(table.rows(descriptions(list.kind).into_iter().map(row))))
 }
 
