@@ -1,5 +1,6 @@
 //! The admin console in Chromium.
 
+mod day;
 mod every_page;
 mod scripts;
 #[path = "../fixtures/console_tour.rs"]

@@ -11,6 +11,7 @@
 mod abuse_limits;
 mod browser;
 mod clock;
+mod console;
 mod data;
 mod database;
 mod eligibility;
