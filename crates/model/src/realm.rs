@@ -138,7 +138,11 @@ impl Realm {
 
     /// Returns the realm's own base URL (`frontendUrl`), which replaces the server's in every URL of the realm.
     pub fn frontend_url(&self) -> Option<&str> {
+        // As in Keycloak, a value that is not an HTTP URL is ignored. It would become the target of links.
+        let is_http =
+            |scheme: &str| scheme.eq_ignore_ascii_case("https") || scheme.eq_ignore_ascii_case("http");
         self.attribute(realm_attribute::FRONTEND_URL)
+            .filter(|url| url.split_once("://").is_some_and(|(scheme, _)| is_http(scheme)))
     }
 
     /// Whether organizations are enabled (`organizationsEnabled`).

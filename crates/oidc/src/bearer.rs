@@ -115,7 +115,7 @@ async fn authenticate(
         ) => return Err(rejected(&cause)),
     };
     if let Some(request_origin) = foreign_origin(origin, headers) {
-        let allowed = web_origins(&live.client, origin.realm_base(&realm.settings));
+        let allowed = web_origins(&live.client, origin.client_base(&realm.settings, &live.client.client));
         if !allowed.iter().any(|one| *one == "*" || one.as_bytes() == request_origin.as_bytes()) {
             return Err(BearerError::ForeignOrigin);
         }

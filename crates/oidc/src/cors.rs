@@ -56,7 +56,7 @@ impl Cors {
     /// [`ForeignOrigin`].
     pub(crate) fn check(&self, req: &RealmRequest, client: &ClientView) -> Result<(), ForeignOrigin> {
         let Some(origin) = &self.origin else { return Ok(()) };
-        let allowed = web_origins(client, req.base_url());
+        let allowed = web_origins(client, req.client_base(&client.client));
         let is_allowed = |one: &str| one == "*" || one.as_bytes() == origin.as_bytes();
         if allowed.iter().any(|one| is_allowed(one)) { Ok(()) } else { Err(ForeignOrigin) }
     }

@@ -38,7 +38,7 @@ pub(crate) async fn init(State(oidc): State<Oidc>, req: RealmRequest, Query(quer
     };
     let own = keyraft_wire::oauth::redirect_uri::origin(&req.origin.base);
     let is_allowed = client.filter(|client| client.client.enabled).is_some_and(|client| {
-        let origins = web_origins(&client, req.base_url());
+        let origins = web_origins(&client, req.client_base(&client.client));
         own == Some(origin) || origins.iter().any(|one| one == "*" || one == origin)
     });
     if is_allowed { StatusCode::NO_CONTENT.into_response() } else { StatusCode::FORBIDDEN.into_response() }

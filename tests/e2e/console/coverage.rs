@@ -64,3 +64,12 @@ fn no_role_opens_or_submits_a_page_whose_operations_the_api_denies() {
     }
     assert!(wider.is_empty(), "{wider:#?}");
 }
+
+#[test]
+fn every_form_needs_a_fresh_sign_in_unless_it_is_listed() {
+    let lines = include_str!("forms-without-a-fresh-sign-in.txt").lines();
+    let listed: BTreeSet<_> = lines.filter(|line| !line.starts_with('#')).collect();
+    let forms = routes().iter().filter(|route| route.write.is_some() && !route.needs_fresh_sign_in);
+    let forms: BTreeSet<_> = forms.map(|route| route.path.as_str()).collect();
+    assert!(forms == listed, "not listed: {:#?}; not such forms: {:#?}", &forms - &listed, &listed - &forms);
+}

@@ -70,8 +70,8 @@ async fn history_merges_api_changes_is_paged_and_respects_roles() -> Result<()> 
     let mut viewer =
         Console::as_user(&realm, &administrator(&realm, "viewer", &["view-realm"]).await?).await?;
     let seen = viewer.open(&format!("{page}/history")).await?;
-    let hidden = "root made a change on a page that your roles do not include.";
-    assert_eq!(seen.texts(SENTENCES), ["root changed Description of editor.", hidden]);
+    let hidden = "An administrator made a change on a page that your roles do not include.";
+    assert_eq!(seen.texts(SENTENCES), ["An administrator changed Description of editor.", hidden]);
     assert!(seen.href("Revert…").is_err() && !seen.text().contains("127.0.0.1"));
     Ok(())
 }

@@ -231,3 +231,21 @@ async fn event_settings_and_realm_settings_have_separate_permissions() -> Result
     assert_eq!(viewer.post(&general, &[("displayName", "Mine")]).await?.status(), 403);
     Ok(())
 }
+
+#[tokio::test]
+async fn saving_an_authentication_policy_keeps_the_other_settings() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings =
+        json!({"attributes": {"parRequestUriLifespan": "30", "frontendUrl": "javascript:alert(1)"}});
+    let realm = keyraft.realm("kept", settings).await?;
+    let mut console = Console::of(&realm).await?;
+
+    console.submit("authentication/otp-policy", &[("otpPolicyLookAheadWindow", "2")]).await?;
+
+    let stored = keyraft.read(&realm.path("")).await?;
+    assert_eq!(stored["otpPolicyLookAheadWindow"], 2);
+    assert_eq!(stored["attributes"]["parRequestUriLifespan"], "30");
+    let discovery = keyraft.read("/realms/kept/.well-known/openid-configuration").await?;
+    assert_eq!(discovery["issuer"], realm.issuer(), "a frontend URL that is not HTTP is ignored");
+    Ok(())
+}

@@ -142,7 +142,9 @@ async fn dangerous_act_requires_a_recent_credential() -> Result<()> {
         agent.plant(Url::parse(keyraft.url())?.host_str().context("no host")?, name, value);
     }
     let mut console = Console { agent, base: format!("{}/admin/stale/console/stale/", keyraft.url()) };
-    let mut form = console.open("roles/old").await?.form()?;
+    let role = console.open("roles/old").await?;
+    assert!(role.href("Sign in again")?.contains("sign-in?fresh=true"));
+    let mut form = role.form()?;
 
     assert!(is_login_page(&console.get("roles/old/delete").await?));
     form.action = format!("{}roles/old/delete", console.base).parse()?;

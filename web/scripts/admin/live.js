@@ -1,6 +1,7 @@
 // Reports failed htmx requests, and keeps a page from reloading under the user's hands.
 {
   const status = /** @type {HTMLElement} */ (document.getElementById("status"));
+  const PAUSED = "Updates are paused while the focus or a selection is in the page.";
   let hasFailed = false;
 
   /** @param {string} problem */
@@ -29,5 +30,7 @@
       content.querySelector("details[open]") ||
       getSelection()?.isCollapsed === false;
     if (isInUse) event.preventDefault();
+    if (isInUse) status.textContent = PAUSED;
+    else if (status.textContent === PAUSED) status.textContent = "";
   });
 }

@@ -32,7 +32,7 @@ pub struct Route {
     pub api: Vec<String>,
     pub(super) max_body: usize,
     /// A further condition, for pages that concern the server rather than the realm.
-    condition: fn(&Principal, &Actor) -> bool,
+    pub(super) condition: fn(&Principal, &Actor) -> bool,
     pub(super) handler: Box<dyn Fn(Context) -> Response + Send + Sync>,
 }
 

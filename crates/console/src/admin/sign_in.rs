@@ -42,8 +42,9 @@ const PENDING_FOR: DurationMs = DurationMs::from_secs(60 * 60);
 /// The maximum number of sign-ins in progress in one browser.
 const MAX_PENDING: usize = 4;
 
-/// The maximum length of the path to return to. A longer one would not fit into a cookie.
-const MAX_NEXT: usize = 1_500;
+/// The maximum length of the path to return to. Any site can start sign-ins, and large cookies would lock
+/// the browser out of every realm.
+const MAX_NEXT: usize = 300;
 
 /// A sign-in in progress.
 #[derive(Serialize, Deserialize)]
@@ -75,8 +76,13 @@ pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(que
         cookies.clear_part(PENDING, oldest);
     }
     // It is appended to the console's URL, so it cannot name another host.
-    let is_path = |next: &&str| next.len() <= MAX_NEXT && next.bytes().all(|byte| byte.is_ascii_graphic());
-    let next = query.get("next").filter(is_path).unwrap_or_default().to_owned();
+    let is_path = |next: &&str| {
+        next.len() <= MAX_NEXT
+            && next.bytes().all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'\\'))
+    };
+    let next = query.get("next").unwrap_or_default();
+    let without_query = next.split('?').next().unwrap_or_default();
+    let next = [next, without_query].into_iter().find(is_path).unwrap_or_default().to_owned();
     let (state, pending) = (random::alphanumeric(22), Pending { verifier: random::base64url(32), next });
     Sealer::new(&oidc.core, &req.realm).set(
         &mut cookies,

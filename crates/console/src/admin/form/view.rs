@@ -68,6 +68,8 @@ pub(super) struct FormView {
     notice: Option<(&'static str, String)>,
     /// The URL at which the user signs in again.
     sign_in: Option<String>,
+    /// Whether the form holds what the user typed, which leaving the page would lose.
+    is_posted: bool,
     /// The errors, each with the id of its field.
     errors: Vec<(Option<String>, String)>,
     consequences: Vec<Text>,
@@ -188,6 +190,13 @@ fn revert_notice(cx: &Context, revision: &Revision, draft: &Draft<'_>) -> String
     format!("These are the values from before the change by {author} at {time}. {next}{rest}")
 }
 
+/// Whether the caller could save the form, but only after a new sign-in.
+fn is_stale(cx: &Context) -> bool {
+    cx.route.needs_fresh_sign_in
+        && !cx.session.is_fresh()
+        && cx.route.write.is_some_and(|write| cx.has(write))
+}
+
 fn notice(
     cx: &Context,
     draft: &Draft<'_>,
@@ -198,6 +207,9 @@ fn notice(
         return Some(("notice error", conflict_notice(cx, last)));
     }
     let (class, sentence) = match outcome {
+        Outcome::Shown if is_stale(cx) => {
+            ("notice warn", "Saving this needs a sign-in of the last 15 minutes.")
+        }
         Outcome::Shown | Outcome::Preview | Outcome::Conflict => return None,
         Outcome::Reverting(revision) => return Some(("notice warn", revert_notice(cx, revision, draft))),
         Outcome::Review => ("notice warn", "Nothing is saved yet. Check what saving will change, then save."),
@@ -245,7 +257,8 @@ pub(super) fn render(
         reason: revision::reason(cx.posted.as_ref()).to_owned(),
         fingerprint: draft.fingerprint(),
         notice: notice(cx, draft, outcome, last),
-        sign_in: matches!(outcome, Outcome::StaleSignIn).then(|| cx.fresh_sign_in_url("home")),
+        sign_in: is_stale(cx).then(|| cx.fresh_sign_in_url(&cx.here_with(&[]))),
+        is_posted: cx.posted.is_some(),
         errors,
         consequences: form.consequences.clone(),
         groups: groups

@@ -88,8 +88,23 @@ impl Entry {
     }
 }
 
-/// The author's username, with their realm if it is not the administered one.
+/// The author's name, if the caller may view that user.
 pub(in crate::admin) fn author_name(cx: &Context, author: &Author) -> String {
+    let home = &cx.principal().realm;
+    let may_view = if author.realm == cx.realm.name {
+        cx.has(Permission::ViewUsers)
+    } else {
+        author.realm == home.name && cx.actor.privileges().allows(&home.id, Permission::ViewUsers)
+    };
+    if may_view || author.id == cx.principal().user.user.id {
+        qualified_name(cx, author)
+    } else {
+        "An administrator".to_owned()
+    }
+}
+
+/// The author's username, with their realm if it is not the administered one.
+fn qualified_name(cx: &Context, author: &Author) -> String {
     if author.realm == cx.realm.name {
         author.username.clone()
     } else {
@@ -114,7 +129,7 @@ impl Authors {
             && let Some(record) = cx.core.user(&realm, &by.user_id).await?
         {
             let (username, realm) = (record.user.username.clone(), realm.name.clone());
-            name = Text::strong(author_name(cx, &Author { username, realm, ..Author::default() }));
+            name = Text::strong(qualified_name(cx, &Author { username, realm, ..Author::default() }));
         }
         self.0.insert(key, name.clone());
         Ok(name)

@@ -125,3 +125,10 @@ fn check_move(priorities: &[i64], index: usize, direction: Direction) -> Result<
     }
     Ok(())
 }
+
+/// Saves fields of the realm. An update, unlike a patch, would reset the attributes that it omits.
+async fn patch_realm(cx: &Context, submission: &Submission) -> Result<(), Error> {
+    let patch =
+        keyraft_core::admin::realms::RealmPatch(submission.body.as_object().cloned().unwrap_or_default());
+    cx.core.patch_realm(&cx.actor, &cx.realm, &patch).await.map(drop)
+}

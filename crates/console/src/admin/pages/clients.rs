@@ -95,10 +95,15 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
     let client = &view.client;
     let (name, is_oidc) = (title(client), client.is_openid_connect());
     let is_management = is_management(cx, client).await?;
-    let lede = match count_sessions(cx, client, SessionKind::Online).await? {
+    // Sessions that are only in the database would have to be read to be counted.
+    let is_cheap = cx.has(Permission::ViewRealm)
+        && cx.core.count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Online).await?.is_exact;
+    let sessions = if is_cheap { Some(count_sessions(cx, client, SessionKind::Online).await?) } else { None };
+    let lede = match sessions {
         _ if !client.enabled => format!("{name} is disabled, and gets no tokens."),
-        0 => format!("{name} has no active session."),
-        sessions => format!("{name} has {}.", count(sessions, "active session", "active sessions")),
+        None => format!("{name} is enabled."),
+        Some(0) => format!("{name} has no active session."),
+        Some(sessions) => format!("{name} has {}.", count(sessions, "active session", "active sessions")),
     };
     let link = |text: &str, rest: &str| cx.link(text, &client_path(client, rest));
     let tool =

@@ -58,6 +58,7 @@ pub(super) fn routes_of(kind: &Kind) -> Vec<Route> {
             .api(kind.lookups.iter().copied()),
         Route::action(format!("{base}/new"), manage, settings::create).api([format!("POST {base}")]),
         Route::edit(&group, view, manage, settings::edit)
+            .fresh()
             .api([format!("GET {group}"), format!("PUT {group}")]),
         Route::action(format!("{group}/move"), manage, settings::relocate)
             .fresh()

@@ -20,6 +20,7 @@ pub(super) fn routes() -> Vec<Route> {
             .api(["GET organizations", "GET organizations/count"]),
         Route::action("organizations/new", ManageOrganizations, settings::create).api(["POST organizations"]),
         Route::edit("organizations/{org-id}", ViewOrganizations, ManageOrganizations, settings::edit)
+            .fresh()
             .api(["GET organizations/{org-id}", "PUT organizations/{org-id}"]),
         Route::action("organizations/{org-id}/delete", ManageOrganizations, settings::delete)
             .fresh()

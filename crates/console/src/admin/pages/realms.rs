@@ -5,11 +5,7 @@ mod lifecycle;
 mod report;
 mod transfer;
 
-use keyraft_core::admin::{
-    actor::{Actor, MASTER},
-    lists::RealmSummary,
-    realms::RealmDocument,
-};
+use keyraft_core::admin::{actor::MASTER, lists::RealmSummary, realms::RealmDocument};
 use keyraft_model::{Realm, realm_attribute, text};
 
 pub(super) use self::json_file::read_upload;
@@ -31,6 +27,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::action("realms/import", Anyone, transfer::import)
             .only_for(|_, actor| actor.may_create_realms())
             .max_body(MAX_IMPORT)
+            .fresh()
             .api(["POST /admin/realms"]),
         Route::action("settings/import", ManageRealm, transfer::import_partially)
             .fresh()

@@ -250,7 +250,11 @@ async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, E
     };
     let is_free = |role: &&Role| {
         let is_itself = matches!(&holder.id, HolderId::Role(id) if *id == role.id);
-        let is_wanted = client.as_ref().is_none_or(|client| client.is_some() && role.client == *client);
+        let is_wanted = match &client {
+            Some(client) => client.is_some() && role.client == *client,
+            // The admin API lists the roles of a named client to this caller, but not the clients.
+            None => role.client.is_none() || cx.has(Permission::ViewClients) || cx.has(Permission::ViewRealm),
+        };
         is_wanted && !is_itself && !holder.direct.contains(&role.id) && matches(cx, role)
     };
     let mut roles: Vec<_> = cx.realm.roles.iter().filter(is_free).collect();

@@ -22,6 +22,7 @@ pub(super) fn routes() -> Vec<Route> {
         routes.extend([
             Route::action(format!("{base}/new"), manage, create).api([format!("POST {base}")]),
             Route::edit(&role, view, manage, settings)
+                .fresh()
                 .api(["GET roles-by-id/{role-id}", "PUT roles-by-id/{role-id}"])
                 .api([format!("GET {by_name}"), format!("PUT {by_name}")]),
             Route::action(format!("{role}/delete"), manage, delete)

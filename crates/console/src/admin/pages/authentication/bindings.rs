@@ -98,7 +98,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::page(PATH, ViewRealm, list).api(["GET"]),
         Route::page(format!("{PATH}/{{binding}}"), ViewRealm, candidates),
-        Route::action(format!("{PATH}/{{binding}}/{{id}}"), ManageRealm, bind).fresh().api(["PUT"]),
+        Route::action(format!("{PATH}/{{binding}}/{{id}}"), ManageRealm, bind).fresh().api(["PATCH"]),
     ]
 }
 
@@ -185,7 +185,7 @@ async fn bind(cx: Context) -> Result<Reply, Error> {
     let page = Page::new(binding.label, format!("Bind {} as the {name}?", flow.alias))
         .crumb(cx.link("Authentication", PATH));
     form.serve(&cx, page, async |submission| {
-        cx.core.update_realm(&cx.actor, &cx.realm, &submission.input()?).await?;
+        super::patch_realm(&cx, &submission).await?;
         Ok(cx.done(PATH, format!("The {name} is now {}.", flow.alias)))
     })
     .await

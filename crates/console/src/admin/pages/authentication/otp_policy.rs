@@ -16,7 +16,9 @@ const RANGES: [(&str, RangeInclusive<i64>); 4] = [
 ];
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::edit(PATH, Permission::ViewRealm, Permission::ManageRealm, edit).fresh().api(["GET", "PUT"])]
+    vec![
+        Route::edit(PATH, Permission::ViewRealm, Permission::ManageRealm, edit).fresh().api(["GET", "PATCH"]),
+    ]
 }
 
 pub(super) fn fields() -> Vec<Field> {
@@ -70,7 +72,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         "Existing devices keep their type, algorithm, digits and period. The window and reuse apply to all devices.",
     );
     form.serve(&cx, page, async |submission| {
-        cx.core.update_realm(&cx.actor, &cx.realm, &submission.input()?).await?;
+        super::patch_realm(&cx, &submission).await?;
         Ok(cx.saved())
     })
     .await

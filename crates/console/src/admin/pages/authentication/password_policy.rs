@@ -34,7 +34,9 @@ const NUMBERS: [(&str, i32); 11] = [
 ];
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::edit(PATH, Permission::ViewRealm, Permission::ManageRealm, edit).fresh().api(["GET", "PUT"])]
+    vec![
+        Route::edit(PATH, Permission::ViewRealm, Permission::ManageRealm, edit).fresh().api(["GET", "PATCH"]),
+    ]
 }
 
 fn groups() -> [(&'static str, Vec<Field>); 4] {
@@ -205,7 +207,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         .detail("An empty field sets no rule. Stored passwords are not checked again.")
         .with_all(unenforceable);
     form.serve(&cx, page, async |submission| {
-        cx.core.update_realm(&cx.actor, &cx.realm, &submission.input()?).await?;
+        super::patch_realm(&cx, &submission).await?;
         Ok(cx.saved())
     })
     .await

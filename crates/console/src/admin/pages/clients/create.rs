@@ -6,7 +6,7 @@ use super::{client_path, kind::Kind, settings::attribute, title};
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::action("clients/new", Permission::ManageClients, create).api(["POST clients"])]
+    vec![Route::action("clients/new", Permission::ManageClients, create).fresh().api(["POST clients"])]
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {

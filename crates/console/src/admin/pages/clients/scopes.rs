@@ -19,12 +19,14 @@ pub(super) fn routes() -> Vec<Route> {
     let action = |name: &str| below(&format!("client-scopes/{{clientScopeId}}/{name}"));
     let mut routes = vec![
         Route::page(below("client-scopes"), ViewClients, list).api(lists.map(|list| operation("GET", list))),
-        Route::action(below("client-scopes/add"), ManageClients, add).api(on_scope("PUT")),
+        Route::action(below("client-scopes/add"), ManageClients, add).fresh().api(on_scope("PUT")),
         Route::action(action("default"), ManageClients, |cx| change_list(cx, ScopeList::Default))
+            .fresh()
             .api(on_scope("PUT")),
         Route::action(action("optional"), ManageClients, |cx| change_list(cx, ScopeList::Optional))
+            .fresh()
             .api(on_scope("PUT")),
-        Route::action(action("remove"), ManageClients, remove).api(on_scope("DELETE")),
+        Route::action(action("remove"), ManageClients, remove).fresh().api(on_scope("DELETE")),
         settings::edit_route(below("scope/full"), full_scope).fresh(),
     ];
     let tab =

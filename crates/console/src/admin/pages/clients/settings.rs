@@ -16,7 +16,7 @@ use crate::admin::prelude::*;
 pub(super) type Groups = Vec<(&'static str, Vec<Field>)>;
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![edit_route(CLIENT, settings).api([format!("PUT {CLIENT}")])]
+    vec![edit_route(CLIENT, settings).fresh().api([format!("PUT {CLIENT}")])]
 }
 
 /// The route of a form that edits a client.

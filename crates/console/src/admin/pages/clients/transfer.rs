@@ -13,6 +13,7 @@ use crate::admin::prelude::*;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::action("clients/import", Permission::ManageClients, import)
+            .fresh()
             .api(["POST client-description-converter", "POST clients"]),
         Route::action(below("export"), Permission::ViewClients, export)
             .fresh()

@@ -1,5 +1,6 @@
 //! A realm's entities as search results, each kind only for callers who may view it.
 
+use crate::admin::pages::groups::members;
 use keyraft_cluster::session::Kind;
 use keyraft_core::admin::{actor::MASTER, users::UserQuery};
 use keyraft_model::{Role, User};
@@ -33,7 +34,7 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
     users.sort_by(|a, b| a.username.cmp(&b.username));
     users.dedup_by(|a, b| a.id == b.id);
     let found = best(users, |user| {
-        let (email, name) = (user.email.as_deref().unwrap_or_default(), user.full_name().unwrap_or_default());
+        let (email, name) = (members::email(cx, user), members::full_name(cx, user));
         query.rank(user.id.as_str(), &[&user.username, email, &name])
     });
     Ok(found.iter().map(|user| Hit::new(cx, "User", &user.username, &path!("users/{}", user.id))).collect())

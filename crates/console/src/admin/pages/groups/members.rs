@@ -5,8 +5,9 @@ use std::sync::Arc;
 use keyraft_core::{
     UserRecord,
     admin::{groups::may_join, organizations::Members, users::UserQuery},
+    realm::user_profile::Editor,
 };
-use keyraft_model::{Group, User};
+use keyraft_model::{Group, User, user_attribute};
 
 use super::{Tree, more_hint};
 use crate::admin::prelude::*;
@@ -20,17 +21,25 @@ pub(in crate::admin::pages) const SEARCH: &str = "Username, email address or nam
 /// The sentence that replaces the members for a caller who may only query users.
 pub(in crate::admin::pages) const HIDDEN: &str = "Your roles do not allow viewing users.";
 
-/// The user's first and last name.
-pub(in crate::admin::pages) fn full_name(user: &User) -> String {
-    [user.first_name.as_deref(), user.last_name.as_deref()]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join(" ")
+/// The value of an attribute, unless the user profile hides it from administrators.
+fn visible<'a>(cx: &Context, name: &str, value: Option<&'a str>) -> Option<&'a str> {
+    value.filter(|_| cx.realm.profile().may_view(name, Editor::Admin))
 }
 
-fn choice(user: &User) -> Choice {
-    let hint = [full_name(user), user.email.clone().unwrap_or_default()].join(" · ");
+/// The user's email address, if administrators may view it.
+pub(in crate::admin::pages) fn email<'a>(cx: &Context, user: &'a User) -> &'a str {
+    visible(cx, user_attribute::EMAIL, user.email.as_deref()).unwrap_or_default()
+}
+
+/// The user's first and last name, as far as administrators may view them.
+pub(in crate::admin::pages) fn full_name(cx: &Context, user: &User) -> String {
+    let first = visible(cx, user_attribute::FIRST_NAME, user.first_name.as_deref());
+    let last = visible(cx, user_attribute::LAST_NAME, user.last_name.as_deref());
+    first.into_iter().chain(last).collect::<Vec<_>>().join(" ")
+}
+
+fn choice(cx: &Context, user: &User) -> Choice {
+    let hint = [&full_name(cx, user), email(cx, user)].join(" · ");
     Choice::new(user.id.as_str(), &user.username).hint(hint.trim_start_matches(" · ").trim_end_matches(" · "))
 }
 
@@ -46,7 +55,8 @@ pub(in crate::admin::pages) async fn choices(
     is_wanted: impl Fn(&User) -> bool,
 ) -> Result<(Vec<Choice>, String), Error> {
     let users = search_realm(cx).await?;
-    let choices = users.iter().take(MAX_USERS).filter(|user| is_wanted(user)).map(choice).collect();
+    let choices =
+        users.iter().take(MAX_USERS).filter(|user| is_wanted(user)).map(|user| choice(cx, user)).collect();
     Ok((choices, more_hint(users.len(), MAX_USERS)))
 }
 
@@ -108,9 +118,10 @@ pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let row = |user: &User| {
         let link = cx.link("Remove…", &(remove.clone() + &path!("?id={}", user.id)));
         Row::new(
-            Text::from(cx.link(&user.username, &path!("users/{}", user.id))) + Text::meta(full_name(user)),
+            Text::from(cx.link(&user.username, &path!("users/{}", user.id)))
+                + Text::meta(full_name(&cx, user)),
         )
-        .cell(user.email.as_ref())
+        .cell(email(&cx, user))
         .select(user.id.as_str(), &user.username)
         .action(link.about(&user.username).dialog().only_if(may_change))
     };
@@ -137,7 +148,8 @@ pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
     }
     offered.retain(|record| !record.groups.contains(&group.id));
     let list = tree.page_of(group) + "/members";
-    let field = Field::checkboxes("users", "Users to add", offered.iter().map(|record| choice(&record.user)));
+    let field =
+        Field::checkboxes("users", "Users to add", offered.iter().map(|record| choice(&cx, &record.user)));
     let form = Form::action("Add members")
         .field(field.hint(more_hint(users.len(), MAX_USERS)).required())
         .api_calls(|body| chosen(body, "users").map(|user| api_call(&tree, "PUT", group, user)).collect())

@@ -20,8 +20,10 @@ pub(super) fn routes() -> [Route; 5] {
         Route::page("organizations/{org-id}/invitations", ManageOrganizations, list)
             .api(["GET organizations/{org-id}/invitations"]),
         Route::action("organizations/{org-id}/invitations/new", ManageOrganizations, invite)
+            .fresh()
             .api(["POST organizations/{org-id}/members/invite-user"]),
         Route::action("organizations/{org-id}/invitations/existing-user", ManageOrganizations, invite_user)
+            .fresh()
             .api(["POST organizations/{org-id}/members/invite-existing-user"]),
         Route::action("organizations/{org-id}/invitations/{id}/resend", ManageOrganizations, resend).api([
             "GET organizations/{org-id}/invitations/{id}",

@@ -5,7 +5,7 @@ use keyraft_model::{Organization, User};
 
 use super::{find, frame, page_of, question};
 use crate::admin::{
-    pages::groups::members::{HIDDEN, SEARCH, choices, chosen, full_name, selected},
+    pages::groups::members::{HIDDEN, SEARCH, choices, chosen, email, full_name, selected},
     prelude::*,
 };
 
@@ -76,9 +76,10 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let (users, pager) = paging.queried(&cx, users);
     let row = |user: &User| {
         Row::new(
-            Text::from(cx.link(&user.username, &path!("users/{}", user.id))) + Text::meta(full_name(user)),
+            Text::from(cx.link(&user.username, &path!("users/{}", user.id)))
+                + Text::meta(full_name(&cx, user)),
         )
-        .cell(user.email.as_ref())
+        .cell(email(&cx, user))
         .cell(membership_link(&cx, organization, user))
         .select(user.id.as_str(), &user.username)
         .action(remove_link(&cx, organization, user).about(&user.username))
@@ -117,8 +118,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let organizations = count(cx.realm.organizations.of_user(user).len(), "organization", "organizations");
     let facts = Facts::new()
         .with("User", cx.link(&user.username, &path!("users/{}", user.id)))
-        .with("Name", full_name(user))
-        .with("Email address", user.email.as_ref())
+        .with("Name", full_name(&cx, user))
+        .with("Email address", email(&cx, user))
         .with("Member of", cx.link(organizations, &path!("users/{}/organizations", user.id)));
     Ok(Page::new(&user.username, lede)
         .crumb(cx.link("Organizations", "organizations"))

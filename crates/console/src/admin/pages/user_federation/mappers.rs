@@ -16,8 +16,9 @@ pub(super) fn routes() -> Vec<Route> {
         Route::page(&base, ViewRealm, list).api(["GET components"]),
         Route::page(format!("{base}/new"), ManageRealm, choose)
             .api(["GET components/{id}/sub-component-types"]),
-        Route::action(format!("{base}/new/{{type}}"), ManageRealm, create).api(["POST components"]),
+        Route::action(format!("{base}/new/{{type}}"), ManageRealm, create).fresh().api(["POST components"]),
         Route::edit(format!("{base}/{{id}}"), ViewRealm, ManageRealm, settings)
+            .fresh()
             .api(["GET components/{id}", "PUT components/{id}"]),
         Route::action(format!("{base}/{{id}}/delete"), ManageRealm, delete)
             .fresh()
