@@ -87,11 +87,15 @@ impl Browser {
             })
             .await?;
         let browser = Self { driver, port, _chromedriver: child };
-        browser.furnish(window).await?;
+        browser.set_window(window).await?;
         Ok(Some(browser))
     }
 
-    async fn furnish(&self, window: Window) -> Result<()> {
+    /// Changes the size and the colour scheme of the window, and turns scripts off if it says so.
+    ///
+    /// # Errors
+    /// The browser is gone.
+    pub async fn set_window(&self, window: Window) -> Result<()> {
         let (width, height) = window.size;
         let metrics =
             json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 500 });

@@ -24,8 +24,12 @@ const SURVEY: &str = "const kind = e => e.tagName + (e.type ?? '') + e.getAttrib
         [...document.querySelectorAll('main *')].map(e => kind(e.parentElement) + '>' + kind(e)),
     ]";
 
-async fn visit_every_page(window: Window) -> Result<()> {
-    let Some(browser) = Browser::open(window).await? else { return Ok(()) };
+const WIDE_LIGHT: Window = Window { size: (1280, 800), dark: false, script: true };
+const NARROW_DARK: Window = Window { size: (320, 640), dark: true, script: true };
+
+#[tokio::test]
+async fn every_console_page_is_accessible_in_light_and_in_dark_at_320_px() -> Result<()> {
+    let Some(browser) = Browser::open(WIDE_LIGHT).await? else { return Ok(()) };
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
     let realm = furnished_realm(&keyraft).await?;
     let base = sign_in(&browser, &keyraft, realm.name()).await?;
@@ -37,11 +41,14 @@ async fn visit_every_page(window: Window) -> Result<()> {
             serde_json::from_value(browser.run(SURVEY).await?)?;
         tour.add(links);
         ensure!(!elements.iter().any(|kind| kind.contains("X-MARKUP")), "a name became markup at {path}");
-        wrong.extend(fits(&browser).await.err());
         let known = kinds.len();
         kinds.extend(elements);
-        if is_full || kinds.len() > known {
-            wrong.extend(accessible(&browser).await.err());
+        for window in [NARROW_DARK, WIDE_LIGHT] {
+            browser.set_window(window).await?;
+            wrong.extend(fits(&browser).await.err());
+            if is_full || kinds.len() > known {
+                wrong.extend(accessible(&browser).await.err());
+            }
         }
         visited += 1;
     }
@@ -52,14 +59,4 @@ async fn visit_every_page(window: Window) -> Result<()> {
     );
     ensure!(visited > 100, "only {visited} pages");
     Ok(())
-}
-
-#[tokio::test]
-async fn every_console_page_is_accessible_in_light() -> Result<()> {
-    visit_every_page(Window { size: (1280, 800), ..Window::default() }).await
-}
-
-#[tokio::test]
-async fn every_console_page_is_accessible_in_dark_at_320_px() -> Result<()> {
-    visit_every_page(Window { size: (320, 640), dark: true, ..Window::default() }).await
 }

@@ -107,7 +107,9 @@ async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -
 
     let mut lesser =
         Console::as_user(&realm, &administrator(&realm, "lesser", &["query-groups"]).await?).await?;
-    assert_eq!(lesser.open("home").await?.texts("main h2"), [""; 0]);
+    let home = lesser.open("home").await?;
+    assert_eq!(home.texts("main h2"), ["Latest changes"]);
+    assert!(!home.text().contains("alice"), "{}", home.text());
     Ok(())
 }
 
@@ -329,7 +331,9 @@ async fn search_finds_names_and_ids_that_the_caller_may_view() -> Result<()> {
         assert_eq!(lesser.open(&path).await?.texts("#results"), [""], "{query}");
     }
     assert_eq!(lesser.open("find?q=zeb").await?.texts("#results"), [""]);
-    assert_eq!(console.open("find?q=*").await?.texts(".lede"), ["Nothing matches."]);
+    // A star is no wildcard. The hint of one setting contains it.
+    assert_eq!(console.open("find?q=*").await?.texts("#results .kind"), ["Setting"]);
+    assert_eq!(console.open("find?q=no-such-name").await?.texts(".lede"), ["Nothing matches."]);
     assert_eq!(console.open("find").await?.texts("#results a")[0], "Home");
     assert_eq!(console.get(&format!("find?q={}", "a".repeat(256))).await?.status(), 400);
     Ok(())

@@ -19,8 +19,10 @@ pub(super) fn routes() -> Vec<Route> {
             .api(lists.map(|list| format!("GET {list}"))),
         Route::action("client-scopes/new", ManageClients, create).api(["POST client-scopes"]),
         Route::edit(SCOPE, ViewClients, ManageClients, settings)
+            .fresh()
             .api([format!("GET {SCOPE}"), format!("PUT {SCOPE}")]),
         Route::action(format!("{SCOPE}/assignment"), ManageClients, assign)
+            .fresh()
             .api(lists.map(|list| format!("PUT {list}/{{clientScopeId}}")))
             .api(lists.map(|list| format!("DELETE {list}/{{clientScopeId}}"))),
         Route::action(format!("{SCOPE}/delete"), ManageClients, delete)

@@ -132,6 +132,7 @@ where
         Route::action(format!("{path}/remove"), *manage, move |cx: Context| async move {
             remove(&cx, load(cx.clone()).await?).await
         })
+        .fresh()
         .api(writes("DELETE")),
     ]
 }

@@ -197,7 +197,13 @@ async fn confirm(cx: Context, action: Action) -> Result<Reply, Error> {
             format!("Done for {done}, failed for {failed}.")
         };
         let report = Table::new("Results", [Column::new("Username"), Column::new("Result")]).rows(rows);
-        Ok(head(lede).action(cx.link("Back to the list", "users").primary()).with(report).into())
+        // The history records only a page with a successful status.
+        let status = if failed == records.len() { http::StatusCode::CONFLICT } else { http::StatusCode::OK };
+        Ok(head(lede)
+            .status(status)
+            .action(cx.link("Back to the list", "users").primary())
+            .with(report)
+            .into())
     })
     .await
 }
