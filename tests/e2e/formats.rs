@@ -6,6 +6,7 @@ mod accounts;
 mod answers;
 mod fixture;
 mod manifest;
+mod revisions;
 mod single_use;
 mod state;
 
@@ -47,6 +48,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     for recorded in &fixture.manifest.states {
         state::check(fixture, recorded).await.with_context(|| format!("state in the {}", recorded.name))?;
     }
+    revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }
 

@@ -15,6 +15,8 @@ pub(super) struct Manifest {
     /// The environment variables that the stored state depends on.
     pub(super) settings: Strings,
     pub(super) accounts: Accounts,
+    /// `None` in format 1.
+    pub(super) revisions: Option<Revisions>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,
@@ -42,6 +44,17 @@ pub(super) struct RegisteredClient {
     pub(super) client_id: String,
     pub(super) client_secret: String,
     pub(super) registration_access_token: String,
+}
+
+/// Changes that were made in the admin console, in the realm `shop`.
+#[derive(Deserialize)]
+pub(super) struct Revisions {
+    /// The stored texts that a History page must show, by its path below the realm.
+    pub(super) histories: BTreeMap<String, Vec<String>>,
+    /// A role with one edit that can be reverted.
+    pub(super) role_id: String,
+    /// The role's description before that edit.
+    pub(super) earlier_description: String,
 }
 
 /// One of each kind of replicated state.
