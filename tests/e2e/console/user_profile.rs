@@ -58,24 +58,24 @@ async fn attribute_is_created_validated_grouped_moved_and_deleted() -> Result<()
     console.post(&question, &[]).await?.ok()?;
 
     let group = console.follow(&groups, MARKUP).await?;
-    let review = console.post(&group, &[("name", "work")]).await?;
+    let review = console.post(&group, &[("name", "job")]).await?;
     console.post(&review, &[]).await?.ok()?;
     console.submit(&page, &[("defaultValue", "")]).await?;
     let overview = console.submit(&format!("{page}/up"), &[]).await?;
     assert_eq!(overview.texts("tbody th a"), ["username", "email", "firstName", "team", "lastName"]);
     let stored = keyraft.read(&api).await?;
     let expected = json!({
-        "name": "team", "displayName": MARKUP, "group": "work", "multivalued": true, "annotations": {"rows": 3},
+        "name": "team", "displayName": MARKUP, "group": "job", "multivalued": true, "annotations": {"rows": 3},
         "validations": {"length": {"max": "9", "trim-disabled": true}, "options": {"options": ["red", "blue"]}},
         "permissions": {"view": ["user"], "edit": ["admin"]}, "selector": {"scopes": ["profile"]},
         "required": {"roles": ["user"], "scopes": ["phone"]},
     });
     assert_eq!(stored["attributes"][3], expected);
-    assert_eq!(stored["groups"][1], json!({"name": "work", "displayHeader": "Work"}));
+    assert_eq!(stored["groups"][1], json!({"name": "job", "displayHeader": "Work"}));
 
     console.submit(&format!("{page}/down"), &[]).await?;
     console.submit(&page, &[("requiredFor", "none")]).await?;
-    console.submit(&format!("{BASE}/groups/work/delete"), &[]).await?;
+    console.submit(&format!("{BASE}/groups/job/delete"), &[]).await?;
     let team = keyraft.read(&api).await?["attributes"][4].clone();
     assert_eq!((&team["name"], team.get("required"), team.get("group")), (&json!("team"), None, None));
     console.open(&format!("{page}/history")).await?;

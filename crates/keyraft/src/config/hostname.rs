@@ -19,7 +19,7 @@ section! {
         /// No default. Env `KEYRAFT_HOSTNAME`, Keycloak's `KC_HOSTNAME`.
         url: Option<PublicUrl> = "HOSTNAME" / "KC_HOSTNAME", "";
 
-        /// Base URL of the admin API, if it differs from `hostname.url`.
+        /// Base URL of the admin console and API, if it differs from `hostname.url`.
         ///
         /// It changes the URLs that the server generates. To block `/admin` on the public host, configure the
         /// proxy. Requires a full URL in `hostname.url`.
