@@ -58,6 +58,9 @@ pub(crate) async fn prepare(
     action: Action,
     user: &UserRecord,
 ) -> Result<Prepared, Error> {
+    if let Some(refusal) = refuse_enrolment(cx, action, user).await? {
+        return Ok(Prepared::Respond(refusal));
+    }
     match action {
         Action::VerifyEmail if user.user.email_verified => {
             complete(cx, action, user).await?;
@@ -67,29 +70,35 @@ pub(crate) async fn prepare(
             Ok(()) => Ok(Prepared::Show),
             Err(response) => Ok(Prepared::Respond(response)),
         },
-        Action::ConfigureTotp => Ok(refuse_device(cx, user).await?.map_or(Prepared::Show, Prepared::Respond)),
         Action::UpdateProfile | Action::VerifyProfile if cx.browser.realm.profile().defect.is_some() => {
             let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
             Ok(Prepared::Respond(Box::new(page)))
         }
-        Action::UpdatePassword | Action::UpdateProfile | Action::VerifyProfile | Action::Terms => {
-            Ok(Prepared::Show)
-        }
+        Action::ConfigureTotp
+        | Action::UpdatePassword
+        | Action::UpdateProfile
+        | Action::VerifyProfile
+        | Action::Terms => Ok(Prepared::Show),
     }
 }
 
-/// Rejects adding another OTP device with only a password, which would bypass another client's step-up.
-async fn refuse_device(cx: &mut AuthContext, user: &UserRecord) -> Result<Option<Box<Response>>, Error> {
+/// Rejects adding another credential of a type with only a password, which would bypass another client's step-up.
+async fn refuse_enrolment(
+    cx: &mut AuthContext,
+    action: Action,
+    user: &UserRecord,
+) -> Result<Option<Box<Response>>, Error> {
+    let Some(kind) = action.enrols() else { return Ok(None) };
     cx.load_credentials().await?;
-    let action = Action::ConfigureTotp;
     let is_own_wish = is_cancellable(cx, action, user)
         && !cx.auth_session.pending_actions.iter().any(|pending_actions| pending_actions == action.alias());
-    let has_one = cx.credentials.iter().flatten().any(|held| held.kind == credential_type::OTP);
-    if !is_own_wish || !has_one || second_factor::note(&cx.auth_session.progress()).is_some() {
+    let has_one = cx.credentials.iter().flatten().any(|held| held.kind == kind);
+    if !is_own_wish || !has_one || second_factor::is_verified(&cx.auth_session.progress(), kind) {
         return Ok(None);
     }
     let session = cx.continued().map(|identity| &*identity.session);
-    let is_refused = second_factor::needs_step_up(cx.core(), &cx.browser.realm, session, cx.now).await?;
+    let is_refused =
+        second_factor::needs_step_up(cx.core(), &cx.browser.realm, session, kind, cx.now).await?;
     Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
 }
 
@@ -160,15 +169,15 @@ pub(crate) async fn submit(
         cx.auth_session.action_status = Some("cancelled".to_owned());
         return Ok(ActionOutcome::Completed);
     }
+    if let Some(refusal) = refuse_enrolment(cx, action, user).await? {
+        return Ok(ActionOutcome::Respond(refusal));
+    }
     let done = match action {
         Action::UpdatePassword => update_password::submit(cx, user, form).await?,
         Action::UpdateProfile | Action::VerifyProfile => update_profile::submit(cx, user, form).await?,
         Action::VerifyEmail if user.user.email_verified => ActionOutcome::Completed,
         Action::VerifyEmail => verify_email::submit(cx, user).await?,
-        Action::ConfigureTotp => match refuse_device(cx, user).await? {
-            Some(failure) => ActionOutcome::Respond(failure),
-            None => configure_totp::submit(cx, user, form).await?,
-        },
+        Action::ConfigureTotp => configure_totp::submit(cx, user, form).await?,
         Action::Terms => terms::submit(cx, user, form).await?,
     };
     if matches!(done, ActionOutcome::Completed) {
@@ -182,10 +191,10 @@ async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Re
     cx.core().remove_required_action(&cx.browser.realm, &user.user.id, action.alias()).await?;
     cx.note_done(action.alias());
     reload(cx, user).await?;
-    if action == Action::ConfigureTotp {
-        cx.pass_otp_steps().await?;
+    if let Some(kind) = action.enrols() {
+        cx.pass_steps_of(kind).await?;
         if let Some(identity) = cx.continued() {
-            second_factor::note_set_up(cx.core(), &identity.session).await?;
+            second_factor::note_set_up(cx.core(), &identity.session, kind).await?;
         }
     }
     Ok(())

@@ -146,6 +146,10 @@ pub struct AuthSession {
     /// Sealed separately, after the other fields.
     #[serde(skip)]
     pub extension: AuthSessionExtension,
+    /// Short values that a step or an action keeps between its pages. They are sealed after the extension, where nodes
+    /// that do not know them ignore them. A browser can present an older cookie, so they cannot count or revoke.
+    #[serde(skip)]
+    pub notes: BTreeMap<String, String>,
 }
 
 /// The part of a [`AuthSession`] that cookies of format 1 lack.
@@ -164,7 +168,7 @@ impl AuthSession {
     pub fn is_blank(&self) -> bool {
         let is_acting =
             self.action_shown_at.is_some() || self.recent.is_some() || self.action_status.is_some();
-        let is_extended = self.extension != AuthSessionExtension::default();
+        let is_extended = self.extension != AuthSessionExtension::default() || !self.notes.is_empty();
         self.passed.is_empty()
             && !is_acting
             && !is_extended
@@ -198,7 +202,7 @@ impl Sealing {
 
     /// Opens `client_data`; `None` unless it was sealed here for this realm and client.
     pub fn open_request(&self, client_ref: ClientRef<'_>, client_data: &str) -> Option<LoginRequest> {
-        let (request, idp_hint) = self.open(&request_aad(client_ref), client_data)?;
+        let (request, idp_hint, ()) = self.open(&request_aad(client_ref), client_data)?;
         Some(LoginRequest { idp_hint, ..request })
     }
 
@@ -215,9 +219,10 @@ impl Sealing {
         let of_user =
             auth_session.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + auth_session.credentials.len();
         let padding = vec![0_u8; USER_BYTES.saturating_sub(of_user)];
-        Some(encoding::base64url(
-            &self.seal(&tab_aad(client_ref, tab_ref), &(&auth_session, padding, &auth_session.extension))?,
-        ))
+        Some(encoding::base64url(&self.seal(
+            &tab_aad(client_ref, tab_ref),
+            &(&auth_session, padding, &auth_session.extension, &auth_session.notes),
+        )?))
     }
 
     /// Opens an authentication session's cookie; `None` if it is from elsewhere, invalid or expired.
@@ -228,9 +233,9 @@ impl Sealing {
         cookie: &str,
         now: UnixMs,
     ) -> Option<AuthSession> {
-        let ((auth_session, _padding), extension): ((AuthSession, Vec<u8>), _) =
+        let ((auth_session, _padding), extension, notes): ((AuthSession, Vec<u8>), _, _) =
             self.open(&tab_aad(client_ref, tab_ref), cookie)?;
-        (now < auth_session.expires).then_some(AuthSession { extension, ..auth_session })
+        (now < auth_session.expires).then_some(AuthSession { extension, notes, ..auth_session })
     }
 
     /// Returns a form's `session_code`: 43 characters that are valid only for this browser tab at this step.
@@ -274,20 +279,25 @@ impl Sealing {
         Some(self.keys.seal_bytes(aad, &plain))
     }
 
-    /// Opens a value and the extension after it, which is empty if a node of format 1 sealed the value.
-    fn open<T: DeserializeOwned, E: DeserializeOwned + Default>(
+    /// Opens a value and the two extensions after it, which are empty if a node of an earlier release sealed the value.
+    fn open<T: DeserializeOwned, E: DeserializeOwned + Default, F: DeserializeOwned + Default>(
         &self,
         aad: &[u8],
         text: &str,
-    ) -> Option<(T, E)> {
+    ) -> Option<(T, E, F)> {
         if text.len() > MAX_CLIENT_DATA {
             return None;
         }
         let plain = self.keys.open_bytes(aad, &encoding::from_base64url(text)?).ok()?;
         let (sealed, rest): (Sealed<T>, _) = postcard::take_from_bytes(&plain).ok()?;
-        let extension = if rest.is_empty() { E::default() } else { postcard::from_bytes(rest).ok()? };
-        (sealed.version == VERSION).then_some((sealed.value, extension))
+        let (first, rest) = take_extension(rest)?;
+        let (second, _) = take_extension(rest)?;
+        (sealed.version == VERSION).then_some((sealed.value, first, second))
     }
+}
+
+fn take_extension<E: DeserializeOwned + Default>(rest: &[u8]) -> Option<(E, &[u8])> {
+    if rest.is_empty() { Some((E::default(), rest)) } else { postcard::take_from_bytes(rest).ok() }
 }
 
 /// Whether a request is small enough for [`Sealing::seal_request`].

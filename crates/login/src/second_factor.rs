@@ -1,4 +1,4 @@
-//! Prevents changing an OTP device that one client's flow requires through another client that requires only a
+//! Prevents changing a credential that one client's flow requires through another client that requires only a
 //! password.
 
 use keyraft_cluster::session::UserSession;
@@ -7,24 +7,38 @@ use keyraft_model::{Flow, UnixMs, credential_type};
 
 use crate::flow::{Flows, Progress, levels};
 
-/// The note of a session in which an OTP was verified. A flow without levels leaves no other record of that.
-const NOTE: &str = "otp-given";
+/// The credential types that a password alone must not be enough to change.
+pub const GUARDED: [&str; 4] = [
+    credential_type::OTP,
+    credential_type::WEBAUTHN,
+    credential_type::WEBAUTHN_PASSWORDLESS,
+    credential_type::RECOVERY_CODES,
+];
 
-/// Returns the session note for a login with this progress.
-pub fn note(progress: &Progress) -> Option<(String, String)> {
-    progress
-        .passed
-        .values()
-        .any(|kind| kind == credential_type::OTP)
-        .then(|| (NOTE.to_owned(), "true".to_owned()))
+/// The note of a session in which a credential of this type was verified. A flow without levels leaves no other record
+/// of that.
+fn note_name(kind: &str) -> String {
+    format!("{kind}-given")
 }
 
-/// Notes that an OTP was verified while setting up a device, which proves possession just as a login does.
-pub(crate) async fn note_set_up(core: &Core, session: &UserSession) -> Result<(), Error> {
-    core.sessions.note(session, NOTE.to_owned(), "true".to_owned()).await
+/// Whether a login with this progress verified a credential of this type.
+pub(crate) fn is_verified(progress: &Progress, kind: &str) -> bool {
+    progress.passed.values().any(|verified| verified == kind)
 }
 
-/// Whether a flow in use requires an OTP for a level, and the session has neither that level nor a verified OTP.
+/// Returns the session notes for a login with this progress.
+pub fn notes(progress: &Progress) -> impl Iterator<Item = (String, String)> + use<> {
+    let verified = GUARDED.map(|kind| is_verified(progress, kind).then_some(kind));
+    verified.into_iter().flatten().map(|kind| (note_name(kind), "true".to_owned()))
+}
+
+/// Notes that a credential was verified while it was set up, which proves possession just as a login does.
+pub(crate) async fn note_set_up(core: &Core, session: &UserSession, kind: &str) -> Result<(), Error> {
+    core.sessions.note(session, note_name(kind), "true".to_owned()).await
+}
+
+/// Whether a flow in use requires a credential of this type for a level, and the session has neither that level nor
+/// verified such a credential.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -32,9 +46,10 @@ pub async fn needs_step_up(
     core: &Core,
     realm: &RealmView,
     session: Option<&UserSession>,
+    kind: &str,
     now: UnixMs,
 ) -> Result<bool, Error> {
-    if session.and_then(|session| session.notes.get(NOTE)).is_some() {
+    if !GUARDED.contains(&kind) || session.and_then(|session| session.notes.get(&note_name(kind))).is_some() {
         return Ok(false);
     }
     let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
@@ -42,7 +57,7 @@ pub async fn needs_step_up(
     let higher: Vec<&Flow> = realm
         .flows
         .iter()
-        .filter(|flow| !levels::may_remove(flows, &flow.alias, credential_type::OTP, &ages, time_to_act))
+        .filter(|flow| !levels::may_remove(flows, &flow.alias, kind, &ages, time_to_act))
         .collect();
     if higher.is_empty() {
         return Ok(false);

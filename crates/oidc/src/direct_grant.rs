@@ -103,7 +103,7 @@ pub(crate) async fn authenticate(
             }
         }
     };
-    let notes = second_factor::note(&run.progress).into_iter().collect();
+    let notes = second_factor::notes(&run.progress).collect();
     let user = run.finish(&completion).await?;
     if completion.requires_membership {
         organization::check_membership(realm, &user, &[]).map_err(|refusal| refused(&refusal, alias))?;

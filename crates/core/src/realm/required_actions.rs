@@ -1,6 +1,6 @@
 //! The supported required actions, which a user must complete before a login finishes.
 
-use keyraft_model::{DurationMs, RequiredAction, action_id};
+use keyraft_model::{DurationMs, RequiredAction, action_id, credential_type};
 
 use crate::realm::settings::{Provider, required_actions::ACTIONS};
 
@@ -66,6 +66,14 @@ impl Action {
             Self::VerifyEmail => action_id::VERIFY_EMAIL,
             Self::ConfigureTotp => action_id::CONFIGURE_TOTP,
             Self::Terms => action_id::TERMS_AND_CONDITIONS,
+        }
+    }
+
+    /// The type of credential that it enrols, unless that is a password.
+    pub fn enrols(self) -> Option<&'static str> {
+        match self {
+            Self::ConfigureTotp => Some(credential_type::OTP),
+            _ => None,
         }
     }
 

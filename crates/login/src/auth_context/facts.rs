@@ -1,7 +1,7 @@
 //! Gathers the facts about the user, the session and the request for the flow interpreter.
 
 use keyraft_core::realm::{policies::password::PasswordPolicy, required_actions::Action};
-use keyraft_model::{UnixMs, credential_type};
+use keyraft_model::UnixMs;
 
 use super::AuthContext;
 use crate::{
@@ -47,18 +47,14 @@ impl AuthContext {
 
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
+        let kind = Action::parse(self.request.action.as_deref()?)?.enrols()?;
         // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.
         let counts = self.auth_session.action_status.is_none()
-            || self.auth_session.passed.values().any(|kind| kind == credential_type::OTP);
-        if self.request.action.as_deref() != Some(Action::ConfigureTotp.alias()) || !counts {
+            || self.auth_session.passed.values().any(|verified| verified == kind);
+        if !counts {
             return None;
         }
-        levels::to_set_up(
-            Flows::of(&self.browser.realm),
-            &self.flow_alias(),
-            credential_type::OTP,
-            credentials,
-        )
+        levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), kind, credentials)
     }
 
     /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.

@@ -2,11 +2,7 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use keyraft_core::{
-    Error, UserRecord,
-    admin::flows::providers::{self, Authenticator},
-    auth::eligibility,
-};
+use keyraft_core::{Error, UserRecord, admin::flows::providers, auth::eligibility};
 use keyraft_model::{FlowId, credential_type};
 
 use super::{AuthContext, fingerprint};
@@ -174,14 +170,15 @@ impl AuthContext {
         Ok(())
     }
 
-    /// Counts the OTP that confirmed a new device as the answer to the OTP steps, which the flow would now ask.
-    pub(crate) async fn pass_otp_steps(&mut self) -> Result<(), Error> {
+    /// Counts the enrolment of a credential as the answer to the steps for its type, which the flow would now ask.
+    pub(crate) async fn pass_steps_of(&mut self, kind: &str) -> Result<(), Error> {
         while let Ok(Step::Ask(prompt)) = self.step().await?
-            && prompt.authenticator == Authenticator::OtpForm
+            && providers::find(providers::id_of(prompt.authenticator))
+                .is_some_and(|provider| provider.verifies == Some(kind))
         {
             // Bound to the user: an answer without one would count for any session that it is combined with.
             let user = self.user.clone();
-            self.record_success(&prompt.execution, user.as_ref(), credential_type::OTP).await?;
+            self.record_success(&prompt.execution, user.as_ref(), kind).await?;
         }
         Ok(())
     }

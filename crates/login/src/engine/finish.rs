@@ -142,7 +142,7 @@ impl AuthContext {
         }
         notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
         notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
-        notes.extend(second_factor::note(&self.auth_session.progress()));
+        notes.extend(second_factor::notes(&self.auth_session.progress()));
         let start = StartSession {
             sid,
             realm: realm.id.clone(),
@@ -163,7 +163,7 @@ impl AuthContext {
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
             notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
-            notes.extend(second_factor::note(&self.auth_session.progress()));
+            notes.extend(second_factor::notes(&self.auth_session.progress()));
         }
         let attach = AttachClient {
             sid: sid.to_owned(),

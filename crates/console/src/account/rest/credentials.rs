@@ -150,7 +150,7 @@ pub(super) async fn remove(cx: &ApiContext, id: &str) -> Result<Reply, ApiError>
 async fn is_level_enough(cx: &ApiContext, kind: &str) -> Result<bool, Error> {
     let realm = &cx.bearer.realm;
     let (session, now) = (cx.bearer.session.as_deref(), cx.core.sessions.view().await?.now());
-    if kind == credential_type::OTP && second_factor::needs_step_up(&cx.core, realm, session, now).await? {
+    if second_factor::needs_step_up(&cx.core, realm, session, kind, now).await? {
         return Ok(false);
     }
     let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
