@@ -3,12 +3,18 @@
 //! An action is due if the account, the realm's policies or the client requires it and the realm has it enabled.
 //! Actions run in the realm's order. A due action that is not implemented fails the login with an error that names it.
 
+mod configure_recovery_codes;
 mod configure_totp;
+mod delete_account;
+mod delete_credential;
 pub(crate) mod pages;
 pub(crate) mod terms;
+mod update_email;
+mod update_locale;
 mod update_password;
 mod update_profile;
 mod verify_email;
+mod webauthn_register;
 
 use std::collections::BTreeSet;
 
@@ -70,6 +76,14 @@ pub(crate) async fn prepare(
             Ok(()) => Ok(Prepared::Show),
             Err(response) => Ok(Prepared::Respond(response)),
         },
+        Action::ConfigureRecoveryCodes => Box::pin(configure_recovery_codes::prepare(cx, action, user)).await,
+        Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
+            Box::pin(webauthn_register::prepare(cx, action, user)).await
+        }
+        Action::UpdateEmail => Box::pin(update_email::prepare(cx, action, user)).await,
+        Action::DeleteAccount => Box::pin(delete_account::prepare(cx, action, user)).await,
+        Action::DeleteCredential => Box::pin(delete_credential::prepare(cx, action, user)).await,
+        Action::UpdateLocale => Box::pin(update_locale::prepare(cx, action, user)).await,
         Action::UpdateProfile | Action::VerifyProfile if cx.browser.realm.profile().defect.is_some() => {
             let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
             Ok(Prepared::Respond(Box::new(page)))
@@ -179,6 +193,16 @@ pub(crate) async fn submit(
         Action::VerifyEmail => verify_email::submit(cx, user).await?,
         Action::ConfigureTotp => configure_totp::submit(cx, user, form).await?,
         Action::Terms => terms::submit(cx, user, form).await?,
+        Action::ConfigureRecoveryCodes => {
+            Box::pin(configure_recovery_codes::submit(cx, action, user, form)).await?
+        }
+        Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
+            Box::pin(webauthn_register::submit(cx, action, user, form)).await?
+        }
+        Action::UpdateEmail => Box::pin(update_email::submit(cx, action, user, form)).await?,
+        Action::DeleteAccount => Box::pin(delete_account::submit(cx, action, user, form)).await?,
+        Action::DeleteCredential => Box::pin(delete_credential::submit(cx, action, user, form)).await?,
+        Action::UpdateLocale => Box::pin(update_locale::submit(cx, action, user, form)).await?,
     };
     if matches!(done, ActionOutcome::Completed) {
         complete(cx, action, user).await?;

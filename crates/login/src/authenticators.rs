@@ -4,11 +4,15 @@
 //! the user. `challenge` renders its page, and `verify` checks the submitted form.
 
 mod choose_user;
+mod conditional_otp_form;
 mod cookie;
 mod deny_access;
+mod email_code;
+mod email_link;
 pub mod organization;
 mod otp_form;
 mod password_form;
+mod recovery_code_form;
 mod redirector;
 pub(crate) mod registration_form;
 mod reset_email;
@@ -16,8 +20,10 @@ mod reset_otp;
 mod reset_password;
 pub mod session_limits;
 mod spnego;
+mod trust_device;
 mod username_form;
 mod username_password_form;
+mod webauthn;
 
 use axum::response::Response;
 use keyraft_core::{Error, admin::flows::providers::Authenticator};
@@ -50,6 +56,12 @@ pub(crate) fn authenticate(
         A::SessionLimits => session_limits::authenticate(node, context),
         A::Spnego => spnego::authenticate(node, context),
         A::UsernameForm => Ok(username_form::authenticate(context)),
+        A::EmailCode => email_code::authenticate(node, context),
+        A::EmailLink => email_link::authenticate(node, context),
+        A::RecoveryCodeForm => recovery_code_form::authenticate(node, context),
+        A::TrustDevice => trust_device::authenticate(node, context),
+        A::WebAuthn | A::WebAuthnPasswordless => webauthn::authenticate(node, context),
+        A::ConditionalOtpForm => conditional_otp_form::authenticate(node, context),
         // The server never asks for a client certificate, and without one Keycloak moves on too.
         A::X509Form => Ok(Outcome::Attempted),
         A::ChooseUser
@@ -66,7 +78,17 @@ pub(crate) fn authenticate(
 pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) -> bool {
     use Authenticator as A;
     match authenticator {
-        A::OtpForm | A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm => true,
+        A::OtpForm
+        | A::PasswordForm
+        | A::UsernameForm
+        | A::UsernamePasswordForm
+        | A::EmailCode
+        | A::EmailLink
+        | A::RecoveryCodeForm
+        | A::TrustDevice
+        | A::WebAuthn
+        | A::WebAuthnPasswordless
+        | A::ConditionalOtpForm => true,
         A::ChooseUser | A::ResetEmail => binding == FlowBinding::ResetCredentials,
         A::RegistrationForm => binding == FlowBinding::Registration,
         _ => false,
@@ -80,6 +102,12 @@ pub(crate) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> R
         A::RegistrationForm => {
             return registration_form::page::registration(cx, &prompt.execution, notice);
         }
+        A::EmailCode => return email_code::challenge(cx, prompt, notice),
+        A::EmailLink => return email_link::challenge(cx, prompt, notice),
+        A::RecoveryCodeForm => return recovery_code_form::challenge(cx, prompt, notice),
+        A::TrustDevice => return trust_device::challenge(cx, prompt, notice),
+        A::WebAuthn | A::WebAuthnPasswordless => return webauthn::challenge(cx, prompt, notice),
+        A::ConditionalOtpForm => return conditional_otp_form::challenge(cx, prompt, notice),
         A::ChooseUser => choose_user::challenge,
         A::OtpForm => otp_form::challenge,
         A::PasswordForm => password_form::challenge,
@@ -103,6 +131,12 @@ pub(crate) async fn verify(
         A::RegistrationForm => Box::pin(registration_form::verify(cx, prompt, form)).await,
         A::UsernameForm => username_form::verify(cx, prompt, form).await,
         A::UsernamePasswordForm => username_password_form::verify(cx, prompt, form).await,
+        A::EmailCode => Box::pin(email_code::verify(cx, prompt, form)).await,
+        A::EmailLink => Box::pin(email_link::verify(cx, prompt, form)).await,
+        A::RecoveryCodeForm => Box::pin(recovery_code_form::verify(cx, prompt, form)).await,
+        A::TrustDevice => Box::pin(trust_device::verify(cx, prompt, form)).await,
+        A::WebAuthn | A::WebAuthnPasswordless => Box::pin(webauthn::verify(cx, prompt, form)).await,
+        A::ConditionalOtpForm => Box::pin(conditional_otp_form::verify(cx, prompt, form)).await,
         // Only the emailed link passes `ResetEmail`, and the others have no form.
         _ => Ok(None),
     }

@@ -40,6 +40,8 @@ pub(crate) enum Notice {
     WrongOtp,
     /// The account is disabled. Shown only after a correct password.
     Disabled,
+    /// Any other error, by its message key.
+    Problem(&'static str),
     /// The reason why an action is due.
     Due,
     /// An invalid field: its name, the message key and its arguments.

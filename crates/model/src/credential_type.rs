@@ -12,3 +12,5 @@ pub const WEBAUTHN: &str = "webauthn";
 pub const WEBAUTHN_PASSWORDLESS: &str = "webauthn-passwordless";
 /// A set of recovery codes.
 pub const RECOVERY_CODES: &str = "recovery-authn-codes";
+/// A browser that may skip the second factor until it expires. Keycloak has no such type.
+pub const TRUSTED_DEVICE: &str = "keyraft-trusted-device";

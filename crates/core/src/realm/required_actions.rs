@@ -39,17 +39,38 @@ pub enum Action {
     ConfigureTotp,
     /// `TERMS_AND_CONDITIONS`.
     Terms,
+    /// `CONFIGURE_RECOVERY_AUTHN_CODES`: generates recovery codes.
+    ConfigureRecoveryCodes,
+    /// `webauthn-register`: registers a WebAuthn key as a second factor.
+    WebAuthnRegister,
+    /// `webauthn-register-passwordless`: registers a passkey.
+    WebAuthnRegisterPasswordless,
+    /// `UPDATE_EMAIL`.
+    UpdateEmail,
+    /// `delete_account`.
+    DeleteAccount,
+    /// `delete_credential`.
+    DeleteCredential,
+    /// `update_user_locale`.
+    UpdateLocale,
 }
 
 impl Action {
     /// All supported actions.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 13] = [
         Self::UpdatePassword,
         Self::UpdateProfile,
         Self::VerifyProfile,
         Self::VerifyEmail,
         Self::ConfigureTotp,
         Self::Terms,
+        Self::ConfigureRecoveryCodes,
+        Self::WebAuthnRegister,
+        Self::WebAuthnRegisterPasswordless,
+        Self::UpdateEmail,
+        Self::DeleteAccount,
+        Self::DeleteCredential,
+        Self::UpdateLocale,
     ];
 
     /// Returns the action with that alias, if it is supported.
@@ -66,6 +87,13 @@ impl Action {
             Self::VerifyEmail => action_id::VERIFY_EMAIL,
             Self::ConfigureTotp => action_id::CONFIGURE_TOTP,
             Self::Terms => action_id::TERMS_AND_CONDITIONS,
+            Self::ConfigureRecoveryCodes => action_id::CONFIGURE_RECOVERY_CODES,
+            Self::WebAuthnRegister => action_id::WEBAUTHN_REGISTER,
+            Self::WebAuthnRegisterPasswordless => action_id::WEBAUTHN_REGISTER_PASSWORDLESS,
+            Self::UpdateEmail => action_id::UPDATE_EMAIL,
+            Self::DeleteAccount => action_id::DELETE_ACCOUNT,
+            Self::DeleteCredential => action_id::DELETE_CREDENTIAL,
+            Self::UpdateLocale => action_id::UPDATE_USER_LOCALE,
         }
     }
 
@@ -73,6 +101,9 @@ impl Action {
     pub fn enrols(self) -> Option<&'static str> {
         match self {
             Self::ConfigureTotp => Some(credential_type::OTP),
+            Self::ConfigureRecoveryCodes => Some(credential_type::RECOVERY_CODES),
+            Self::WebAuthnRegister => Some(credential_type::WEBAUTHN),
+            Self::WebAuthnRegisterPasswordless => Some(credential_type::WEBAUTHN_PASSWORDLESS),
             _ => None,
         }
     }
@@ -81,8 +112,17 @@ impl Action {
     /// settings.
     pub fn is_application_initiated(self) -> bool {
         match self {
-            Self::UpdatePassword | Self::UpdateProfile | Self::VerifyEmail | Self::ConfigureTotp => true,
-            Self::VerifyProfile | Self::Terms => false,
+            Self::UpdatePassword
+            | Self::UpdateProfile
+            | Self::VerifyEmail
+            | Self::ConfigureTotp
+            | Self::ConfigureRecoveryCodes
+            | Self::WebAuthnRegister
+            | Self::WebAuthnRegisterPasswordless
+            | Self::UpdateEmail
+            | Self::DeleteAccount
+            | Self::DeleteCredential => true,
+            Self::VerifyProfile | Self::Terms | Self::UpdateLocale => false,
         }
     }
 }

@@ -30,6 +30,14 @@ pub(crate) fn page(cx: &AuthContext, action: Action, notice: &Notice) -> Respons
         Action::VerifyEmail => verify_email(cx, user, notice),
         Action::ConfigureTotp => configure_totp(cx, user, notice),
         Action::Terms => terms(cx),
+        Action::ConfigureRecoveryCodes => super::configure_recovery_codes::page(cx, action, user, notice),
+        Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
+            super::webauthn_register::page(cx, action, user, notice)
+        }
+        Action::UpdateEmail => super::update_email::page(cx, action, user, notice),
+        Action::DeleteAccount => super::delete_account::page(cx, action, user, notice),
+        Action::DeleteCredential => super::delete_credential::page(cx, action, user, notice),
+        Action::UpdateLocale => super::update_locale::page(cx, action, user, notice),
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn step(
     cx: &AuthContext,
     prompt: &Prompt,
     notice: &Notice,
-    page: fn(&AuthContext, StepForm<'_>) -> Response,
+    page: impl FnOnce(&AuthContext, StepForm<'_>) -> Response,
 ) -> Response {
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
@@ -97,6 +97,7 @@ fn to_page_notice<'a>(
                 layout::Notice::new(Error, t.get("invalidTotpMessage")).help(help).id("input-error-otp-code"),
             )
         }
+        Notice::Problem(problem) => key(Error, problem),
         Notice::Disabled => key(Error, "accountDisabledMessage"),
         Notice::NoUsername => {
             let text = t.get("missingUsernameMessage");
@@ -150,6 +151,12 @@ fn label(authenticator: Authenticator) -> Option<&'static str> {
         A::ResetEmail => Some("reset-credential-email"),
         A::UsernameForm => Some("auth-username-form"),
         A::UsernamePasswordForm => Some("auth-username-password-form"),
+        A::ConditionalOtpForm => Some("otp"),
+        A::EmailCode => Some("email-code"),
+        A::EmailLink => Some("email-link"),
+        A::RecoveryCodeForm => Some("recovery-authn-codes"),
+        A::WebAuthn => Some("webauthn"),
+        A::WebAuthnPasswordless => Some("webauthn-passwordless"),
         _ => None,
     }
 }

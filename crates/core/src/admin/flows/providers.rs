@@ -16,23 +16,30 @@ use crate::realm::support::{
 pub enum Authenticator {
     AllowAccess,
     ChooseUser,
+    ConditionalOtpForm,
     Cookie,
     DenyAccess,
     DirectOtp,
     DirectPassword,
     DirectUsername,
+    EmailCode,
+    EmailLink,
     IdentityProviderRedirector,
     Organization,
     OtpForm,
     PasswordForm,
+    RecoveryCodeForm,
     RegistrationForm,
     ResetEmail,
     ResetOtp,
     ResetPassword,
     SessionLimits,
     Spnego,
+    TrustDevice,
     UsernameForm,
     UsernamePasswordForm,
+    WebAuthn,
+    WebAuthnPasswordless,
     X509Form,
 }
 
@@ -240,12 +247,18 @@ pub static PROVIDERS: &[Provider] = {
         not_built("client-x509"),
         not_built("federated-jwt"),
 
-        not_built("webauthn-authenticator").checking(credential_type::WEBAUTHN).enrolled_by(action_id::WEBAUTHN_REGISTER),
-        not_built("webauthn-authenticator-passwordless").on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),
+        step("webauthn-authenticator", A::WebAuthn, &[]).checking(credential_type::WEBAUTHN).enrolled_by(action_id::WEBAUTHN_REGISTER),
+        step("webauthn-authenticator-passwordless", A::WebAuthnPasswordless, &[]).on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),
         not_built("passkeys-authenticator").on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),
-        not_built("auth-recovery-authn-code-form").checking(credential_type::RECOVERY_CODES)
+
+        step("auth-recovery-authn-code-form", A::RecoveryCodeForm, &[]).checking(credential_type::RECOVERY_CODES)
             .enrolled_by(action_id::CONFIGURE_RECOVERY_CODES),
-        not_built("auth-conditional-otp-form").checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
+        step("auth-conditional-otp-form", A::ConditionalOtpForm, &[]).checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
+
+        step("keyraft-email-code", A::EmailCode, &[]).of_user().verifying(EMAIL),
+        step("keyraft-email-link", A::EmailLink, &[]).of_user().verifying(EMAIL),
+        step("keyraft-trust-device", A::TrustDevice, &[]).of_user(),
+
         not_built("direct-grant-auth-x509-username"),
         not_built("docker-http-basic-authenticator"),
         not_built("http-basic-authenticator"),
