@@ -54,6 +54,7 @@ mod hashes;
 mod hostnames;
 mod ids;
 mod import_migrations;
+mod imported_hashes;
 mod invitations;
 mod keys;
 #[path = "../fixtures/leaves.rs"]

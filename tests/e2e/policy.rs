@@ -290,12 +290,12 @@ async fn a_password_that_has_expired_gets_no_tokens() -> Result<()> {
 #[tokio::test]
 async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<()> {
     let keyraft = keyraft().await?;
-    let bcrypt = json!({
-        "type": "password", "credentialData": r#"{"algorithm":"bcrypt","hashIterations":10}"#,
+    let firebase = json!({
+        "type": "password", "credentialData": r#"{"algorithm":"firebase-scrypt","hashIterations":10}"#,
         "secretData": r#"{"value":"c2Vl","salt":""}"#,
     });
     let users = json!([
-        { "username": "alice", "enabled": true, "credentials": [bcrypt] },
+        { "username": "alice", "enabled": true, "credentials": [firebase] },
         { "username": "bob", "enabled": true, "requiredActions": ["webauthn-register"],
           "credentials": [{ "type": "password", "value": "walks" }] },
     ]);

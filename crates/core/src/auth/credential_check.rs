@@ -188,6 +188,7 @@ impl Core {
             HashParameters::from_policy(policy.hash_algorithm(), policy.hash_iterations().map(i64::from));
         if let Ok(wanted) = wanted
             && hash.needs_rehash(&wanted)
+            && hash.covers(&again)
         {
             self.rehash(realm, user, credential.clone(), again, wanted);
         }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use argon2::{Algorithm, Argon2, Block, Params, Version};
-use libsodium_rs::crypto_pwhash::argon2id;
+use libsodium_rs::crypto_pwhash::{argon2id, scryptsalsa208sha256};
 use sha1::Sha1;
 use sha2::{Sha256, Sha512};
 use zeroize::Zeroizing;
@@ -13,6 +13,9 @@ use crate::Error;
 
 /// Memory above this many KiB is freed after use.
 const RETAINED_KIB: usize = 64 * 1024;
+
+/// The bytes of a password that bcrypt reads.
+pub(super) const BCRYPT_KEY_BYTES: usize = 72;
 
 /// Argon2's working memory, reused between the hashes of one thread. Fresh pages would make a hash a fifth slower.
 ///
@@ -44,7 +47,7 @@ impl Memory {
 /// Fills `value` with the hash of `password`. Blocks for as long as the parameters require.
 ///
 /// # Errors
-/// `HashMalformed` for parameters that Argon2 does not support.
+/// `HashMalformed` for parameters that the algorithm does not support.
 pub(super) fn derive(
     parameters: &HashParameters,
     password: &[u8],
@@ -70,6 +73,29 @@ pub(super) fn derive(
             Pbkdf2Digest::Sha256 => pbkdf2::pbkdf2_hmac::<Sha256>(password, salt, iterations, value),
             Pbkdf2Digest::Sha512 => pbkdf2::pbkdf2_hmac::<Sha512>(password, salt, iterations, value),
         },
+        HashParameters::Bcrypt { cost } => {
+            let salt = salt.try_into().map_err(|_| Error::HashMalformed("salt"))?;
+            // The key is the password as a C string, truncated as OpenBSD and PHP do.
+            let mut key = Zeroizing::new([0; BCRYPT_KEY_BYTES]);
+            let length = password.len().min(BCRYPT_KEY_BYTES);
+            key[..length].copy_from_slice(&password[..length]);
+            let derived =
+                Zeroizing::new(bcrypt::bcrypt(cost, salt, &key[..BCRYPT_KEY_BYTES.min(length + 1)]));
+            value.copy_from_slice(&derived[..value.len()]);
+        }
+        HashParameters::Scrypt { cost, block_size, parallelism, hash_length } => {
+            let derived = scryptsalsa208sha256::pwhash_ll(
+                password,
+                salt,
+                cost.into(),
+                block_size,
+                parallelism,
+                hash_length,
+            );
+            let derived =
+                derived.map(Zeroizing::new).map_err(|_| Error::HashMalformed("scrypt parameters"))?;
+            value.copy_from_slice(&derived);
+        }
     }
     Ok(())
 }

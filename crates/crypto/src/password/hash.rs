@@ -5,7 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::derive::{Memory, derive};
+use super::derive::{BCRYPT_KEY_BYTES, Memory, derive};
+use super::imported;
 use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, limits};
 use crate::secret::Secret;
 use crate::{Error, digest, encoding, random};
@@ -40,6 +41,12 @@ struct AdditionalParameters {
     version: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     parallelism: Vec<String>,
+    #[serde(rename = "N", skip_serializing_if = "Vec::is_empty")]
+    scrypt_cost: Vec<String>,
+    #[serde(rename = "r", skip_serializing_if = "Vec::is_empty")]
+    scrypt_block_size: Vec<String>,
+    #[serde(rename = "p", skip_serializing_if = "Vec::is_empty")]
+    scrypt_parallelism: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,6 +82,9 @@ impl Hash {
     /// # Errors
     /// `HashMalformed` with the field's name; `HashAlgorithmUnknown`; `HashTooCostly` with the limit.
     pub fn from_keycloak(credential_data: &str, secret_data: &str) -> Result<Self, Error> {
+        if let Some(hash) = imported::read(credential_data, secret_data) {
+            return hash?.checked();
+        }
         let credential: CredentialData =
             serde_json::from_str(credential_data).map_err(|_| Error::HashMalformed("credentialData"))?;
         let secret: SecretData =
@@ -82,6 +92,12 @@ impl Hash {
         let value = encoding::from_base64(&secret.value).ok_or(Error::HashMalformed("value"))?;
         let salt = encoding::from_base64(&secret.salt).ok_or(Error::HashMalformed("salt"))?;
         let parameters = credential.parameters(value.len(), salt.len())?;
+        Self::from_parts(parameters, salt, value).checked()
+    }
+
+    /// Checks the limits, and the lengths of the salt and the value.
+    fn checked(self) -> Result<Self, Error> {
+        let Self { parameters, salt, value } = &self;
         parameters.check()?;
         let least =
             if matches!(parameters, HashParameters::Argon2 { .. }) { argon2::MIN_SALT_LEN } else { 1 };
@@ -91,7 +107,7 @@ impl Hash {
         if value.len() != parameters.hash_length() {
             return Err(Error::HashMalformed("value"));
         }
-        Ok(Self { parameters, salt, value: Zeroizing::new(value) })
+        Ok(self)
     }
 
     /// Returns Keycloak's `credentialData`.
@@ -108,11 +124,14 @@ impl Hash {
     /// # Panics
     /// Never: plain fields always serialize.
     pub fn secret_data(&self) -> String {
-        let data = SecretData {
-            value: Zeroizing::new(encoding::base64(&self.value)),
-            salt: encoding::base64(&self.salt),
-            additional_parameters: serde_json::Map::new(),
+        let (value, salt) = match self.parameters {
+            HashParameters::Bcrypt { cost } => {
+                (imported::modular_crypt(cost, &self.salt, &self.value), String::new())
+            }
+            _ => (encoding::base64(&self.value), encoding::base64(&self.salt)),
         };
+        let data =
+            SecretData { value: Zeroizing::new(value), salt, additional_parameters: serde_json::Map::new() };
         serde_json::to_string(&data).expect("plain fields always serialize")
     }
 
@@ -125,6 +144,16 @@ impl Hash {
     /// password.
     pub fn needs_rehash(&self, policy: &HashParameters) -> bool {
         self.parameters != *policy
+    }
+
+    /// Whether a match proves that all of `password` is right, so that a new hash may be made from it.
+    ///
+    /// bcrypt reads 72 bytes and repeats a shorter key after a NUL. Rehashing a longer password with a mistyped end would
+    /// lock its owner out.
+    pub fn covers(&self, password: &Secret) -> bool {
+        let text = password.expose();
+        !matches!(self.parameters, HashParameters::Bcrypt { .. })
+            || (text.len() < BCRYPT_KEY_BYTES && !text.contains('\0'))
     }
 
     /// Creates a hash with a random salt and no value yet.
@@ -172,9 +201,16 @@ impl CredentialData {
                     variant: vec![variant.to_owned()],
                     version: vec![version.to_owned()],
                     parallelism: vec![parallelism.to_string()],
+                    ..AdditionalParameters::default()
                 }
             }
-            HashParameters::Pbkdf2 { .. } => AdditionalParameters::default(),
+            HashParameters::Scrypt { cost, block_size, parallelism, .. } => AdditionalParameters {
+                scrypt_cost: vec![cost.to_string()],
+                scrypt_block_size: vec![block_size.to_string()],
+                scrypt_parallelism: vec![parallelism.to_string()],
+                ..AdditionalParameters::default()
+            },
+            HashParameters::Pbkdf2 { .. } | HashParameters::Bcrypt { .. } => AdditionalParameters::default(),
         };
         Self {
             hash_iterations: parameters.iterations().into(),

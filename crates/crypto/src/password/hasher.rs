@@ -266,7 +266,9 @@ struct Costs(HashMap<(Discriminant<HashParameters>, Option<Pbkdf2Digest>), f64>)
 impl Costs {
     fn kind(parameters: &HashParameters) -> (Discriminant<HashParameters>, Option<Pbkdf2Digest>) {
         let digest = match parameters {
-            HashParameters::Argon2 { .. } => None,
+            HashParameters::Argon2 { .. } | HashParameters::Bcrypt { .. } | HashParameters::Scrypt { .. } => {
+                None
+            }
             HashParameters::Pbkdf2 { digest, .. } => Some(*digest),
         };
         (discriminant(parameters), digest)

@@ -1,4 +1,5 @@
-//! Password hashes: Argon2 and PBKDF2 in Keycloak's credential form, and the threads that compute them.
+//! Password hashes in Keycloak's credential form, and the threads that compute them. New hashes are Argon2 or PBKDF2;
+//! imported bcrypt and scrypt hashes are verified.
 //!
 //! [`Hash`](struct@Hash) is one stored hash, and [`HashParameters`] is its algorithm and cost. Servers verify passwords
 //! through [`Hasher`], which keeps the work off the async threads in a bounded, fair queue. [`decoy`] returns the hash
@@ -11,6 +12,7 @@ mod decoy;
 mod derive;
 mod hash;
 mod hasher;
+mod imported;
 mod parameters;
 mod queue;
 #[cfg(test)]
@@ -20,4 +22,4 @@ pub use decoy::decoy;
 pub use derive::Memory;
 pub use hash::Hash;
 pub use hasher::Hasher;
-pub use parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, limits};
+pub use parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, VERIFIED_ONLY, limits};

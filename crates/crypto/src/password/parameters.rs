@@ -12,6 +12,16 @@ pub mod limits {
     pub const ARGON2_PARALLELISM: u32 = 4;
     /// PBKDF2 rounds.
     pub const PBKDF2_ITERATIONS: u32 = 5_000_000;
+    /// bcrypt cost: the binary logarithm of its rounds.
+    pub const BCRYPT_COST: u32 = 15;
+    /// scrypt memory in KiB, which is N × r / 8.
+    pub const SCRYPT_MEMORY_KIB: u32 = ARGON2_MEMORY_KIB;
+    /// scrypt's r.
+    pub const SCRYPT_BLOCK_SIZE: u32 = 64;
+    /// scrypt's p.
+    pub const SCRYPT_PARALLELISM: u32 = 16;
+    /// scrypt's N × r × p, to which its time is proportional.
+    pub const SCRYPT_WORK: u32 = 1 << 22;
     /// Hash length in bytes. Each additional PBKDF2 block repeats all rounds.
     pub const HASH_BYTES: usize = 64;
     /// Salt length in bytes.
@@ -20,6 +30,15 @@ pub mod limits {
 
 /// The length in bytes of the salts that Keycloak and Keyraft generate.
 pub(super) const SALT_BYTES: usize = 16;
+
+/// The algorithms that are verified, but never chosen for a new password.
+pub const VERIFIED_ONLY: [&str; 2] = ["bcrypt", "scrypt"];
+
+/// The length of a bcrypt hash in bytes. The format drops the last byte of the cipher's output.
+const BCRYPT_HASH_BYTES: usize = 23;
+
+/// The units of work that take as long as one bcrypt round.
+const BCRYPT_ROUND_WORK: u64 = 200;
 
 /// The Argon2 variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -79,6 +98,22 @@ pub enum HashParameters {
         /// Hash length in bytes.
         hash_length: usize,
     },
+    /// bcrypt.
+    Bcrypt {
+        /// The binary logarithm of the rounds.
+        cost: u32,
+    },
+    /// scrypt (RFC 7914).
+    Scrypt {
+        /// N, a power of two.
+        cost: u32,
+        /// r.
+        block_size: u32,
+        /// p; the lanes are computed one after the other.
+        parallelism: u32,
+        /// Hash length in bytes.
+        hash_length: usize,
+    },
 }
 
 impl Default for HashParameters {
@@ -98,7 +133,8 @@ impl Default for HashParameters {
 
 impl HashParameters {
     /// Returns the parameters for a password policy's `hashAlgorithm` and `hashIterations`. Absent or −1 means the
-    /// default. An unknown algorithm also means the default, as in Keycloak.
+    /// default. An unknown algorithm also means the default, as in Keycloak. So does one of [`VERIFIED_ONLY`],
+    /// whose iterations are ignored because they are not passes of Argon2.
     ///
     /// # Errors
     /// `HashTooCostly` for iterations above the caps.
@@ -107,10 +143,12 @@ impl HashParameters {
             Some("pbkdf2") => Self::pbkdf2(Pbkdf2Digest::Sha1),
             Some("pbkdf2-sha256") => Self::pbkdf2(Pbkdf2Digest::Sha256),
             Some("pbkdf2-sha512") => Self::pbkdf2(Pbkdf2Digest::Sha512),
+            Some(name) if VERIFIED_ONLY.contains(&name) => return Ok(Self::default()),
             _ => Self::default(),
         };
-        if let Some(wanted) = iterations.filter(|wanted| *wanted > 0) {
-            let (Self::Argon2 { iterations, .. } | Self::Pbkdf2 { iterations, .. }) = &mut parameters;
+        if let Some(wanted) = iterations.filter(|wanted| *wanted > 0)
+            && let Self::Argon2 { iterations, .. } | Self::Pbkdf2 { iterations, .. } = &mut parameters
+        {
             *iterations = u32::try_from(wanted).unwrap_or(u32::MAX);
         }
         parameters.check()?;
@@ -134,20 +172,26 @@ impl HashParameters {
             Self::Pbkdf2 { digest: Pbkdf2Digest::Sha1, .. } => "pbkdf2",
             Self::Pbkdf2 { digest: Pbkdf2Digest::Sha256, .. } => "pbkdf2-sha256",
             Self::Pbkdf2 { digest: Pbkdf2Digest::Sha512, .. } => "pbkdf2-sha512",
+            Self::Bcrypt { .. } => "bcrypt",
+            Self::Scrypt { .. } => "scrypt",
         }
     }
 
-    /// Returns the passes or rounds: Keycloak's `hashIterations`.
+    /// Returns the passes, rounds or cost: Keycloak's `hashIterations`.
     pub fn iterations(&self) -> u32 {
         match self {
             Self::Argon2 { iterations, .. } | Self::Pbkdf2 { iterations, .. } => *iterations,
+            Self::Bcrypt { cost } | Self::Scrypt { cost, .. } => *cost,
         }
     }
 
     /// Returns the hash length in bytes.
     pub fn hash_length(&self) -> usize {
         match self {
-            Self::Argon2 { hash_length, .. } | Self::Pbkdf2 { hash_length, .. } => *hash_length,
+            Self::Argon2 { hash_length, .. }
+            | Self::Pbkdf2 { hash_length, .. }
+            | Self::Scrypt { hash_length, .. } => *hash_length,
+            Self::Bcrypt { .. } => BCRYPT_HASH_BYTES,
         }
     }
 
@@ -155,7 +199,7 @@ impl HashParameters {
     pub(super) fn salt_length(&self) -> usize {
         match self {
             Self::Argon2 { salt_length, .. } => *salt_length,
-            Self::Pbkdf2 { .. } => SALT_BYTES,
+            Self::Pbkdf2 { .. } | Self::Bcrypt { .. } | Self::Scrypt { .. } => SALT_BYTES,
         }
     }
 
@@ -184,6 +228,25 @@ impl HashParameters {
                     return Err(Error::HashMalformed("value"));
                 }
             }
+            Self::Bcrypt { cost } => {
+                within("bcrypt cost", cost.into(), limits::BCRYPT_COST.into())?;
+                if cost < 4 {
+                    return Err(Error::HashMalformed("cost"));
+                }
+            }
+            Self::Scrypt { cost, block_size, parallelism, hash_length } => {
+                let memory_kib = u64::from(cost) * u64::from(block_size) / 8;
+                within("scrypt memory KiB", memory_kib, limits::SCRYPT_MEMORY_KIB.into())?;
+                within("scrypt r", block_size.into(), limits::SCRYPT_BLOCK_SIZE.into())?;
+                within("scrypt p", parallelism.into(), limits::SCRYPT_PARALLELISM.into())?;
+                within("scrypt N × r × p", self.work(), limits::SCRYPT_WORK.into())?;
+                if cost < 2 || !cost.is_power_of_two() || block_size == 0 || parallelism == 0 {
+                    return Err(Error::HashMalformed("N, r or p"));
+                }
+                if hash_length < 16 {
+                    return Err(Error::HashMalformed("value"));
+                }
+            }
         }
         Ok(())
     }
@@ -193,6 +256,8 @@ impl HashParameters {
         match *self {
             Self::Argon2 { .. } => self.work() > 16 * Self::default().work(),
             Self::Pbkdf2 { digest, .. } => self.work() > 2 * Self::pbkdf2(digest).work(),
+            // Above a bcrypt cost of 12, and above scrypt with 128 MiB.
+            Self::Bcrypt { .. } | Self::Scrypt { .. } => self.work() > 1 << 20,
         }
     }
 
@@ -208,6 +273,10 @@ impl HashParameters {
                     Pbkdf2Digest::Sha512 => 64,
                 };
                 u64::from(iterations) * hash_length.div_ceil(block) as u64
+            }
+            Self::Bcrypt { cost } => 2_u64.saturating_pow(cost).saturating_mul(BCRYPT_ROUND_WORK),
+            Self::Scrypt { cost, block_size, parallelism, .. } => {
+                (u64::from(cost) * u64::from(block_size)).saturating_mul(parallelism.into())
             }
         }
     }

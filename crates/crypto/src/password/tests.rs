@@ -132,8 +132,8 @@ fn malformed_hash_error_names_the_field() {
         let refused = Hash::from_keycloak(credential, secret).unwrap_err();
         assert!(matches!(refused, Error::HashMalformed(named) if named == member), "{member}: {refused}");
     }
-    let unknown = Hash::from_keycloak(r#"{"hashIterations":10,"algorithm":"bcrypt"}"#, good.1);
-    assert!(matches!(unknown, Err(Error::HashAlgorithmUnknown(name)) if name == "bcrypt"));
+    let unknown = Hash::from_keycloak(r#"{"hashIterations":10,"algorithm":"firebase-scrypt"}"#, good.1);
+    assert!(matches!(unknown, Err(Error::HashAlgorithmUnknown(name)) if name == "firebase-scrypt"));
 }
 
 #[test]

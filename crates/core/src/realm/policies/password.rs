@@ -4,6 +4,7 @@
 //! a regular expression that does not compile) is rejected when it is set. A stored one fails closed and rejects every
 //! password.
 
+use keyraft_crypto::password::VERIFIED_ONLY;
 use keyraft_model::{Credential, DurationMs, UnixMs, credential_type, text};
 
 use super::blacklist::Blacklist;
@@ -96,6 +97,8 @@ impl PasswordPolicy {
         let mut rules: Vec<(Name, Rule)> = Vec::new();
         for (name, config) in entries(line) {
             let read = match NAMES.iter().find(|known| **known == name) {
+                // The cost settings of the scrypt plugins, such as `scryptr`. No new password is hashed with scrypt.
+                None if name.starts_with("scrypt") => None,
                 None => on_fault("", "Password policy not found".to_owned())?,
                 Some(known) => match rule(known, config.map(str::trim), patterns) {
                     Ok(rule) => Some((*known, rule)),
@@ -370,7 +373,7 @@ fn pattern(config: Option<&str>, patterns: usize) -> Result<Pattern, String> {
 fn hash_algorithm(config: Option<&str>) -> Result<Rule, String> {
     match config.filter(|text| !text.is_empty()) {
         None => Err("Password hashing provider id must be set".to_owned()),
-        Some(algorithm) if HASH_ALGORITHMS.contains(&algorithm) => {
+        Some(algorithm) if HASH_ALGORITHMS.contains(&algorithm) || VERIFIED_ONLY.contains(&algorithm) => {
             Ok(Rule::HashAlgorithm(algorithm.to_owned()))
         }
         Some(_) => Err("Password hashing provider not found".to_owned()),

@@ -125,6 +125,7 @@ impl Report {
         clients::clients(data, &mut unbuilt);
         integrations::providers(data, &mut unbuilt);
         policies::password_policies(data, &mut unbuilt);
+        policies::hash_algorithm(data, &mut ignored);
         policies::registration_policies(data, &mut unbuilt);
         profile::profile(data, &mut unbuilt);
         mappers::mappers(data, &mut unbuilt, &mut ignored);

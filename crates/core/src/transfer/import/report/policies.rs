@@ -1,5 +1,7 @@
 //! Reports the client, client registration and password policies that refuse because they are not built.
 
+use keyraft_crypto::password::VERIFIED_ONLY;
+
 use crate::{
     realm::{
         client_policies::unenforced,
@@ -34,5 +36,15 @@ pub(super) fn password_policies(data: &RealmData, unbuilt: &mut Vec<String>) {
         PasswordPolicy::unenforceable(data.parts.realm.password_policy.as_deref().unwrap_or_default())
     {
         unbuilt.push(format!("passwordPolicy: {policy:?} cannot be enforced; no new password is accepted"));
+    }
+}
+
+pub(super) fn hash_algorithm(data: &RealmData, ignored: &mut Vec<String>) {
+    let policy = PasswordPolicy::of(data.parts.realm.password_policy.as_deref());
+    if let Some(name) = policy.hash_algorithm().filter(|name| VERIFIED_ONLY.contains(name)) {
+        ignored.push(format!(
+            "passwordPolicy: hashAlgorithm({name}) and its cost settings; {name} hashes are verified, and new \
+             passwords are hashed with argon2"
+        ));
     }
 }

@@ -1,0 +1,65 @@
+//! Imported bcrypt and scrypt hashes. The values come from the Python packages `bcrypt` and `hashlib`.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::{keyraft, shop::Shop};
+
+/// Hashes of `walks`, and of 72 times `x`.
+const BCRYPT: &str = "$2y$04$wZFYxWpUGkK7dhVSg3.y7eV9KgjyrfTGIqLiuLVePAGBF9dYGoBXm";
+const SCRYPT: &str =
+    "$scrypt$ln=8,r=4,p=2$8PHy8/T19vf4+fr7/P3+/w$ucaNgwr7CS6AZPZkpe9QtODxKEOiiHHXMnX+wEW7h8c";
+const LONG: &str = "$2b$04$dOfimgBEQWyMEEAKzmggX.Djmt9XcvoZ027oUo/mN9rn1zj.pQSxO";
+
+fn user(name: &str, algorithm: &str, value: &str) -> Value {
+    let data = json!({ "hashIterations": -1, "algorithm": algorithm, "additionalParameters": {} });
+    let secret = json!({ "value": value, "salt": "", "additionalParameters": {} });
+    json!({
+        "id": name, "username": name, "enabled": true, "email": format!("{name}@example.com"), "firstName": "A",
+        "lastName": "B",
+        "credentials": [{ "type": "password", "credentialData": data.to_string(), "secretData": secret.to_string() }],
+    })
+}
+
+#[tokio::test]
+async fn bcrypt_and_scrypt_hashes_sign_in_count_as_history_and_are_rehashed() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if !keyraft.is_own() {
+        return Ok(());
+    }
+    let users = [user("long", "bcrypt", LONG), user("bea", "bcrypt", BCRYPT), user("sam", "scrypt", SCRYPT)];
+    let policy = "hashAlgorithm(bcrypt) and hashIterations(27500) and scryptr(8) and passwordHistory(2)";
+    let realm = keyraft.realm("imported-hashes", json!({ "users": users, "passwordPolicy": policy })).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let signs_in = async |name: &str, password: &str| {
+        let form = [("grant_type", "password"), ("username", name), ("password", password)];
+        anyhow::Ok(shop.token(&form).await?.status == 200)
+    };
+    let has_argon2 = async |name: &str| {
+        let credentials = keyraft.read(&realm.path(&format!("/users/{name}/credentials"))).await?;
+        anyhow::Ok(credentials.to_string().contains("argon2"))
+    };
+    let set = async |name: &str, password: &str| {
+        let body = json!({ "type": "password", "value": password });
+        keyraft.admin(Method::PUT, &realm.path(&format!("/users/{name}/reset-password")), Some(body)).await
+    };
+
+    assert!(signs_in("long", &"x".repeat(80)).await? && !signs_in("long", &"x".repeat(71)).await?);
+    for name in ["bea", "sam"] {
+        assert!(set(name, "walks").await.is_err_and(|error| error.to_string().contains("last 2 passwords")));
+        assert!(!signs_in(name, "runs").await? && signs_in(name, "walks").await?, "{name}");
+        let begun = Instant::now();
+        while !has_argon2(name).await? {
+            ensure!(begun.elapsed() < Duration::from_mins(1), "{name} keeps the old hash");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        assert!(signs_in(name, "walks").await?, "{name} by the new hash");
+    }
+    assert!(!has_argon2("long").await?, "the end of this password was not verified");
+    set("long", "short").await?;
+    assert!(has_argon2("long").await? && signs_in("long", "short").await?);
+    Ok(())
+}
