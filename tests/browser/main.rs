@@ -10,6 +10,7 @@
 )]
 
 mod account;
+mod client_access;
 mod console;
 mod enrolment;
 mod every_page;

@@ -1,4 +1,4 @@
-//! A disabled organization takes effect on every node at once, and stays in effect without the database.
+//! A disabled organization or a lost role takes effect on every node at once, and stays in effect without the database.
 
 use anyhow::{Result, ensure};
 use http::Method;
@@ -56,6 +56,38 @@ async fn eligibility_holds_on_every_node_and_without_the_database() -> Result<()
         nodes.set_database_condition(weather);
         expect_everywhere(&shop, &managed, 400).await?;
         expect_everywhere(&shop, &unmanaged, 200).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_access_ends_with_the_role_on_every_node_and_without_the_database() -> Result<()> {
+    let Some(nodes) = Nodes::start_behind_proxy(env!("CARGO_BIN_EXE_keyraft"), 3).await? else {
+        skipped();
+        return Ok(());
+    };
+    let settings = json!({
+        "clients": [{ "clientId": "stock" }], "roles": { "client": { "stock": [{ "name": "reader" }] } },
+        "groups": [{ "id": "staff", "name": "staff", "clientRoles": { "stock": ["reader"] } }],
+    });
+    let server = nodes.server(0)?;
+    let realm = server.realm("admitted", settings).await?;
+    let lists = json!({ "keyraft.access.client-roles": "gone.reader##stock.reader" });
+    let shop = Shop::open(&nodes, &realm, "shop", lists).await?;
+    let sign_in = async |name: &str| {
+        let person = realm.person_with(name, json!({ "groups": ["/staff"] })).await?;
+        let form = [("grant_type", "password"), ("username", name), ("password", &person.password)];
+        anyhow::Ok((shop.token(0, &form).await?, person.id))
+    };
+    let ((leaving, id), (staying, _)) = (sign_in("alice").await?, sign_in("bob").await?);
+    expect_everywhere(&shop, &leaving, 200).await?;
+
+    server.admin(Method::DELETE, &realm.path(&format!("/users/{id}/groups/staff")), None).await?;
+
+    for weather in [Condition::Clear, Condition::Broken] {
+        nodes.set_database_condition(weather);
+        expect_everywhere(&shop, &leaving, 400).await?;
+        expect_everywhere(&shop, &staying, 200).await?;
     }
     Ok(())
 }

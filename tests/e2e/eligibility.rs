@@ -4,6 +4,8 @@
 
 mod account_pages;
 mod administration;
+mod client_access;
+mod client_access_admin;
 mod consent;
 mod federation;
 mod paths;

@@ -3,6 +3,7 @@
 pub mod abuse_limits;
 pub mod action_tokens;
 pub mod attempts;
+pub mod client_access;
 pub mod conditions;
 pub mod consent_screen;
 pub mod credential_check;

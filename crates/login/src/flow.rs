@@ -20,7 +20,10 @@ pub(crate) mod tree;
 
 use std::collections::BTreeMap;
 
-use keyraft_core::{admin::flows::providers::Authenticator, auth::eligibility::Ineligible};
+use keyraft_core::{
+    admin::flows::providers::Authenticator,
+    auth::{client_access::NotAdmitted, eligibility::Ineligible},
+};
 use keyraft_model::FlowId;
 
 pub(crate) use self::interpreter::{Context, Outcome, Status};
@@ -75,6 +78,9 @@ pub enum FlowFailure {
     /// The user may not have tokens.
     #[error(transparent)]
     Ineligible(Ineligible),
+    /// The client admits only other users.
+    #[error(transparent)]
+    NotAdmitted(NotAdmitted),
     /// The login stays below an essential `acr` or the client's minimum.
     #[error("the required level of authentication was not reached")]
     LevelNotReached,

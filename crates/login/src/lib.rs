@@ -29,6 +29,7 @@ mod required_action;
 mod reset_credentials;
 mod router;
 pub mod second_factor;
+mod switch_user;
 mod view;
 
 pub use auth_session::FlowBinding;

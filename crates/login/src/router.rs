@@ -11,16 +11,17 @@ use keyraft_web::{failure, page::NO_STORE};
 
 use crate::{
     action_link, auth_context::AuthContext, authenticate, browser_request::BrowserRequest, consent,
-    login::Login, registration, required_action, reset_credentials, view,
+    login::Login, registration, required_action, reset_credentials, switch_user, view,
 };
 
 /// Returns the routes below `/realms/{realm}/login-actions`.
 pub fn router(login: Login) -> Router {
-    let routes: [(&str, MethodRouter<Login>); 7] = [
+    let routes: [(&str, MethodRouter<Login>); 8] = [
         ("authenticate", get(authenticate::show).post(authenticate::submit)),
         ("required-action", get(required_action::show).post(required_action::submit)),
         ("consent", post(consent::submit)),
         ("restart", get(restart)),
+        ("switch-user", post(switch_user::submit)),
         ("reset-credentials", get(reset_credentials::show).post(reset_credentials::submit)),
         ("registration", get(registration::show).post(registration::submit)),
         ("action-token", get(action_link::follow)),

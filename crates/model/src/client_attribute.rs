@@ -1,6 +1,9 @@
 //! The keys of the client attributes that Keyraft reads or writes.
 
 crate::names::attribute_keys! {
+    ACCESS_CLIENT_ROLES = "keyraft.access.client-roles",
+    ACCESS_GROUPS = "keyraft.access.groups",
+    ACCESS_REALM_ROLES = "keyraft.access.realm-roles",
     ACCESS_TOKEN_HEADER_TYPE_RFC9068 = "access.token.header.type.rfc9068",
     ACCESS_TOKEN_LIFESPAN = "access.token.lifespan",
     ACCESS_TOKEN_SIGNED_RESPONSE_ALG = "access.token.signed.response.alg",

@@ -111,6 +111,7 @@ async fn authenticate(
             | Inactive::RealmDisabled
             | Inactive::ClientDisabled
             | Inactive::UserDisabled
+            | Inactive::NotAdmitted(_)
             | Inactive::NoSession),
         ) => return Err(rejected(&cause)),
     };

@@ -11,8 +11,11 @@ pub mod token_exchange;
 use std::sync::{Arc, OnceLock};
 
 use http::StatusCode;
-use keyraft_core::{ClientView, UserRecord, auth::eligibility};
-use keyraft_model::UserId;
+use keyraft_core::{
+    ClientView, UserRecord,
+    auth::{client_access::NotAdmitted, eligibility},
+};
+use keyraft_model::{Client, UserId};
 pub use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -90,6 +93,9 @@ pub enum GrantError {
     ConsentGone,
     #[error("User disabled")]
     UserDisabled,
+    /// The client with this id, which made the request or is its audience, does not admit the user. The event says why.
+    #[error("User is not allowed to use client '{0}'")]
+    NotAdmitted(String, NotAdmitted),
     #[error("Missing parameter: username")]
     UsernameMissing,
     #[error("Invalid user credentials")]
@@ -189,6 +195,7 @@ impl GrantError {
             | Self::NoClientSession
             | Self::OfflineNotGranted
             | Self::UserDisabled
+            | Self::NotAdmitted(..)
             | Self::Credentials
             | Self::CredentialsOfDisabled
             | Self::StepNotBuilt(_)
@@ -232,7 +239,27 @@ impl<'a> GrantContext<'a> {
     /// Returns the user with this id, if they may get tokens.
     async fn enabled_user(&self, id: &keyraft_model::UserId) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.oidc.core.user(&self.req.realm, id).await?;
-        user.filter(|user| self.is_eligible(user)).ok_or(GrantError::UserDisabled)
+        let user = user.filter(|user| self.is_eligible(user)).ok_or(GrantError::UserDisabled)?;
+        self.require_admitted(&self.client.client, &user).await?;
+        Ok(user)
+    }
+
+    /// Requires a client to admit an authenticated user.
+    async fn require_admitted(&self, client: &Client, user: &UserRecord) -> Result<(), GrantError> {
+        self.oidc.core.check_client_access(&self.req.realm, client, user).await?.map_err(|cause| {
+            self.about.get_or_init(|| user.user.id.clone());
+            GrantError::NotAdmitted(client.client_id.clone(), cause)
+        })
+    }
+
+    /// Requires each client of an exchange's requested audience to admit the user.
+    async fn require_admitted_by(&self, audience: &[String], user: &UserRecord) -> Result<(), GrantError> {
+        for client_id in audience {
+            if let Some(view) = self.oidc.core.client(&self.req.realm, client_id).await? {
+                self.require_admitted(&view.client, user).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Whether this client may get tokens for the user now. Each grant has its own error for a refusal.

@@ -9,7 +9,10 @@ use keyraft_cluster::View;
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     admin::actor::{Actor, Permission, Resource},
-    auth::eligibility::{self, Ineligible},
+    auth::{
+        client_access::NotAdmitted,
+        eligibility::{self, Ineligible},
+    },
 };
 use keyraft_crypto::{Error as CryptoError, encoding, jose};
 use keyraft_model::UnixMs;
@@ -71,6 +74,8 @@ pub enum Refusal {
     Consent,
     #[error(transparent)]
     Ineligible(#[from] Ineligible),
+    #[error(transparent)]
+    NotAdmitted(NotAdmitted),
     #[error("its user is disabled or does not exist")]
     NoUser,
     #[error("its session has ended, or the client is no longer part of it")]
@@ -189,6 +194,7 @@ async fn check_state(
             let cause = found.user.as_ref().and_then(|user| eligibility::check_user(realm, user).err());
             Some(cause.map_or(Refusal::NoUser, Refusal::from))
         }
+        Err(Inactive::NotAdmitted(cause)) => Some(Refusal::NotAdmitted(cause)),
         Err(Inactive::NoSession) => Some(Refusal::NoSession),
     };
     found.refusals.extend(refusal);

@@ -187,9 +187,14 @@ async fn answer(
             | Inactive::RealmDisabled
             | Inactive::ClientDisabled
             | Inactive::UserDisabled
+            | Inactive::NotAdmitted(_)
             | Inactive::NoSession,
         ) => return Ok(None),
     };
+    // A resource server that admits only some users must not accept the others' tokens from another client.
+    if oidc.core.check_client_access(&req.realm, &client.client, &live.user).await?.is_err() {
+        return Ok(None);
+    }
     let question = Introspection { oidc, req, client: &client, token: &token, live: &live, view: &view };
     Ok(question.answer(is_hinted).await?)
 }

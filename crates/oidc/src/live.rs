@@ -12,7 +12,7 @@ use keyraft_core::auth::eligibility::{self, Ineligible};
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     admin::mappers::pairwise,
-    auth::{consent_screen, sessions},
+    auth::{client_access::NotAdmitted, consent_screen, sessions},
     realm::limits,
 };
 use keyraft_model::UserId;
@@ -48,6 +48,9 @@ pub(crate) enum Inactive {
     /// The user is disabled, directly or through an organization or a federation provider.
     #[error("User disabled")]
     UserDisabled,
+    /// The client does not admit the user any more.
+    #[error("User is not allowed to use this client")]
+    NotAdmitted(NotAdmitted),
     /// The session or the client session has ended.
     #[error("user_session_not_found")]
     NoSession,
@@ -131,6 +134,7 @@ pub(crate) async fn check(
     };
     let user = user.ok_or(Inactive::UserDisabled)?;
     eligibility::check_user(realm, &user)?;
+    oidc.core.check_client_access(realm, &client.client, &user).await?.map_err(Inactive::NotAdmitted)?;
     // An exchanged token of a service account must not outlive the account's own client.
     if let Some(owner) = user.user.service_account_client.as_ref().filter(|id| **id != client.client.id) {
         let owner =

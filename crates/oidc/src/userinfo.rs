@@ -93,6 +93,7 @@ impl UserinfoError {
                 | Inactive::RealmDisabled
                 | Inactive::ClientDisabled
                 | Inactive::UserDisabled
+                | Inactive::NotAdmitted(_)
                 | Inactive::NoSession,
             ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
             Self::Policy(violation, _) => {
@@ -165,6 +166,7 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
             let event = || {
                 let error_name = match &error {
                     UserinfoError::Inactive(Inactive::NoSession) => "user_session_not_found",
+                    UserinfoError::Inactive(Inactive::NotAdmitted(_)) => "access_denied",
                     UserinfoError::Policy(violation, _) => violation.error,
                     _ => "invalid_token",
                 };

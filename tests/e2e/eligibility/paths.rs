@@ -6,8 +6,9 @@ use keyraft_harness::{Agent, Answer, Mailbox, Person, Realm};
 use serde_json::{Value, json};
 
 use super::{
-    DIRECTORY, add_provider, admin, begin_action, call, enable_organization, password_grant, person, put,
-    realm, request_reset, submit,
+    DIRECTORY, add_provider, admin, begin_action, call,
+    client_access::{REALM_ROLES, restrict},
+    enable_organization, password_grant, person, put, realm, request_reset, submit,
 };
 use crate::{
     device,
@@ -26,6 +27,8 @@ enum Cause {
     ProviderDisabled,
     ProviderDeleted,
     ClientDisabled,
+    /// The client admits only users with a role that the user lacks.
+    NotAdmitted,
     RealmDisabled,
 }
 
@@ -49,7 +52,7 @@ impl Cause {
         match self {
             Self::Nothing => false,
             Self::RealmDisabled => true,
-            Self::ClientDisabled => needs == Needs::UserAndClient,
+            Self::ClientDisabled | Self::NotAdmitted => needs == Needs::UserAndClient,
             _ => needs != Needs::RealmOnly,
         }
     }
@@ -69,6 +72,7 @@ impl Cause {
             }
             Self::ProviderDeleted => admin(realm, Method::DELETE, &provider, Value::Null).await.map(drop),
             Self::ClientDisabled => put(realm, &format!("/clients/{}", shop.uuid), off).await,
+            Self::NotAdmitted => restrict(shop, REALM_ROLES, "buyer").await,
             Self::RealmDisabled => realm.change(off).await,
         }
     }
@@ -202,6 +206,7 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         Cause::ProviderDisabled,
         Cause::ProviderDeleted,
         Cause::ClientDisabled,
+        Cause::NotAdmitted,
         Cause::RealmDisabled,
     ] {
         let mailbox = Mailbox::start().await?;

@@ -12,16 +12,17 @@ use std::sync::Arc;
 
 use keyraft_model::{Client, ClientUuid, EventType};
 
-use self::access::{Step, classify, require_access, require_role};
+use self::access::{Step, classify, keep_restriction, require_access, require_role};
 pub use self::{metadata::Metadata, policies::web_origins};
 use crate::{
     ClientView, Core, Error, RealmView,
     admin::{
         actor::{Actor, RegistrationCaller},
         audit::Audit,
-        clients::{ClientInput, masked},
+        clients::{ClientInput, access::is_changed_by, masked},
         mappers::pairwise::SECTOR,
     },
+    auth::client_access::is_restricted,
     realm::client_policies::{Effects, Event, Violation, check_access},
     services::outbound::UrlSource,
 };
@@ -178,6 +179,8 @@ impl Core {
     ) -> Result<(), RegistrationError> {
         let view = self.accessible_client(actor, realm, client_id, Step::Delete).await?;
         self.check_registration_access(actor, realm, Step::Delete, &view.client)?;
+        // Otherwise it could register again under the same id, without the restriction.
+        keep_restriction(actor, is_restricted(&view.client))?;
         self.remove_client(actor, realm, &view, &Audit::default()).await?;
         self.emit_registration(actor, realm, Step::Delete, Some(&view.client), None);
         Ok(())
@@ -252,6 +255,7 @@ impl Core {
         registration: Registration,
     ) -> Result<(ClientInput, Effects), RegistrationError> {
         let Registration { client: mut input, metadata } = registration;
+        keep_restriction(actor, is_changed_by(stored, &input))?;
         let step = if stored.is_some() { Step::Update } else { Step::Create };
         let (introduced, source) = classify(actor.registration_caller(realm)?, step);
         let updater = self.client_updater(actor, realm, source).await?;

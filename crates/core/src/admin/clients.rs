@@ -3,6 +3,7 @@
 //! A client's secret gives access to the roles of its service account. To prevent privilege escalation, a caller who
 //! may not grant those roles may not change or regenerate the client's credentials.
 
+pub(crate) mod access;
 mod build;
 mod input;
 mod keys;
@@ -303,6 +304,7 @@ impl Core {
                 // Two changes that are valid alone can be invalid together.
                 check_in_realm(realm, &changed)?;
                 clients::update(&tx, of, &changed, found.ver).await?;
+                access::follow_client(&tx, actor, realm, &found.value.client_id, &changed).await?;
                 sync_service_account(&tx, realm, &changed, default_role, now).await?;
                 Ok::<_, Error>(())
             })

@@ -13,6 +13,7 @@ use crate::{
     admin::{
         actor::{Actor, Permission, Resource},
         audit::{Audit, IdPosition},
+        clients::access,
         input::{Input, MultiAttributesInput},
         merge::{fits, invalid},
         organizations,
@@ -143,7 +144,7 @@ impl Core {
             .write_audited(&audit, async |tx| {
                 parent_chain(&tx, realm, parent).await?;
                 groups::insert(&tx, of, stored).await?;
-                Ok::<_, Error>(())
+                access::follow_group(&tx, actor, of, None, stored).await
             })
             .await;
         inserted.map_err(|error| taken(error, what(parent), name))?;
@@ -173,13 +174,14 @@ impl Core {
         let written = self
             .write_audited(&audit, async |tx| {
                 let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound("group"))?;
+                let before = found.value.clone();
                 name.clone_into(&mut found.value.name);
                 found.value.description.clone_from(&input.description);
                 if let Some(attributes) = &input.attributes {
                     found.value.attributes = attributes.to_attributes();
                 }
                 groups::update(&tx, of, &found.value, found.ver).await?;
-                Ok::<_, Error>(())
+                access::follow_group(&tx, actor, of, Some(&before), &found.value).await
             })
             .await;
         written.map_err(|error| taken(error, "sibling group", name))
@@ -220,9 +222,10 @@ impl Core {
                 if !actor.has_all_permissions_of(realm, line.iter().flat_map(|ancestor| &ancestor.roles)) {
                     return Err(Error::Denied("the group carries more authority than its giver has"));
                 }
+                let before = found.value.clone();
                 found.value.parent = parent.cloned();
                 groups::update(&tx, of, &found.value, found.ver).await?;
-                Ok::<_, Error>(())
+                access::follow_group(&tx, actor, of, Some(&before), &found.value).await
             })
             .await;
         written.map_err(|error| taken(error, what(parent), &group.name))

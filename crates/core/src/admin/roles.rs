@@ -13,6 +13,7 @@ use crate::{
     admin::{
         actor::{Actor, Permission, Resource},
         audit::{Audit, IdPosition},
+        clients::access,
         input::{Input, List, MultiAttributesInput},
         merge::{fits, invalid},
     },
@@ -124,7 +125,12 @@ impl Core {
         let audit = actor.audit(realm, Operation::Create, resource_type(&role), container_path(&role));
         let audit = audit.created(name).input_with_id(input, &role.id, IdPosition::First);
         let (of, stored) = (&realm.id, &role);
-        let inserted = self.write_audited(&audit, async |tx| roles::insert(&tx, of, stored).await).await;
+        let inserted = self
+            .write_audited(&audit, async |tx| {
+                roles::insert(&tx, of, stored).await?;
+                access::follow_role(&tx, actor, of, None, stored).await
+            })
+            .await;
         inserted.map_err(|error| taken(error, "role", name))?;
         Ok(role)
     }
@@ -175,13 +181,13 @@ impl Core {
         let (of, id) = (&realm.id, &role.id);
         self.write_audited(&audit, async |tx| {
             let mut found = roles::find(&tx, of, id).await?.ok_or(Error::NotFound("role"))?;
-            name.clone_into(&mut found.value.name);
+            let before = std::mem::replace(&mut found.value.name, name.to_owned());
             found.value.description.clone_from(&input.description);
             if let Some(attributes) = &input.attributes {
                 found.value.attributes = attributes.to_attributes();
             }
             roles::update(&tx, of, &found.value, found.ver).await?;
-            Ok::<_, Error>(())
+            access::follow_role(&tx, actor, of, Some(&before), &found.value).await
         })
         .await
         .map_err(|error| taken(error, "role name", name))

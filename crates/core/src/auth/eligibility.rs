@@ -4,6 +4,8 @@
 //! reading an `enabled` field. They are pure functions of the cached realm, client and user. They therefore cost no
 //! I/O, take effect on every node with the cache invalidation, and work while the database is unavailable.
 //!
+//! A path that acts for a user at a client also calls [`crate::Core::check_client_access`].
+//!
 //! Logout and revocation skip them, so that access can always be ended.
 
 use keyraft_model::User;

@@ -88,6 +88,10 @@ impl AuthContext {
         if let Err(reason) = eligibility::check(&self.browser.realm, &self.browser.client, user) {
             return Ok(Some(FlowFailure::Ineligible(reason)));
         }
+        let (realm, client) = (&self.browser.realm, &self.browser.client.client);
+        if let Err(reason) = self.core().check_client_access(realm, client, user).await? {
+            return Ok(Some(FlowFailure::NotAdmitted(reason)));
+        }
         // Refuse before any required action, unless an enrolment may still reach the level.
         let is_final =
             self.auth_session.binding == FlowBinding::SignIn && self.completion.enrolments.is_empty();

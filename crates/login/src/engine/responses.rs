@@ -12,6 +12,7 @@ use crate::{
     authenticators,
     flow::{FlowFailure, Prompt},
     protocol::AbortReason,
+    switch_user,
     view::{self, Notice},
 };
 
@@ -61,12 +62,12 @@ impl AuthContext {
 
     /// Handles a failed flow: shows an error page and emits an event that names the cause.
     pub(crate) async fn refuse(&self, failure: &FlowFailure) -> Response {
-        if self.request.silent && !matches!(failure, FlowFailure::Broken(_)) {
+        if self.request.silent && !matches!(failure, FlowFailure::Broken(_) | FlowFailure::NotAdmitted(_)) {
             return self.abort(AbortReason::LoginRequired).await;
         }
         let error = match failure {
             FlowFailure::NotBuilt(_) => "authenticator_not_supported",
-            FlowFailure::Denied(_) => "access_denied",
+            FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) => "access_denied",
             FlowFailure::Ineligible(_) => "user_disabled",
             FlowFailure::LevelNotReached | FlowFailure::NotMember(_) | FlowFailure::TooManySessions(_) => {
                 "generic_authentication_error"
@@ -86,6 +87,10 @@ impl AuthContext {
                 page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))
             }
             FlowFailure::Ineligible(_) => page(StatusCode::BAD_REQUEST, "accountDisabledMessage"),
+            FlowFailure::NotAdmitted(_) if self.request.silent => {
+                self.protocol().refuse(&self.browser, &self.request, AbortReason::AccessDenied).await
+            }
+            FlowFailure::NotAdmitted(_) => switch_user::page(self),
             FlowFailure::LevelNotReached => page(StatusCode::BAD_REQUEST, "acrNotFulfilled"),
             FlowFailure::NotMember(organization) => view::not_member(self, organization.as_deref()),
             FlowFailure::TooManySessions(message) => {

@@ -156,6 +156,15 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         signed_out(t, &frame, &heading, Some(Link { text: &again, href: "https://shop.example/" }));
     let expired = ExpiredPage { t, frame: &frame, next: &action, restart: &reset };
     let already = AlreadySignedInPage { t, frame: &frame, next: Some("/on"), sign_out: Some("/out") };
+    let not_admitted = NotAdmittedPage {
+        t,
+        frame: &frame,
+        username: "alice",
+        action: &action,
+        code: "1",
+        is_signed_in: true,
+        back: Some("/"),
+    };
     let sentence = t.with("invalidParameterMessage", &["redirect_uri"]);
     let advice = t.get("redirectNotRegistered");
     let error = ErrorPage {
@@ -252,6 +261,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("signing-out", render(signing_out.render())),
         ("signed-out", render(signed_out.render())),
         ("expired", render(expired.render())),
+        ("not-admitted", render(not_admitted.render())),
         ("already-signed-in", render(already.render())),
         ("error", render(error.render())),
         ("device", render(device.render())),

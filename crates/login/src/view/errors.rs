@@ -195,7 +195,7 @@ struct ExitLinks<'a> {
 }
 
 /// Returns the client's home URL, if it has one.
-pub(super) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigin) -> Option<String> {
+pub(crate) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigin) -> Option<String> {
     let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
     redirect_uri::home(root, base, origin.client_base(&realm.settings, &client.client))
 }

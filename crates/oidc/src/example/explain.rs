@@ -80,7 +80,9 @@ pub enum Effect {
 /// As [`super::example`].
 pub async fn explain(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Explanation, Error> {
     let explained = with_builder(oidc, case, kind, |context, build| attribute(context, build, kind)).await?;
-    Ok(Explanation { refusal: refusal(case), ..explained })
+    let access = oidc.core.check_client_access(case.realm, &case.client.client, case.user).await?;
+    let refusal = refusal(case).or_else(|| access.err().map(|cause| cause.to_string()));
+    Ok(Explanation { refusal, ..explained })
 }
 
 fn refusal(case: ExampleRequest<'_>) -> Option<String> {

@@ -44,6 +44,7 @@ async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Resul
     if !cx.is_eligible(&authenticated.user) {
         return Err(GrantError::AccountDisabled);
     }
+    cx.require_admitted(&cx.client.client, &authenticated.user).await?;
     let asks_for_offline = scopes.is_offline();
     let scopes = scopes.permitted(&cx.req.realm, &authenticated.user);
     if asks_for_offline && !scopes.is_offline() {

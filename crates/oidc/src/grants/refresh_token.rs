@@ -38,6 +38,8 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         return Err(GrantError::RefreshTokenStale);
     }
     check_client_session(&cx, &session, &token, now)?;
+    let audience: Vec<_> = token.texts("req-aud").into_iter().map(str::to_owned).collect();
+    cx.require_admitted_by(&audience, &user).await?;
     let scope = token.text("scope").unwrap_or_default();
     let granted = GrantedScopes::of(&cx.req.realm, cx.client, Some(scope));
     if !granted.organizations_hold(&cx.req.realm, &user) {
@@ -68,7 +70,7 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         nonce: None,
         acr: None,
         rotation,
-        audience: token.texts("req-aud").into_iter().map(str::to_owned).collect(),
+        audience,
         key: None,
         exchange: None,
         now,

@@ -134,6 +134,8 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     check_binding(&client.client, &token, cx.key)?;
     check_holder(&client.client, &token)?;
     let audience = audience(&cx).await?;
+    cx.require_admitted(&client.client, &live.user).await?;
+    cx.require_admitted_by(&audience, &live.user).await?;
     let wanted = params.standard("scope");
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
     let scope = match (wanted, held) {

@@ -105,6 +105,10 @@ impl GrantEvents<'_> {
         if let TokenError::Grant(GrantError::StepNotBuilt(name) | GrantError::ActionNotBuilt(name)) = error {
             details.insert("reason".to_owned(), format!("{name} is not available in this release"));
         }
+        if let TokenError::Grant(GrantError::NotAdmitted(client_id, cause)) = error {
+            details.insert("reason".to_owned(), cause.to_string());
+            details.insert("restricted_client_id".to_owned(), client_id.clone());
+        }
         if let TokenError::Policy(_, violation) = error {
             details.extend(violation.details());
         }
@@ -241,7 +245,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::DeviceCodeExpired => "expired_oauth2_device_code",
         GrantError::DevicePending => "authorization_pending",
         GrantError::DeviceTooFast => "slow_down",
-        GrantError::DeviceDenied => "access_denied",
+        GrantError::DeviceDenied | GrantError::NotAdmitted(..) => "access_denied",
         GrantError::UserDisabled
         | GrantError::ServiceAccountDisabled(_)
         | GrantError::AccountDisabled

@@ -1,5 +1,6 @@
 //! The pages of clients.
 
+pub(super) mod access;
 mod advanced;
 mod create;
 mod credentials;

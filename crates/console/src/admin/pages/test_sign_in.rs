@@ -5,12 +5,15 @@
 
 mod result;
 
+use std::sync::Arc;
+
 use keyraft_core::{ClientView, auth::eligibility};
 use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
 use keyraft_model::{Client, ClientUuid, client_attribute};
 use keyraft_oidc::{test_redirect, tokens::GrantedScopes};
 use serde::{Deserialize, Serialize};
 
+use super::clients::access;
 use crate::admin::{prelude::*, session};
 
 /// The maximum number of clients in the list. With more, the administrator types the client ID.
@@ -157,13 +160,26 @@ async fn start(cx: Context) -> Result<Reply, Error> {
         GrantedScopes::request(&cx.realm, &view, Some(submission.text("scope"))).map_err(|_| {
             invalid("scope", "Name only openid and the scopes of this client, with one space between them.")
         })?;
-        Ok(ready(&cx, &view.client, &submission).into())
+        let refusal = refusal(&cx, &view.client, submission.text("username")).await?;
+        Ok(ready(&cx, &view.client, &submission, refusal).into())
     })
     .await
 }
 
+/// Warns that the client would refuse the test's user. Only an administrator who may view users learns about another one.
+async fn refusal(cx: &Context, client: &Client, username: &str) -> Result<Option<Notice>, Error> {
+    let user = if is_own_realm(cx) {
+        Some(Arc::clone(&cx.principal().user))
+    } else if cx.has(Permission::ViewUsers) && !username.is_empty() {
+        cx.core.find_user(&cx.realm, username).await?
+    } else {
+        None
+    };
+    access::refusal(cx, client, user.as_deref()).await
+}
+
 /// The page with the link to the authorization endpoint. The form's `form-action` forbids a redirect to another host.
-fn ready(cx: &Context, client: &Client, submission: &Submission) -> Page {
+fn ready(cx: &Context, client: &Client, submission: &Submission, refusal: Option<Notice>) -> Page {
     let page = cx.origin.console_url(&cx.principal().realm.settings)
         + &path!("{}/test-sign-in/result", cx.realm.name);
     let pending = Pending {
@@ -194,5 +210,6 @@ fn ready(cx: &Context, client: &Client, submission: &Submission) -> Page {
         "You come back here after the sign-in. The link works for 30 minutes, and only in this browser.";
     Page::new(TITLE, format!("The test of {} is ready.", client.client_id))
         .with_all(own_realm_notice(cx))
+        .with_all(refusal)
         .with(Rows::default().with(advice, [Link::to("Open the sign-in page", url).primary()]))
 }

@@ -11,6 +11,15 @@ use crate::{
     realm::client_policies::Source,
 };
 
+/// Reserves changes of the roles and groups that a client admits to administrators.
+pub(super) fn keep_restriction(actor: &Actor, is_changed: bool) -> Result<(), RegistrationError> {
+    if is_changed && !actor.has(Permission::ManageClients) {
+        let message = "Only an administrator can change or remove the roles and groups that a client admits";
+        return Err(RegistrationError::Forbidden(message.to_owned()));
+    }
+    Ok(())
+}
+
 /// An operation of the client registration endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {

@@ -4,7 +4,7 @@ use keyraft_crypto::random;
 use keyraft_model::{Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute};
 
 use super::{
-    ClientInput, SECRET_LENGTH, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, levels, rules, session_limits,
+    ClientInput, SECRET_LENGTH, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, access, levels, rules, session_limits,
 };
 use crate::{
     Error, RealmView,
@@ -199,5 +199,6 @@ fn normalize(representation: &ClientInput) -> JsonObject {
 pub(super) fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
     let mut results = levels::validate(realm, client);
     results.extend(session_limits::validate(&realm.settings, client));
+    results.push(access::validate_in_realm(realm, client));
     rules::check(client, results)
 }

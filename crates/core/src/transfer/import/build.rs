@@ -68,7 +68,7 @@ pub(super) fn realm(
         is_for: &of_protocol,
     };
     data.clients = clients::build(&mut representation, &mut names, &realm_scopes, &mut mappings, now)?;
-    data.clients.iter().try_for_each(|entry| clients::check_urls(&entry.client))?;
+    data.clients.iter().try_for_each(|entry| clients::check(&entry.client))?;
     data.users = users::build(&mut representation, &mut names, now)?;
     let mut members = Members::default();
     data.parts.organizations =

@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     Error,
+    admin::clients::{access, check_imported_urls},
     transfer::realm_data::{ClientData, Representation},
 };
 
@@ -106,9 +107,9 @@ fn client(
     Ok(client)
 }
 
-/// Refuses a client with a URL that the admin API would refuse, and names the client.
-pub(super) fn check_urls(client: &Client) -> Result<(), Error> {
-    crate::admin::clients::check_imported_urls(client).map_err(|error| match error {
+/// Refuses a client with a URL or an access restriction that the admin API would refuse, and names the client.
+pub(super) fn check(client: &Client) -> Result<(), Error> {
+    check_imported_urls(client).and_then(|()| access::validate(client)).map_err(|error| match error {
         Error::Invalid { rule, .. } => invalid_at(&format!("$.clients[{:?}]", client.client_id), &rule),
         other => other,
     })

@@ -123,6 +123,7 @@ impl Report {
         flows::flows(data, &mut unbuilt, &mut ignored);
         actions::actions(data, &mut unbuilt, &mut ignored);
         clients::clients(data, &mut unbuilt);
+        clients::access(data, &mut unbuilt);
         integrations::providers(data, &mut unbuilt);
         policies::password_policies(data, &mut unbuilt);
         policies::hash_algorithm(data, &mut ignored);

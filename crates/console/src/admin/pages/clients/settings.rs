@@ -5,11 +5,12 @@
 use keyraft_core::{
     ClientView,
     admin::clients::{self, ClientPatch},
+    auth::client_access,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{Client, JsonObject, client_attribute as names};
 
-use super::{CLIENT, create::at_client_id, frame};
+use super::{CLIENT, access, create::at_client_id, frame};
 use crate::admin::prelude::*;
 
 /// Fields under their headings.
@@ -110,8 +111,13 @@ fn at_field(error: Error) -> Error {
 
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let form = form(&cx, &view.client, groups(view.client.is_openid_connect()), JsonObject::new()).await?;
-    serve(&cx, &view, frame(&cx, &view).await?, form).await
+    let mut groups = groups(view.client.is_openid_connect());
+    groups.retain(|(heading, _)| {
+        *heading != access::HEADING || client_access::may_be_restricted(&view.client.client_id)
+    });
+    let form = form(&cx, &view.client, groups, JsonObject::new()).await?;
+    let unknown = access::unknown_names(&cx, &view.client).await?;
+    serve(&cx, &view, frame(&cx, &view).await?.with_all(unknown), form).await
 }
 
 /// The fields of the Settings tab. A SAML client has only those that do not depend on the protocol.
@@ -149,6 +155,7 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
     vec![
         ("General", general),
         ("URLs", urls),
+        (access::HEADING, access::fields()),
         ("Grants", grants()),
         ("Consent", consent()),
         ("Logout", logout()),

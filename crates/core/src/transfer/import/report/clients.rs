@@ -1,7 +1,11 @@
 //! Reports clients whose protocol, authenticator or authorization services are not built.
 
+use std::collections::HashMap;
+
 use crate::{
     admin::flows::providers::{self, Kind},
+    auth::client_access,
+    realm::group_index::Groups,
     transfer::realm_data::RealmData,
 };
 
@@ -21,5 +25,23 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
         if client.authorization_services_enabled == Some(true) {
             unbuilt.push(format!("client {name:?}: authorization services are not built"));
         }
+    }
+}
+
+/// Reports the admitted roles and groups that the realm does not have.
+pub(super) fn access(data: &RealmData, unbuilt: &mut Vec<String>) {
+    let clients = || data.clients.iter().map(|entry| &entry.client);
+    if !clients().any(client_access::is_restricted) {
+        return;
+    }
+    let groups = Groups::new(data.parts.groups.clone());
+    let ids: HashMap<_, _> = clients().map(|client| (&client.id, client.client_id.as_str())).collect();
+    for client in clients().filter(|client| client_access::is_restricted(client)) {
+        let unknown =
+            client_access::unknown_names(client, data.parts.roles.iter(), &groups, |id| ids.get(id).copied());
+        let id = &client.client_id;
+        unbuilt.extend(
+            unknown.iter().map(|name| format!("client {id:?}: there is no {name}; that name admits nobody")),
+        );
     }
 }

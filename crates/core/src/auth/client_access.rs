@@ -1,0 +1,316 @@
+//! Restricts a client to the users who hold one of some roles or belong to one of some groups.
+//!
+//! The restriction is three client attributes, each a list of names separated by `##`. Names keep it portable between
+//! realms, and `admin/clients/access.rs` keeps them pointing at the same role or group. A name that matches nothing stays
+//! in its list and admits nobody, so deleting a role never lifts a restriction.
+
+use std::collections::HashSet;
+
+use keyraft_model::{Client, ClientUuid, Group, Role, client_attribute};
+
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::{authz, group_index::Groups},
+};
+
+/// Keycloak's separator for attributes with several values.
+pub(crate) const SEPARATOR: &str = "##";
+
+/// The maximum number of names in one list.
+const MAX_NAMES: usize = 100;
+
+/// The maximum length of a name or path, in characters.
+const MAX_NAME: usize = 1_024;
+
+/// The clients of the admin console and the account pages, whose users are chosen by their own roles. They cannot be
+/// restricted, so that no restriction locks administrators out.
+const OWN_CLIENTS: [&str; 3] = ["security-admin-console", "account", "account-console"];
+
+/// One of the lists of a restriction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum AccessList {
+    /// Names of realm roles.
+    RealmRoles,
+    /// Client roles, as `clientId.role`.
+    ClientRoles,
+    /// Group paths, such as `/staff/night`.
+    Groups,
+}
+
+/// The reason why a client does not admit a user. The texts are for events and administrators.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotAdmitted {
+    /// The user matches no name of the lists.
+    #[error("the user has none of the roles and groups that the client admits")]
+    NoRoleOrGroup,
+    /// One of the lists cannot be read.
+    #[error("the client's list of admitted roles or groups is malformed")]
+    Malformed,
+}
+
+impl AccessList {
+    /// Every list.
+    pub const ALL: [Self; 3] = [Self::RealmRoles, Self::ClientRoles, Self::Groups];
+
+    /// Returns the client attribute that holds the list.
+    pub const fn attribute(self) -> &'static str {
+        match self {
+            Self::RealmRoles => client_attribute::ACCESS_REALM_ROLES,
+            Self::ClientRoles => client_attribute::ACCESS_CLIENT_ROLES,
+            Self::Groups => client_attribute::ACCESS_GROUPS,
+        }
+    }
+
+    const fn noun(self) -> &'static str {
+        match self {
+            Self::RealmRoles => "realm role",
+            Self::ClientRoles => "client role",
+            Self::Groups => "group",
+        }
+    }
+
+    /// Returns the names in a client's list, or a sentence that says why the list is malformed.
+    pub(crate) fn names(self, client: &Client) -> Result<Vec<&str>, String> {
+        let Some(text) = client.attribute(self.attribute()) else { return Ok(Vec::new()) };
+        let names: Vec<&str> = text.split(SEPARATOR).take(MAX_NAMES + 1).collect();
+        if names.len() > MAX_NAMES {
+            return Err(format!("A client can admit at most {MAX_NAMES} {}s", self.noun()));
+        }
+        names.iter().try_for_each(|name| self.check_name(name))?;
+        Ok(names)
+    }
+
+    /// Checks that a name can be stored in the list and read back unchanged.
+    pub(crate) fn check_name(self, name: &str) -> Result<(), String> {
+        let is_edge = |letter: char| letter == '#' || letter.is_whitespace();
+        let rule = match self {
+            _ if name.is_empty() => "must not be empty".to_owned(),
+            _ if name.chars().count() > MAX_NAME => format!("must not be longer than {MAX_NAME} characters"),
+            _ if name.trim_matches(is_edge) != name => "must not start or end with a space or #".to_owned(),
+            _ if name.contains(SEPARATOR) || name.contains(char::is_control) => {
+                "must not contain ## or a control character".to_owned()
+            }
+            Self::ClientRoles if !name.trim_matches('.').contains('.') => {
+                "must be written as clientId.role".to_owned()
+            }
+            Self::Groups if name.strip_prefix('/').is_none_or(|path| path.split('/').any(str::is_empty)) => {
+                "must be written as a path, such as /staff/night".to_owned()
+            }
+            _ => return Ok(()),
+        };
+        Err(format!("An admitted {} {rule}", self.noun()))
+    }
+}
+
+/// Whether a client admits only some users.
+pub fn is_restricted(client: &Client) -> bool {
+    AccessList::ALL.iter().any(|list| client.attribute(list.attribute()).is_some())
+}
+
+/// Whether the client with this `client_id` may be restricted.
+pub fn may_be_restricted(client_id: &str) -> bool {
+    !OWN_CLIENTS.contains(&client_id)
+}
+
+/// Returns a client role's name in a list.
+pub(crate) fn client_role_name(client_id: &str, role: &str) -> String {
+    format!("{client_id}.{role}")
+}
+
+/// Returns the path of the first group of `line`, which continues with its ancestors.
+///
+/// A group has none if one of these names contains a slash. Otherwise a top-level group named `staff/night` would pass
+/// for the subgroup `night` of `staff`.
+pub(crate) fn group_path(line: &[&Group]) -> Option<String> {
+    let is_plain = line.last()?.parent.is_none() && line.iter().all(|group| !group.name.contains('/'));
+    is_plain.then(|| line.iter().rev().flat_map(|group| ["/", &group.name]).collect())
+}
+
+/// Describes each name in a client's lists that no role or group has. `client_id` names the client of a role.
+pub fn unknown_names<'a>(
+    client: &Client,
+    roles: impl Iterator<Item = &'a Role>,
+    groups: &Groups,
+    client_id: impl Fn(&ClientUuid) -> Option<&'a str>,
+) -> Vec<String> {
+    let roles = roles.filter_map(|role| match &role.client {
+        None => Some((AccessList::RealmRoles, role.name.clone())),
+        Some(owner) => Some((AccessList::ClientRoles, client_role_name(client_id(owner)?, &role.name))),
+    });
+    let paths = groups.iter().filter_map(|group| group_path(&groups.with_ancestors(&group.id)));
+    let known: HashSet<_> = roles.chain(paths.map(|path| (AccessList::Groups, path))).collect();
+    let mut unknown = Vec::new();
+    for list in AccessList::ALL {
+        let names = list.names(client).unwrap_or_default().into_iter();
+        let names = names.filter(|name| !known.contains(&(list, (*name).to_owned())));
+        unknown.extend(names.map(|name| format!("{} {name:?}", list.noun())));
+    }
+    unknown
+}
+
+impl Core {
+    /// Checks that a client admits a user. Its own service account is always admitted.
+    ///
+    /// It reads only the cached realm and user, and the cached clients of roles that the user holds.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn check_client_access(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        user: &UserRecord,
+    ) -> Result<Result<(), NotAdmitted>, Error> {
+        let candidates = match evaluate(realm, client, user) {
+            Ok(Verdict::Admitted) => return Ok(Ok(())),
+            Ok(Verdict::OnlyIf(candidates)) => candidates,
+            Err(cause) => return Ok(Err(cause)),
+        };
+        for (owner, client_id) in candidates {
+            if self.client_by_id(realm, owner).await?.is_some_and(|view| view.client.client_id == client_id) {
+                return Ok(Ok(()));
+            }
+        }
+        Ok(Err(NotAdmitted::NoRoleOrGroup))
+    }
+}
+
+/// The part of the decision that needs no other client.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict<'a> {
+    Admitted,
+    /// The user is admitted if one of these clients has the `client_id` beside it.
+    OnlyIf(Vec<(&'a ClientUuid, &'a str)>),
+}
+
+fn evaluate<'a>(
+    realm: &'a RealmView,
+    client: &'a Client,
+    user: &'a UserRecord,
+) -> Result<Verdict<'a>, NotAdmitted> {
+    if !is_restricted(client) || user.user.service_account_client.as_ref() == Some(&client.id) {
+        return Ok(Verdict::Admitted);
+    }
+    let [Ok(realm_roles), Ok(client_roles), Ok(paths)] = AccessList::ALL.map(|list| list.names(client))
+    else {
+        return Err(NotAdmitted::Malformed);
+    };
+    for id in user.groups.iter().filter(|_| !paths.is_empty()) {
+        let line = realm.groups.with_ancestors(id);
+        if (0..line.len()).filter_map(|up| group_path(&line[up..])).any(|path| paths.contains(&&*path)) {
+            return Ok(Verdict::Admitted);
+        }
+    }
+    let mut candidates = Vec::new();
+    for role in authz::held_roles(realm, user) {
+        match &role.client {
+            None if realm_roles.contains(&&*role.name) => return Ok(Verdict::Admitted),
+            None => {}
+            Some(owner) => candidates.extend(
+                client_roles
+                    .iter()
+                    .filter_map(|name| Some((owner, name.strip_suffix(&*role.name)?.strip_suffix('.')?))),
+            ),
+        }
+    }
+    Ok(Verdict::OnlyIf(candidates))
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_store::RealmParts;
+
+    use super::*;
+
+    fn realm() -> RealmView {
+        let role = |id: &str, name: &str| Role { id: id.into(), name: name.to_owned(), ..Role::default() };
+        let group = |name: &str, parent: Option<&str>| Group {
+            id: name.into(),
+            name: name.to_owned(),
+            parent: parent.map(Into::into),
+            ..Group::default()
+        };
+        let roles = vec![
+            role("buyer", "buyer"),
+            Role { composites: vec!["buyer".into()], ..role("boss", "boss") },
+            Role { client: Some("id-api".into()), ..role("of-api", "buyer") },
+        ];
+        let groups = vec![
+            Group { roles: vec!["boss".into()], ..group("staff", None) },
+            group("night", Some("staff")),
+            group("a/b", Some("night")),
+            group("staff/night", None),
+            group("staffing", None),
+        ];
+        RealmView::of(RealmParts { roles, groups, ..RealmParts::default() })
+    }
+
+    fn client(lists: &[(AccessList, &str)]) -> Client {
+        let attributes = lists.iter().map(|(list, names)| (list.attribute().to_owned(), (*names).to_owned()));
+        Client { id: "id-shop".into(), attributes: attributes.collect(), ..Client::default() }
+    }
+
+    fn user(roles: &[&str], groups: &[&str]) -> UserRecord {
+        UserRecord {
+            roles: roles.iter().map(|id| (*id).into()).collect(),
+            groups: groups.iter().map(|id| (*id).into()).collect(),
+            ..UserRecord::default()
+        }
+    }
+
+    #[test]
+    fn client_access_counts_composites_groups_and_subgroups() {
+        let realm = realm();
+        for (list, names, user, expected) in [
+            (AccessList::RealmRoles, "", user(&[], &[]), true),
+            (AccessList::RealmRoles, "gone##buyer", user(&["buyer"], &[]), true),
+            (AccessList::RealmRoles, "buyer", user(&[], &["night"]), true),
+            (AccessList::RealmRoles, "boss", user(&["buyer"], &[]), false),
+            (AccessList::RealmRoles, "buyer", user(&["of-api"], &[]), false),
+            (AccessList::RealmRoles, "gone", user(&["boss", "gone"], &["staff"]), false),
+            (AccessList::Groups, "/staff", user(&[], &["a/b"]), true),
+            (AccessList::Groups, "/staff/night", user(&[], &["night"]), true),
+            (AccessList::Groups, "/staff/night", user(&[], &["staff", "staff/night"]), false),
+            (AccessList::Groups, "/staff", user(&[], &["staffing", "staff/night"]), false),
+        ] {
+            let client = client(&[(list, names)]);
+
+            assert_eq!(
+                evaluate(&realm, &client, &user) == Ok(Verdict::Admitted),
+                expected,
+                "{names}: {user:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn client_access_by_client_role_depends_on_the_roles_client() {
+        let (realm, user, api) = (realm(), user(&["of-api", "buyer"], &[]), ClientUuid::from("id-api"));
+        let client = client(&[(AccessList::ClientRoles, "my.api.buyer##api.bigbuyer")]);
+
+        assert_eq!(evaluate(&realm, &client, &user), Ok(Verdict::OnlyIf(vec![(&api, "my.api")])));
+    }
+
+    #[test]
+    fn client_access_with_one_malformed_list_admits_nobody() {
+        let (realm, user) = (realm(), user(&["buyer"], &["staff"]));
+        let (many, long) = (["/staff"; MAX_NAMES + 1].join(SEPARATOR), format!("/{}", "x".repeat(MAX_NAME)));
+        for paths in [
+            " ",
+            "##",
+            "/staff##",
+            "staff",
+            "/",
+            "/staff/",
+            "/staff ",
+            "/a\n/staff",
+            "/a###/staff",
+            &many,
+            &long,
+        ] {
+            let client = client(&[(AccessList::RealmRoles, "buyer"), (AccessList::Groups, paths)]);
+
+            assert_eq!(evaluate(&realm, &client, &user), Err(NotAdmitted::Malformed), "{paths:?}");
+        }
+    }
+}

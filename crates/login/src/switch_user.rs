@@ -1,0 +1,59 @@
+//! The page for a user whom the client does not admit, and `/login-actions/switch-user`, to which its form is posted.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_cluster::session::Kind;
+use keyraft_core::Error;
+use keyraft_crypto::digest;
+use keyraft_model::EventType;
+use keyraft_web::{Page, pages::log_error_page};
+
+use crate::{
+    auth_context::AuthContext, auth_session::AuthSession, extractors::FormSubmission, identity,
+    pages::NotAdmittedPage, view,
+};
+
+/// Renders the page. It names neither the roles nor the groups that the client admits.
+pub(crate) fn page(cx: &AuthContext) -> Response {
+    let (t, browser) = (view::texts(cx), &cx.browser);
+    let client = view::client_name(browser, &t);
+    let back = view::home(&browser.client, &browser.realm, &browser.origin);
+    let page = NotAdmittedPage {
+        t: &t,
+        frame: &view::frame(cx, &t, &client),
+        username: cx.user.as_ref().map_or("", |user| &user.user.username),
+        action: &cx.url("switch-user", None, false),
+        code: &form_code(cx),
+        is_signed_in: cx.identity.is_some(),
+        back: back.as_deref(),
+    };
+    log_error_page(StatusCode::FORBIDDEN, "clientNotAdmitted", "");
+    Page::new(&page, &t).status(StatusCode::FORBIDDEN).into_response()
+}
+
+/// Returns the form's CSRF token: the session code of this tab without progress, which a refused login does not save.
+fn form_code(cx: &AuthContext) -> String {
+    cx.login.services().sealing.session_code(cx.client_ref(), cx.tab_ref(), &AuthSession::default())
+}
+
+/// `POST`: signs the browser out, because single sign-on would choose the same user again, and restarts the login.
+pub(crate) async fn submit(FormSubmission { resumed, form }: FormSubmission) -> Response {
+    let mut cx = resumed.cx;
+    if !digest::constant_time_eq(form.get("code").unwrap_or_default().as_bytes(), form_code(&cx).as_bytes()) {
+        return view::error(&cx, StatusCode::BAD_REQUEST, "invalidRequestMessage");
+    }
+    if let Err(error) = sign_out(&mut cx).await {
+        return view::unavailable(&cx.browser, &error);
+    }
+    cx.clear_auth_session();
+    AuthContext::restart(cx.login, cx.browser, cx.request).await
+}
+
+async fn sign_out(cx: &mut AuthContext) -> Result<(), Error> {
+    let Some(session) = cx.identity.as_ref().map(|identity| &identity.session) else { return Ok(()) };
+    cx.end_sessions(&[(session.sid.clone(), Kind::Online)]).await?;
+    let user = cx.core().user(&cx.browser.realm, &session.user).await?;
+    cx.event_about(user.as_deref(), EventType::Logout, None, &[]);
+    identity::sign_out(&mut cx.browser.cookies);
+    Ok(())
+}
