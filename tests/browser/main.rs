@@ -10,6 +10,7 @@
 )]
 
 mod account;
+mod branding;
 mod client_access;
 mod console;
 mod enrolment;

@@ -9,6 +9,7 @@
 )]
 
 mod abuse_limits;
+mod branding;
 mod browser;
 mod clock;
 mod console;

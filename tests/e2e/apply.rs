@@ -72,6 +72,27 @@ async fn apply(keyraft: &Keyraft, file: &Value, more: &[&str]) -> Result<(String
 }
 
 #[tokio::test]
+async fn branding_images_in_a_file_are_applied_once() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-brand", json!({})).await?;
+    // The digest of `<svg/>`.
+    let id = "d4dc56669143034f31aa309635d4113d9ad76a02b1739da22c965ed2049be9e6";
+    let mut wanted = json!({"realm": realm.name(), "attributes": {
+        "keyraft.branding.logo": id, format!("keyraft.branding.image.{id}"): "data:image/svg+xml;base64,PHN2Zy8+",
+    }});
+
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(good && said.contains("+ branding image") && !said.contains("base64"), "{said}");
+    assert_eq!(keyraft.read(&realm.path("/branding/images")).await?[0]["id"], id);
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(good && said.trim() == "Nothing to change.", "{said}");
+    wanted["attributes"]["keyraft.branding.accent"] = json!("#ffcc00");
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(!good && said.contains("is the nearest that works"), "{said}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("wares");

@@ -92,6 +92,7 @@ mod stale;
 mod starting;
 mod startup_options;
 mod step_up;
+mod themes;
 mod token_confusion;
 mod traces;
 mod transfer;

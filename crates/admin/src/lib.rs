@@ -7,6 +7,7 @@
 
 mod attack_detection;
 mod authentication;
+mod branding;
 mod client_certificates;
 mod client_descriptions;
 mod client_keystores;

@@ -39,6 +39,7 @@ fn document() -> Value {
             known.iter().find(|put| route.method == "PATCH" && put.method == "PUT" && put.path == route.path);
         let body = match described.or(updated) {
             Some(described) => described.body,
+            None if (route.method, route.path) == ("POST", "~/branding/images") => Body::Binary,
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,
         };
@@ -122,6 +123,7 @@ fn content(body: Body) -> Option<(&'static str, Value)> {
         Body::Object(class) => ("application/json", object(class)),
         Body::List(class) => ("application/json", json!({ "type": "array", "items": object(class) })),
         Body::Text => ("text/plain", json!({ "type": "string" })),
+        Body::Binary => ("application/octet-stream", json!({ "type": "string", "format": "binary" })),
         Body::Form => (
             "multipart/form-data",
             json!({ "type": "object", "properties": { "file": { "type": "string", "format": "binary" } } }),

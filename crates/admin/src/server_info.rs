@@ -86,8 +86,8 @@ fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
-/// Lists the only theme along with Keycloak's theme names, because tools look up a realm's themes before they send its
-/// settings.
+/// Lists the built-in and the installed themes. Keycloak's names are among them, because tools look up a realm's themes
+/// before they send its settings.
 fn themes() -> Value {
     let themes: [(&str, &[&str]); 6] = [
         ("common", &["keycloak"]),
@@ -97,8 +97,17 @@ fn themes() -> Value {
         ("account", &["keycloak.v3"]),
         ("email", &["keycloak"]),
     ];
-    let named = |names: &[&str]| ["keyraft"].iter().chain(names).map(|name| json!({"name": name})).collect();
-    themes.into_iter().map(|(kind, names)| (kind.to_owned(), named(names))).collect::<Map<_, Value>>().into()
+    let named = |kind: &str, built_in: &[&'static str]| {
+        let kind = keyraft_model::branding::ThemeKind::ALL.into_iter().find(|known| known.name() == kind);
+        let installed = kind.into_iter().flat_map(keyraft_web::theme::names);
+        let names = ["keyraft"].iter().chain(built_in).copied().chain(installed);
+        names.map(|name| json!({"name": name})).collect()
+    };
+    themes
+        .into_iter()
+        .map(|(kind, names)| (kind.to_owned(), named(kind, names)))
+        .collect::<Map<_, Value>>()
+        .into()
 }
 
 fn sorted(algorithms: &[Algorithm]) -> Vec<&'static str> {

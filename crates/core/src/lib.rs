@@ -52,6 +52,8 @@ pub struct Parts {
     pub mail: Mailer,
     /// The in-memory caches.
     pub caches: Arc<Caches>,
+    /// The cache of branding images.
+    pub(crate) images: storage::images::ImageCache,
     /// The encrypted disk cache.
     pub(crate) disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
@@ -109,6 +111,7 @@ impl Core {
             mail: Mailer::new(outbound.guard().clone(), outbound.egress().clone()),
             outbound,
             caches,
+            images: storage::images::ImageCache::new(),
             disk_cache,
             writers,
             loads: storage::load::Running::default(),

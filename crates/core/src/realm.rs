@@ -1,6 +1,7 @@
 //! A realm's loaded state and the rules that follow from its settings: indexes, keys, policies and the user profile.
 
 pub mod authz;
+pub mod branding;
 pub mod client_policies;
 pub(crate) mod fallback_keys;
 pub mod federation;

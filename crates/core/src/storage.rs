@@ -5,6 +5,7 @@ pub(crate) mod change_log;
 pub mod changes;
 pub mod database_backing;
 pub mod disk_cache;
+pub(crate) mod images;
 pub(crate) mod load;
 pub mod peers;
 pub mod read;

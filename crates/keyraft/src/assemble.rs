@@ -306,6 +306,8 @@ fn router(config: &Config, core: &Core) -> Router {
         .merge(keyraft_console::admin::router(oidc.clone()))
         .merge(keyraft_console::account::router(oidc))
         .merge(keyraft_console::welcome::router(core.clone(), config.mode == Mode::Dev))
+        .merge(keyraft_login::branding_images::router(core.clone()))
+        .merge(keyraft_web::theme::router())
         .merge(assets::router());
     let router = features::hide(router, &config.disabled_features);
     let names = Arc::new(config.names());

@@ -10,6 +10,7 @@ mod auth_context;
 pub mod auth_session;
 mod authenticate;
 pub mod authenticators;
+pub mod branding_images;
 mod browser_request;
 mod conditions;
 mod consent;

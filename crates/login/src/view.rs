@@ -64,7 +64,7 @@ pub(crate) enum Notice {
 pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages {
     let mut locales = browser.locales.clone();
     locales.client = locales.client.or_else(|| ui_locales.map(str::to_owned));
-    Messages::for_locale(&browser.realm.settings, &locales)
+    Messages::for_locale(&browser.realm.settings, &locales).for_client(&browser.client.client)
 }
 
 pub(crate) fn texts(cx: &AuthContext) -> Messages {
@@ -76,7 +76,7 @@ pub(crate) fn texts_for(cx: &AuthContext, user: &UserRecord) -> Messages {
     let mut locales = cx.browser.locales.clone();
     locales.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);
     locales.client = locales.client.or_else(|| cx.request.ui_locales.clone());
-    Messages::for_locale(&cx.browser.realm.settings, &locales)
+    Messages::for_email(&cx.browser.realm.settings, &locales)
 }
 
 pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {

@@ -39,6 +39,7 @@ crate::names::attribute_keys! {
     JWT_CREDENTIAL_CERTIFICATE = "jwt.credential.certificate",
     JWT_CREDENTIAL_PUBLIC_KEY = "jwt.credential.public.key",
     LIGHTWEIGHT_ACCESS_TOKEN_ENABLED = "client.use.lightweight.access.token.enabled",
+    LOGIN_THEME = "login_theme",
     LOGOUT_CONFIRMATION_ENABLED = "logout.confirmation.enabled",
     LOGO_URI = "logoUri",
     MINIMUM_ACR_VALUE = "minimum.acr.value",

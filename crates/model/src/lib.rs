@@ -7,6 +7,7 @@
 
 pub mod action_id;
 pub mod admin_event;
+pub mod branding;
 pub mod client;
 pub mod client_attribute;
 pub mod client_policy;

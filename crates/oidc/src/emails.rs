@@ -38,7 +38,7 @@ impl EmailContext for EmailRequest<'_> {
         let mut locales = Locales::read(self.headers, &Fields::default());
         locales.cookie = None;
         locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
-        let (t, title) = (&Messages::for_locale(&self.realm.settings, &locales), self.realm.title());
+        let (t, title) = (&Messages::for_email(&self.realm.settings, &locales), self.realm.title());
         let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
         let rendered = match content {
             EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(t, title, mailed(link)),

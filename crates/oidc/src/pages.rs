@@ -35,6 +35,15 @@ pub(crate) fn texts(req: &RealmRequest, query: &Fields) -> Messages {
     Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, query))
 }
 
+/// Like [`texts`], with the theme and branding of the client that the page is about.
+pub(crate) fn texts_of_client(
+    req: &RealmRequest,
+    query: &Fields,
+    client: Option<&keyraft_core::ClientView>,
+) -> Messages {
+    client.iter().fold(texts(req, query), |t, client| t.for_client(&client.client))
+}
+
 /// Renders the error page, or JSON if the caller prefers it.
 pub(crate) fn error(req: &RealmRequest, query: &Fields, sentence: ErrorMessage) -> Response {
     error_with_back_link(req, query, sentence, None)

@@ -28,6 +28,7 @@ mod sql;
 mod tx;
 
 pub mod admin_events;
+pub mod branding_images;
 pub mod changes;
 pub mod client_scopes;
 pub mod clients;
@@ -72,6 +73,7 @@ pub fn statements() -> Vec<Sql> {
     let families: &[&[Sql]] = &[
         tx::ALL,
         admin_events::ALL,
+        branding_images::ALL,
         changes::ALL,
         client_scopes::ALL,
         clients::ALL,

@@ -49,6 +49,7 @@ const FILES: &[(&str, &str)] = &[
     ("0011", include_str!("../../../migrations/0011_attributes_by_value.sql")),
     ("0012", include_str!("../../../migrations/0012_shortlists.sql")),
     ("0013", include_str!("../../../migrations/0013_revisions.sql")),
+    ("0014", include_str!("../../../migrations/0014_branding_images.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -59,6 +59,7 @@ statements! {
     SWEEP_EVENT = sweep!("event", "id");
     SWEEP_ADMIN_EVENT = sweep!("admin_event", "id");
     SWEEP_REVISION = sweep!("revision", "id");
+    SWEEP_BRANDING_IMAGE = sweep!("branding_image", "id");
     /// Its key is the user id at the end of `name`. A range, because SQLite would read the whole table for `IN`.
     SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 AND name >= ('sign-in/' || $1 || '/' || $2) \
                      AND name <= (SELECT max(name) FROM (SELECT name FROM server_state WHERE doc = $1 \
@@ -67,7 +68,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 24] = [
+const SWEEPS: [Sql; 25] = [
     SWEEP_USER,
     SWEEP_SHORTLIST,
     SWEEP_NAMING,
@@ -92,6 +93,7 @@ const SWEEPS: [Sql; 24] = [
     SWEEP_EVENT,
     SWEEP_ADMIN_EVENT,
     SWEEP_REVISION,
+    SWEEP_BRANDING_IMAGE,
 ];
 
 /// The number of rows that one statement of a sweep deletes, apart from those that cascade from a user.

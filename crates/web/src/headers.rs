@@ -28,6 +28,10 @@ pub enum ContentPolicy {
     SessionFrame,
 }
 
+/// A response extension that marks a page whose theme has fonts, which its policy then allows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ThemeFonts;
+
 /// The security headers of one realm (`browserSecurityHeaders`).
 #[derive(Clone, Debug)]
 pub struct BrowserHeaders {
@@ -89,6 +93,7 @@ impl BrowserHeaders {
     /// Headers that the response already has are kept.
     pub fn apply(&self, request: BodyKind, response: &mut Response) {
         let policy = response.extensions().get::<ContentPolicy>().cloned();
+        let has_fonts = response.extensions().get::<ThemeFonts>().is_some();
         let kind = Kind::of(request, response.headers());
         let headers = response.headers_mut();
         for (name, value) in &self.always {
@@ -102,7 +107,8 @@ impl BrowserHeaders {
             set(headers, header::X_FRAME_OPTIONS, value);
         }
         if kind == Kind::Html {
-            let ours = is(headers, "text/html").then(|| self.page_policy(&policy.unwrap_or_default()));
+            let ours =
+                is(headers, "text/html").then(|| self.page_policy(&policy.unwrap_or_default(), has_fonts));
             if let Some(value) = ours.as_ref().or(self.policy.as_ref()) {
                 set(headers, header::CONTENT_SECURITY_POLICY, value);
             }
@@ -113,7 +119,7 @@ impl BrowserHeaders {
     }
 
     /// Returns the policy of one of our pages. It forbids inline scripts and styles, so injected markup has no effect.
-    fn page_policy(&self, policy: &ContentPolicy) -> HeaderValue {
+    fn page_policy(&self, policy: &ContentPolicy, has_fonts: bool) -> HeaderValue {
         let mut scripts = String::new();
         let extra = match policy {
             ContentPolicy::Recaptcha(origin) => {
@@ -129,10 +135,11 @@ impl BrowserHeaders {
             ContentPolicy::Frames(origins) => format!(" frame-src 'self' {};", origins.join(" ")),
             ContentPolicy::Page | ContentPolicy::SessionFrame => String::new(),
         };
+        let fonts = if has_fonts { " font-src 'self';" } else { "" };
         let ancestors = &self.frame_ancestors;
         let text = format!(
             "default-src 'none'; style-src 'self'; script-src 'self'{scripts}; img-src 'self' data:; \
-             base-uri 'none';{extra}{ancestors}"
+             base-uri 'none';{fonts}{extra}{ancestors}"
         );
         HeaderValue::try_from(text).unwrap_or(STRICTEST)
     }
@@ -284,7 +291,7 @@ mod tests {
         for (policy, kept) in [("", false), ("object-src 'none'", false), ("Frame-Ancestors\t'none'", true)] {
             let map = [("contentSecurityPolicy".to_owned(), policy.to_owned())].into_iter().collect();
 
-            let ours = BrowserHeaders::read(&map).page_policy(&ContentPolicy::Page);
+            let ours = BrowserHeaders::read(&map).page_policy(&ContentPolicy::Page, false);
 
             assert_eq!(ours.to_str().unwrap().to_lowercase().contains("frame-ancestors"), kept, "{policy}");
         }

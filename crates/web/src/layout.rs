@@ -230,7 +230,7 @@ impl<'a> Frame<'a> {
 
     /// Returns the URL of the favicon.
     pub fn mark(&self) -> String {
-        self.asset(Asset::Mark)
+        self.favicon().unwrap_or_else(|| self.asset(Asset::Mark))
     }
 
     fn asset(&self, asset: Asset) -> String {

@@ -19,10 +19,12 @@ pub mod hostname;
 pub mod layers;
 pub mod layout;
 pub mod mail;
+mod markup;
 pub mod messages;
 pub mod page;
 pub mod pages;
 pub mod request_id;
+pub mod theme;
 pub mod time;
 
 pub use cookies::{Cookie, CookieJar};

@@ -3,6 +3,8 @@
 //! An email has at most one link, states its lifespan and says what to do if it was not requested. It loads no external
 //! resources. Sending is done elsewhere.
 
+mod custom;
+
 use askama::Template;
 use keyraft_model::DurationMs;
 
@@ -128,7 +130,13 @@ impl RenderedEmail {
         let html = HtmlBody { t, subject: &subject, lead, actions, link, expires, ignore }.render();
         let body = TextBody { lead, actions, link, expires, ignore }.render();
         // Writing to a string cannot fail, and an empty body would be harmless.
-        Self { text: body.unwrap_or_default(), html: html.unwrap_or_default(), subject }
+        Self { text: body.unwrap_or_default(), html: html.unwrap_or_default(), subject }.with_custom_bodies(
+            t,
+            keys.subject,
+            sender,
+            actions,
+            mailed,
+        )
     }
 }
 

@@ -6,22 +6,26 @@
 
 mod bundle;
 mod format;
+pub(crate) mod properties;
+mod themed;
 
 use std::borrow::Cow;
 
-use keyraft_model::{Attributes, Realm};
+use keyraft_model::{Attributes, Realm, branding::ThemeKind};
 
 use crate::extract::Locales;
 use crate::layout::Html;
+use crate::theme::Appearance;
 
 pub use bundle::{Bundle, LOCALES};
 
-/// The messages of one request: a language, and the realm's overrides for it.
+/// The messages of one request: a language, the realm's overrides for it, and the theme.
 #[derive(Clone, Debug)]
 pub struct Messages {
     tag: String,
     bundle: &'static Bundle,
     own: Option<Attributes>,
+    appearance: Box<Appearance>,
 }
 
 /// A realm's language settings.
@@ -63,11 +67,9 @@ impl<'a> RealmLocales<'a> {
 }
 
 impl Messages {
-    /// Returns the messages for a realm and the user's language preferences.
+    /// Returns the messages for a realm and the user's language preferences, with the realm's login theme.
     pub fn for_locale(realm: &Realm, locales: &Locales) -> Self {
-        let tag = RealmLocales::of(realm).choose(locales);
-        let own = realm.localization_texts(tag);
-        Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: own.filter(|texts| !texts.is_empty()) }
+        Self::themed(realm, locales, ThemeKind::Login)
     }
 
     /// Returns the messages for a page outside any realm: in the browser's language if it is available, or else in
@@ -79,7 +81,7 @@ impl Messages {
 
     /// Returns the messages of one language, or English if it is not available.
     pub fn of_tag(tag: &str) -> Self {
-        Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: None }
+        Self { tag: tag.to_owned(), bundle: Bundle::of(tag), own: None, appearance: Box::default() }
     }
 
     /// Returns a pseudo-locale: English, accented and 30 % longer. Text that does not change is hard-coded.
@@ -151,8 +153,8 @@ impl Messages {
     }
 
     fn find(&self, key: &str) -> Option<&str> {
-        let own = self.own.as_ref().and_then(|texts| texts.get(key).map(String::as_str));
-        own.or_else(|| self.bundle.find(key)).or_else(|| Bundle::of("en").find(key))
+        let translated = self.custom(key).or_else(|| self.bundle.find(key));
+        translated.or_else(|| self.english_of_theme(key)).or_else(|| Bundle::of("en").find(key))
     }
 }
 

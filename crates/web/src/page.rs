@@ -4,7 +4,7 @@ use askama::Template;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 
-use crate::headers::ContentPolicy;
+use crate::headers::{ContentPolicy, ThemeFonts};
 use crate::messages::Messages;
 
 /// A rendered page with its status and Content Security Policy.
@@ -16,6 +16,7 @@ pub struct Page {
     html: Option<String>,
     language: String,
     policy: ContentPolicy,
+    has_fonts: bool,
 }
 
 impl Page {
@@ -24,7 +25,8 @@ impl Page {
         let html = template.render().inspect_err(|error| tracing::error!(%error, "failed to render a page"));
         // Escapes `&` as Keycloak does, because login scripts extract URLs from the markup.
         let html = html.map(|html| html.replace("&#38;", "&amp;")).ok();
-        Self { status: StatusCode::OK, html, language: t.lang().to_owned(), policy: ContentPolicy::Page }
+        let (language, has_fonts) = (t.lang().to_owned(), t.appearance().has_fonts());
+        Self { status: StatusCode::OK, html, language, policy: ContentPolicy::Page, has_fonts }
     }
 
     /// Sets the status.
@@ -57,6 +59,9 @@ impl IntoResponse for Page {
         };
         let mut response = (self.status, html).into_response();
         response.extensions_mut().insert(self.policy);
+        if self.has_fonts {
+            response.extensions_mut().insert(ThemeFonts);
+        }
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/html;charset=utf-8"));
         headers.insert(header::CACHE_CONTROL, NO_STORE);

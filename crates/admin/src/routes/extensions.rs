@@ -1,9 +1,13 @@
-//! Operations for Keycloak's admin console, user storage and workflows.
+//! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding.
 
 use super::{Route, routes};
-use crate::{ui_ext, user_storage};
+use crate::{branding, ui_ext, user_storage};
 
 routes! {
+    GET "~/branding/images" AnyAdmin => branding::list;
+    POST "~/branding/images" ManageBrandingImages => branding::upload;
+    GET "~/branding/images/{id}" AnyAdmin => branding::read;
+    DELETE "~/branding/images/{id}" ManageBrandingImages => branding::remove;
     GET "~/ui-ext/authentication-management/flows" ViewRealm => ui_ext::flows;
     GET "~/ui-ext/authentication-management/required-actions" ViewRealm => ui_ext::required_actions;
     GET "~/ui-ext/authentication-management/{type}/{id}" ViewRealm => ui_ext::used;

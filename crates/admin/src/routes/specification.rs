@@ -17,6 +17,8 @@ pub(crate) enum Body {
     Text,
     /// A form with files (`multipart/form-data`).
     Form,
+    /// A file as it is.
+    Binary,
 }
 
 /// An operation in the specification.

@@ -149,6 +149,11 @@ impl<'a> Form<'a> {
         Self { api_calls: Some(Box::new(calls)), ..self }
     }
 
+    /// Returns the body with what the user has typed so far, for a preview. It is not validated.
+    pub(super) fn typed(&self, cx: &super::context::Context) -> Value {
+        draft::Draft::new(self, cx.posted.as_ref()).body().0
+    }
+
     fn all_fields(&self) -> impl Iterator<Item = &Field> {
         self.groups.iter().flat_map(|group| &group.fields)
     }

@@ -1,6 +1,7 @@
 //! The pages of the console, one module for each area.
 
 mod authentication;
+mod branding;
 mod client_policies;
 mod client_registration;
 mod client_scopes;

@@ -154,7 +154,11 @@ impl Audit {
     /// Records a value as it is. It must contain no secret.
     pub(crate) fn verbatim(mut self, value: impl FnOnce() -> Value) -> Self {
         if let Some(event) = self.events.first_mut().filter(|_| self.with_representation) {
-            event.representation = Some(value().to_string());
+            let mut value = value();
+            if let Some(attributes) = value.get_mut("attributes").and_then(Value::as_object_mut) {
+                attributes.retain(|name, _| !name.starts_with(keyraft_model::branding::IMAGE_DATA_PREFIX));
+            }
+            event.representation = Some(value.to_string());
         }
         self
     }

@@ -7,7 +7,7 @@ mod settings;
 
 use keyraft_cluster::{command::FenceScope, session::Kind};
 pub use keyraft_model::secrets::MASKED;
-use keyraft_model::{Client, GroupId, JsonObject, Operation, Realm, ResourceType};
+use keyraft_model::{Client, GroupId, JsonObject, Operation, Realm, ResourceType, UnixMs};
 use keyraft_store::{RolesOf, Tx, clients, realms, role_lists};
 
 use crate::{
@@ -19,7 +19,8 @@ use crate::{
         merge::{fits, invalid, text},
         roles::taken,
     },
-    realm::{authz, policies::password::PasswordPolicy},
+    realm::{authz, branding, policies::password::PasswordPolicy},
+    storage::images,
     transfer::import::{self, Report, preview::Preview},
 };
 use check::{check, is_ssl_required, no_reserved};
@@ -71,7 +72,9 @@ pub fn check_update(preview: &Preview, body: &JsonObject) -> Result<(), Error> {
     if let Some(policy) = &input.password_policy {
         PasswordPolicy::parse(policy).map_err(|rule| invalid("passwordPolicy", rule))?;
     }
-    check(&changed(&preview.view.settings, &input)?, &preview.view)
+    let mut wanted = changed(&preview.view.settings, &input)?;
+    branding::take_images(&mut wanted)?;
+    check(&wanted, &preview.view)
 }
 
 impl Core {
@@ -195,7 +198,10 @@ impl Core {
                 return Err(Error::Conflict { what: "realm", name: name.to_owned() });
             }
         }
-        let wanted = change(&view.settings)?;
+        let mut wanted = change(&view.settings)?;
+        // Tools replay exports as updates, and an export carries images in attributes.
+        let has_images = !branding::take_images(&mut wanted)?.is_empty();
+        let now = if has_images { self.sessions.view().await?.now() } else { UnixMs::default() };
         // Its administrators' tokens would stop working, so it could never be enabled again.
         if view.name == MASTER && view.enabled && !wanted.enabled {
             return Err(invalid("enabled", "Can't disable master realm"));
@@ -210,6 +216,9 @@ impl Core {
                 let mut changed = change(&found.value)?;
                 // Two changes that are valid alone can be invalid together.
                 check(&changed, view)?;
+                for image in &branding::take_images(&mut changed)? {
+                    images::add(&tx, id, image, "", now).await?;
+                }
                 if let Some(groups) = &default_groups {
                     changed.default_groups.clone_from(groups);
                 }

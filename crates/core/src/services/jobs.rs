@@ -116,6 +116,12 @@ pub fn own() -> Vec<Job> {
             round: Arc::new(|core| Box::pin(crate::services::events::prune(core))),
         },
         Job {
+            name: "unused images",
+            every: Duration::from_hours(1),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(crate::storage::images::prune_round(core))),
+        },
+        Job {
             name: "signing keys",
             every: Duration::from_secs(30),
             hurries: false,

@@ -3,7 +3,7 @@
 //! An operator's export is a backup and, like Keycloak's, contains every secret in clear text. An export through the
 //! admin API is [`Masked`](Secrets::Masked).
 
-use keyraft_model::{JsonObject, Realm, RealmId};
+use keyraft_model::{JsonObject, Realm, RealmId, UnixMs};
 use keyraft_store::{
     Db, Error as StoreError, RealmParts, RolesOf, Tx, clients as client_rows, realm_parts, role_lists,
     users as user_rows,
@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Permission, Resource},
+    realm::branding,
     transfer::realm_data::{ClientData, RealmData, Representation, UserData},
 };
 
@@ -148,7 +149,13 @@ async fn read_rest(tx: &Tx, parts: RealmParts, scope: UserScope) -> Result<Realm
         UserScope::All => all_users(tx, realm).await?,
         UserScope::ServiceAccounts => accounts(tx, realm, &images).await?,
     };
-    Ok(RealmData { parts, clients: images, users: people })
+    let mut used = Vec::new();
+    for id in branding::used_images(&parts.realm, images.iter().map(|data| &data.client)) {
+        used.extend(
+            crate::storage::images::find(tx, realm, id).await?.map(|image| (image, UnixMs::default())),
+        );
+    }
+    Ok(RealmData { parts, clients: images, users: people, images: used })
 }
 
 async fn all_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {
@@ -183,7 +190,7 @@ async fn accounts(tx: &Tx, realm: &RealmId, of: &[ClientData]) -> Result<Vec<Use
 /// [`Error::Internal`] when an entity does not serialise.
 pub fn representation(data: &RealmData, options: Options) -> Result<Representation, Error> {
     let labels = Labels::of(data);
-    let mut members = parts::settings(data, options.secrets)?;
+    let mut members = parts::settings(data, options)?;
     if !options.users {
         // They are users too, and contain OTP secrets.
         members.shift_remove(Realm::FEDERATED_USERS);

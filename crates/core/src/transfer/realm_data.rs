@@ -1,10 +1,10 @@
 //! A whole realm in memory, as an import or realm creation builds it and an export reads it.
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, User};
+use keyraft_model::{Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, UnixMs, User};
 use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::NewUser};
 
-use crate::transfer::import::Progress;
+use crate::{realm::branding::Image, storage::images, transfer::import::Progress};
 
 /// The number of users per insert batch.
 pub(crate) const USER_BATCH: usize = 1024;
@@ -18,6 +18,8 @@ pub struct RealmData {
     pub clients: Vec<ClientData>,
     /// Users, service accounts included.
     pub users: Vec<UserData>,
+    /// Branding images, each with the time from which it counts as used.
+    pub images: Vec<(Image, UnixMs)>,
 }
 
 /// A client with its scope mappings.
@@ -63,6 +65,9 @@ impl RealmData {
         let all: Vec<_> =
             self.clients.iter().map(|entry| (&entry.client, entry.scope_mappings.as_slice())).collect();
         clients::insert_all(tx, realm, &all).await?;
+        for (image, used) in &self.images {
+            images::insert(tx, realm, image, "", *used).await?;
+        }
         for (at, some) in self.users.chunks(USER_BATCH).enumerate() {
             if at == 1 {
                 users::refresh_statistics(tx).await?;

@@ -1,6 +1,7 @@
 //! Integration tests of `core`, with a real store and cluster. One binary, so that it is linked once.
 
 mod audit;
+mod branding_images;
 mod deletion;
 mod entities;
 mod exports;

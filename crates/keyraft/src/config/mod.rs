@@ -24,6 +24,7 @@ pub(crate) mod reference;
 pub(crate) mod section;
 pub(crate) mod setting;
 pub(crate) mod sources;
+mod themes;
 pub(crate) mod traces;
 mod truststore;
 mod unknown;
@@ -47,6 +48,7 @@ pub(crate) use self::{
     problem::{Problem, Problems},
     proxy::Proxy,
     sources::Sources,
+    themes::Themes,
     traces::{Telemetry, Tracing},
     truststore::Truststore,
 };
@@ -84,6 +86,8 @@ pub(crate) struct Config {
     pub truststore: Truststore,
     /// Files that password policies read.
     pub password_policy: PasswordPolicy,
+    /// The theme folders.
+    pub themes: Themes,
     /// The port for probes and metrics.
     pub management: Management,
     /// The database.
@@ -120,7 +124,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 15] {
+pub(crate) fn sections() -> [&'static Section; 16] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -130,6 +134,7 @@ pub(crate) fn sections() -> [&'static Section; 15] {
         Outbound::SECTION,
         Truststore::SECTION,
         PasswordPolicy::SECTION,
+        Themes::SECTION,
         Management::SECTION,
         Database::SECTION,
         Cluster::SECTION,
@@ -164,6 +169,7 @@ impl Config {
             outbound: Outbound::read(v, mode, p),
             truststore: Truststore::read(v, mode, p),
             password_policy: PasswordPolicy::read(v, mode, p),
+            themes: Themes::read(v, mode, p),
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),
             cluster: Cluster::read(v, mode, p),

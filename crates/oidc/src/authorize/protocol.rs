@@ -322,6 +322,7 @@ fn client_session(
 fn respond(browser: &Browser, request: &LoginRequest, answer: &AuthorizationResponse) -> Response {
     let mut wishes = browser.locales.clone();
     wishes.client = wishes.client.or_else(|| request.ui_locales.clone());
-    let t = keyraft_web::Messages::for_locale(&browser.realm.settings, &wishes);
+    let t = keyraft_web::Messages::for_locale(&browser.realm.settings, &wishes)
+        .for_client(&browser.client.client);
     answer.respond(&browser.realm.settings, &t, &browser.origin.root)
 }

@@ -45,7 +45,7 @@ impl LogoutContext<'_> {
             Some(session) => self.oidc.core.user(&self.req.realm, &session.user).await?,
             None => None,
         };
-        let t = pages::texts(self.req, self.query);
+        let t = pages::texts_of_client(self.req, self.query, request.client.as_deref());
         let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
         let client_id = client_id.as_deref().unwrap_or(DEFAULT_CLIENT);
         let client_id: String = url::form_urlencoded::byte_serialize(client_id.as_bytes()).collect();

@@ -145,7 +145,7 @@ impl LogoutContext<'_> {
 
     /// Renders the "signed out" page, with a link to `next` or else to the client.
     fn signed_out_page(&self, client: Option<&ClientView>, next: Option<String>) -> Response {
-        let t = pages::texts(self.req, self.query);
+        let t = pages::texts_of_client(self.req, self.query, client);
         let name = client.map(|client| t.resolve(client.client.title()).into_owned());
         let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root).to(name.as_deref());
         let heading = t.get("successLogout");

@@ -158,13 +158,14 @@ async fn managed_members_are_found_across_pages() {
 }
 
 /// Tables and their rows. In `role_composite`, more than a batch share the first key column.
-const OF_REALM: [(&str, &str); 7] = [
+const OF_REALM: [(&str, &str); 8] = [
     ("usr_role", "u, 'x'"),
     ("usr_naming", "u, n, '', '', ''"),
     ("role_composite", "'x', u"),
     ("org_invitation", "u, 'o', u, '', '', 1, '{}'"),
     ("event", "u, n % 2, n, 'LOGIN', '', '', '', '{}'"),
     ("admin_event", "u, n % 2, n, '{}'"),
+    ("branding_image", "u, '', 1, n, ''"),
     ("revision", "u, 'users/', u, 0, u, n % 2, n, '{}'"),
 ];
 

@@ -42,53 +42,14 @@ impl Bundle {
         self.texts.keys().map(String::as_str)
     }
 
-    /// Reads Java's `.properties` format in UTF-8: comments, `=` or `:`, line continuations, `\uXXXX`.
     fn read(source: &str) -> Self {
-        let mut texts = HashMap::new();
-        let mut lines = source.lines();
-        while let Some(line) = lines.next() {
-            let mut line = line.trim_start().to_owned();
-            if line.is_empty() || line.starts_with(['#', '!']) {
-                continue;
-            }
-            while line.ends_with('\\') && !line.ends_with("\\\\") {
-                line.pop();
-                line.push_str(lines.next().unwrap_or_default().trim_start());
-            }
-            if let Some((key, text)) = line.split_once(['=', ':']) {
-                texts.insert(key.trim_end().to_owned(), unescaped(text.trim_start()));
-            }
-        }
-        Self { texts }
+        Self { texts: super::properties::parse(source) }
     }
 
     fn accented(&self) -> Self {
         let texts = self.texts.iter().map(|(key, text)| (key.clone(), accented(text))).collect();
         Self { texts }
     }
-}
-
-fn unescaped(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let mut letters = text.chars();
-    while let Some(letter) = letters.next() {
-        if letter != '\\' {
-            plain.push(letter);
-            continue;
-        }
-        match letters.next() {
-            Some('n') => plain.push('\n'),
-            Some('t') => plain.push('\t'),
-            Some('u') => {
-                let code: String = letters.by_ref().take(4).collect();
-                let code = u32::from_str_radix(&code, 16).ok().and_then(char::from_u32);
-                plain.push(code.unwrap_or(char::REPLACEMENT_CHARACTER));
-            }
-            Some(other) => plain.push(other),
-            None => {}
-        }
-    }
-    plain
 }
 
 /// Accents the letters of a text and pads it with dots, keeping its placeholders.

@@ -2,6 +2,7 @@
 
 pub(super) mod access;
 mod advanced;
+mod branding;
 mod create;
 mod credentials;
 mod keys;
@@ -39,6 +40,7 @@ pub(super) fn routes() -> Vec<Route> {
     let parts = [
         own,
         advanced::routes(),
+        branding::routes(),
         create::routes(),
         credentials::routes(),
         keys::routes(),
@@ -57,6 +59,7 @@ pub(super) fn settings_index() -> Vec<(&'static str, Vec<Field>)> {
     vec![
         ("", flat(settings::groups(true))),
         ("/advanced", flat(advanced::groups(&[]))),
+        ("/branding", flat(branding::groups(&[]))),
         ("/credentials", credentials::fields()),
         ("/keys", keys::fields()),
     ]
@@ -128,6 +131,7 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
         .tabs([
             link("Settings", ""),
             link("Advanced", "/advanced"),
+            link("Branding", "/branding").only_if(is_oidc && !is_management),
             link("Credentials", "/credentials"),
             link("Keys", "/keys"),
             link("Roles", "/roles").count(cx.realm.roles.of(Some(&client.id)).count()),

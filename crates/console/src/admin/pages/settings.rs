@@ -2,6 +2,7 @@
 //!
 //! A form sends only its changes, as a JSON Merge Patch: `PUT` would reset the attributes that it omits.
 
+mod branding;
 mod email;
 mod events;
 mod general;
@@ -53,6 +54,7 @@ pub(super) fn routes() -> Vec<Route> {
             .api(["GET events/config", "PUT events/config"]),
         Route::page("settings/history", ViewRealm, show_history),
     ];
+    routes.extend(branding::routes());
     routes.extend(texts::routes());
     routes
 }
@@ -62,6 +64,7 @@ pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
     let pages = [
         ("settings", general::fields()),
         ("settings/login", login::fields()),
+        (branding::PAGE, branding::fields(&[])),
         ("settings/email", email::fields()),
         ("settings/tokens", tokens::fields()),
         ("settings/sessions", sessions::fields()),
@@ -78,6 +81,7 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
     let tabs = [
         ("General", "settings"),
         ("Login", "settings/login"),
+        ("Branding", branding::PAGE),
         ("Email", "settings/email"),
         ("Tokens", "settings/tokens"),
         ("Sessions", "settings/sessions"),

@@ -193,6 +193,8 @@ pub enum Permission {
     ViewOrganizationIdentityProviders,
     /// Adding and removing an organization's identity providers.
     ManageOrganizationIdentityProviders,
+    /// Uploading and deleting the images that a realm shares with its clients.
+    ManageBrandingImages,
     /// Reading authentication flows, which the client editor needs too.
     ViewFlows,
     /// Reading required actions, which the user editor needs too.
@@ -246,6 +248,7 @@ impl Permission {
             Self::ManageOrganizationIdentityProviders => {
                 Self::ManageOrganizations.allows(roles) && Self::ManageIdentityProviders.allows(roles)
             }
+            Self::ManageBrandingImages => any(&[R::ManageRealm, R::ManageClients]),
             Self::ViewFlows => any(&[R::ViewRealm, R::ManageRealm, R::ViewClients, R::QueryClients]),
             Self::ViewRequiredActions => any(&[R::ViewRealm, R::ManageRealm, R::ViewUsers, R::QueryUsers]),
             Self::ViewProfile => Self::ViewRealm.allows(roles) || Self::QueryUsers.allows(roles),

@@ -82,6 +82,7 @@ fn combine(results: impl IntoIterator<Item = RuleResult>) -> RuleResult {
 pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> RuleResult {
     combine(validate(client).into_iter().chain(others))?;
     super::access::validate(client)?;
+    crate::realm::branding::check(&client.attributes)?;
     let names = [("name", &client.name), ("description", &client.description)];
     fits("clientId", &client.client_id, MAX_TEXT)?;
     names.into_iter().try_for_each(|(field, text)| fits(field, text.as_deref().unwrap_or_default(), MAX_TEXT))

@@ -44,6 +44,7 @@ pub(super) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     check_brute_force(realm)?;
     key_rotation::period(realm)?;
     abuse_limits::check_settings(realm)?;
+    crate::realm::branding::check(&realm.attributes)?;
     if realm.browser_security_headers.values().any(|value| value.contains(['\n', '\r'])) {
         return Err(invalid("browserSecurityHeaders", "Newline not allowed."));
     }

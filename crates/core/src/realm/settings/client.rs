@@ -172,12 +172,12 @@ pub const ATTRIBUTES: &[Settings] = &[
         Never,
         "signatures are verified with the client's only key, whatever its id",
     ),
+    Settings::run(&[client_attribute::LOGIN_THEME]),
     Settings::harmless(
-        &["login_theme"],
-        Unless(&["keycloak", "keycloak.v2"]),
-        "pages use Keyraft's own design",
+        &[client_attribute::LOGO_URI],
+        IF_SET,
+        "pages show no client logo from a URL; upload one to its branding",
     ),
-    Settings::harmless(&[client_attribute::LOGO_URI], IF_SET, "pages show no client logo"),
     Settings::harmless(
         &["resource_url"],
         IF_SET,

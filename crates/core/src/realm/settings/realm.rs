@@ -8,7 +8,6 @@ use super::{
     Settings,
 };
 
-const THEMES: &str = "pages and emails use Keyraft's own design";
 const DISPLAY_NAME_HTML: &str = "pages show displayName as plain text";
 const ADMIN_PERMISSIONS: &str = "administrators have only the permissions that their roles give them";
 const NO_ENDPOINTS: &str = "its endpoints are not served";
@@ -195,10 +194,11 @@ pub const FIELDS: &[Settings] = &[
         Unless(&["keycloak", "not specified", "Yes", "[\"ES256\"]", "false", "0"]),
         "applies only to WebAuthn, which is refused",
     ),
+    Settings::run(&["loginTheme", "accountTheme", "emailTheme"]),
     Settings::harmless(
-        &["loginTheme", "accountTheme", "adminTheme", "emailTheme"],
+        &["adminTheme"],
         Unless(&["keycloak", "keycloak.v2", "keycloak.v3"]),
-        THEMES,
+        "the admin console uses Keyraft's own design",
     ),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
     Settings::harmless(
@@ -291,7 +291,7 @@ pub const ATTRIBUTES: &[Settings] = &[
     Settings::harmless(&[realm_attribute::CIBA_EXPIRES_IN], Unless(&["120"]), CIBA),
     Settings::harmless(&[realm_attribute::CIBA_INTERVAL], Unless(&["5"]), CIBA),
     Settings::harmless(&[realm_attribute::CIBA_USER_HINT], Unless(&["login_hint"]), CIBA),
-    Settings::harmless(&["darkMode"], Unless(&["true"]), THEMES),
+    Settings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
     Settings::harmless(&["adminPermissionsEnabled"], IfTrue, ADMIN_PERMISSIONS),
     Settings::harmless(

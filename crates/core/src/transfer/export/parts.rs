@@ -9,7 +9,7 @@ use keyraft_model::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Labels, Secrets, object};
+use super::{Labels, Options, Secrets, object};
 use crate::{Error, admin::identity_providers, transfer::realm_data::RealmData};
 
 /// The configuration keys that are derived from a generated key.
@@ -18,9 +18,13 @@ const KEY_DERIVED: [&str; 3] = ["certificate", "kid", "keyUse"];
 /// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
 const MAX_DEPTH: usize = 64;
 
-pub(super) fn settings(data: &RealmData, secrets: Secrets) -> Result<JsonObject, Error> {
+pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject, Error> {
     let mut realm = data.parts.realm.clone();
-    if secrets == Secrets::Masked {
+    let clients = data.clients.iter().map(|entry| &entry.client).filter(|_| options.clients);
+    let used = crate::realm::branding::used_images(&realm, clients);
+    let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
+    realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
+    if options.secrets == Secrets::Masked {
         realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
     }
     realm.identity_providers_mut().edit(|idp| {

@@ -107,12 +107,15 @@ fn client(
     Ok(client)
 }
 
-/// Refuses a client with a URL or an access restriction that the admin API would refuse, and names the client.
+/// Refuses a client with a URL, an access restriction or branding that the admin API would refuse, and names the client.
 pub(super) fn check(client: &Client) -> Result<(), Error> {
-    check_imported_urls(client).and_then(|()| access::validate(client)).map_err(|error| match error {
-        Error::Invalid { rule, .. } => invalid_at(&format!("$.clients[{:?}]", client.client_id), &rule),
-        other => other,
-    })
+    check_imported_urls(client)
+        .and_then(|()| access::validate(client))
+        .and_then(|()| crate::realm::branding::check(&client.attributes))
+        .map_err(|error| match error {
+            Error::Invalid { rule, .. } => invalid_at(&format!("$.clients[{:?}]", client.client_id), &rule),
+            other => other,
+        })
 }
 
 /// Fills in Keycloak's defaults for the fields that a client omits.

@@ -17,7 +17,7 @@ use crate::{
     Error,
     admin::components::keys,
     auth::abuse_limits,
-    realm::{key_rotation, policies::password::PasswordPolicy},
+    realm::{branding, key_rotation, policies::password::PasswordPolicy},
     transfer::{json, realm_data::RealmData, realm_defaults},
 };
 
@@ -52,6 +52,9 @@ pub(super) async fn prepare(
     let (mut data, mut names, members) = build::realm(representation, now)?;
     key_rotation::period(&data.parts.realm)?;
     abuse_limits::check_settings(&data.parts.realm)?;
+    branding::check(&data.parts.realm.attributes)?;
+    data.images =
+        branding::take_images(&mut data.parts.realm)?.into_iter().map(|image| (image, now)).collect();
 
     let (mut members, mut findings) =
         read_members(unread, members, std::mem::take(&mut names.findings)).await?;

@@ -56,6 +56,9 @@ async fn realm_operations_deny_unprivileged_actors() {
         write put_localization_texts(realm, "en", &AttributesInput::default());
         write remove_localization_text(realm, "en", "key");
         write remove_localization_texts(realm, "en");
+        write upload_branding_image(realm, "Logo", b"<svg/>");
+        read list_branding_images(realm);
+        write delete_branding_image(realm, "id");
         write create_component(realm, &ComponentInput::default());
         write update_component(realm, component, &ComponentInput::default());
         write delete_component(realm, component);

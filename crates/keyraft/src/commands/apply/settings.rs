@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use keyraft_core::realm::policies::password::PasswordPolicy;
-use keyraft_model::realm_attribute;
+use keyraft_model::{branding::IMAGE_DATA_PREFIX, realm_attribute};
 use serde_json::{Value, json};
 
 use super::{
@@ -94,6 +94,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             pass.skip(section, "the admin API takes it only with a new realm");
         }
     }
+    Box::pin(add_images(pass)).await?;
     let has = pass.read("").await?;
     let mut wanted = wanted(pass.realm, &has);
     let enables = wanted["enabled"] == true;
@@ -107,6 +108,23 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     }
     if pass.changed("realm settings", &wanted, &has).is_some() {
         update(pass, &wanted, &has).await?;
+    }
+    Ok(())
+}
+
+/// Sends the branding images that the file carries and the server lacks, one in each request.
+///
+/// Keyraft moves such an attribute into its table of images, and Keycloak keeps it.
+async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    for (name, url) in fields(&realm.file["attributes"]) {
+        let Some(id) = name.strip_prefix(IMAGE_DATA_PREFIX) else { continue };
+        let (has, stored) = (pass.read("").await?, pass.read("branding/images").await?);
+        let is_stored = stored.as_array().into_iter().flatten().any(|image| image["id"] == id);
+        if !is_stored && has["attributes"].get(name).is_none() {
+            pass.announce(&format!("branding image {id}"));
+            update(pass, &json!({"attributes": {name: url}}), &has).await?;
+        }
     }
     Ok(())
 }
@@ -162,6 +180,7 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
     retain(wanted.get_mut("attributes"), |name| {
         let prefixes = [
             realm_attribute::BROWSER_HEADER_PREFIX,
+            IMAGE_DATA_PREFIX,
             "client-policies.",
             "webAuthnPolicy",
             realm_attribute::REUSABLE_OTP_CODE,

@@ -5,9 +5,8 @@ use std::{os::unix::fs::MetadataExt as _, path::Path};
 use super::ignored::Ignored;
 use crate::config::{Config, Target};
 
-const UNUSED: [(&str, &str); 5] = [
+const UNUSED: [(&str, &str); 4] = [
     ("providers", "Java providers are not loaded"),
-    ("themes", "themes are not loaded"),
     ("conf/quarkus.properties", ""),
     ("conf/server.keystore", "HTTPS needs PEM files"),
     ("data/h2", "move the realms with `kc.sh export` and `keyraft import`"),

@@ -51,7 +51,9 @@ pub(super) fn fields() -> Groups {
 /// Whether an attribute has a field of its own, or stands for one.
 fn has_field(name: &str) -> bool {
     Settings::find(ATTRIBUTES, name).is_some_and(|settings| settings.support == Support::Run)
-        || [ABUSE_LIMITS_PREFIX, BROWSER_HEADER_PREFIX].iter().any(|prefix| name.starts_with(prefix))
+        || [ABUSE_LIMITS_PREFIX, BROWSER_HEADER_PREFIX, keyraft_model::branding::PREFIX]
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
 }
 
 fn other_attributes(realm: &Realm) -> JsonObject {

@@ -1,6 +1,10 @@
 //! Reports realm settings and client attributes that are set and do not run. Values are never printed: some are secrets.
 
-use keyraft_model::text::LOCALES;
+use keyraft_model::{
+    branding::{ThemeKind, is_built_in_theme},
+    client_attribute,
+    text::LOCALES,
+};
 use serde_json::Value;
 
 use super::few;
@@ -11,6 +15,10 @@ use crate::{
     },
     transfer::{realm_data::RealmData, realm_defaults},
 };
+
+/// The part of a custom theme that has no effect. An import cannot know which theme folders the nodes have.
+const THEME_PARTS: &str = "pages and emails get only the theme's messages and images, and only if its folder is \
+                           installed; its FreeMarker templates and Keycloak stylesheets are not used";
 
 pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
     let names = client::ATTRIBUTES.iter().flat_map(|group| group.names.iter().map(move |name| (group, name)));
@@ -31,6 +39,13 @@ pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ign
             Support::Harmless(_) | Support::Run => {}
         }
     }
+    let themed = data.clients.iter().map(|entry| &entry.client).filter(|client| {
+        client.attribute(client_attribute::LOGIN_THEME).is_some_and(|name| !is_built_in_theme(name))
+    });
+    let ids: Vec<_> = themed.map(|client| client.client_id.clone()).collect();
+    if !ids.is_empty() {
+        ignored.push(format!("client attribute login_theme of {}: {THEME_PARTS}", few(&ids)));
+    }
 }
 
 pub(super) fn realm(
@@ -48,6 +63,11 @@ pub(super) fn realm(
         other => Some(other.to_string()),
     };
     report("realm setting", realm::FIELDS, field, unbuilt, ignored);
+    let is_custom = |kind: &ThemeKind| settings.theme(*kind).is_some_and(|name| !is_built_in_theme(name));
+    let themes: Vec<_> = ThemeKind::ALL.into_iter().filter(is_custom).map(ThemeKind::field).collect();
+    if !themes.is_empty() {
+        ignored.push(format!("realm setting {}: {THEME_PARTS}", themes.join(", ")));
+    }
     let attribute = |name: &str| settings.attribute(name).map(str::to_owned);
     report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
     let is_translated = |tag: &&String| LOCALES.contains(&tag.split('-').next().unwrap_or_default());

@@ -1,0 +1,92 @@
+//! The themes and branding of a realm or client, and the upload of images. Both owners share their fields.
+
+pub(super) mod preview;
+
+use keyraft_core::admin::branding_images::ImageInfo;
+use keyraft_model::{
+    Attributes,
+    branding::{self, ACCENT, BACKGROUND, FAVICON, LOGO, MAX_IMAGE_BYTES, PAPER, RADIUS, ThemeKind},
+};
+use keyraft_web::theme;
+
+use crate::admin::{prelude::*, ui::number};
+
+/// The operation that lists the images which a form offers.
+pub(super) const LIST_IMAGES: &str = "GET branding/images";
+
+/// The operation of [`upload`].
+pub(super) const UPLOAD_IMAGE: &str = "POST branding/images";
+
+/// The field that chooses a theme folder. `unset` describes the lack of a choice.
+pub(super) fn theme_field(key: &str, label: &str, kind: ThemeKind, unset: &str) -> Field {
+    let built_in = [Choice::new("", unset), Choice::new("keyraft", "Built in")];
+    Field::select(key, label, built_in.into_iter().chain(theme::names(kind).map(Choice::from)))
+}
+
+/// The fields of the branding attributes, under their headings. `unset` describes the lack of an image.
+pub(super) fn fields(images: &[ImageInfo], unset: &str) -> Vec<(&'static str, Vec<Field>)> {
+    let key = |name: &str| Field::key_in("attributes", name);
+    let image = |name: &str, label: &str| {
+        let choice = |image: &ImageInfo| {
+            Choice::new(&image.id, format!("{} ({} bytes)", image.name, number(image.size)))
+        };
+        Field::select(
+            key(name),
+            label,
+            std::iter::once(Choice::new("", unset)).chain(images.iter().map(choice)),
+        )
+    };
+    let colors = vec![
+        Field::text(key(ACCENT.light), "Accent colour")
+            .hint("Links and the main button, such as #0a5a6e. It needs a contrast of 4.5:1."),
+        Field::text(key(ACCENT.dark), "Accent colour, dark scheme")
+            .hint("If it is empty, it is derived from the accent colour."),
+        Field::text(key(PAPER.light), "Page colour").hint("The page behind the card, such as #f3f5f6."),
+        Field::text(key(PAPER.dark), "Page colour, dark scheme").hint("A dark colour, such as #0c1215."),
+        Field::integer(key(RADIUS), "Corner radius").hint("From 0 to 16 pixels. The built-in radius is 8."),
+    ];
+    let images = vec![
+        image(LOGO.light, "Logo").hint("It is shown 40 pixels high. Upload an image to choose it here."),
+        image(LOGO.dark, "Logo, dark scheme"),
+        image(BACKGROUND.light, "Background image").hint("It fills the page behind the sign-in card."),
+        image(BACKGROUND.dark, "Background image, dark scheme"),
+        image(FAVICON, "Favicon"),
+    ];
+    vec![("Colours and shape", colors), ("Images", images)]
+}
+
+/// Returns stored attributes with the changes of a merge patch.
+pub(super) fn patched(stored: &Attributes, patch: &Value) -> Attributes {
+    let mut attributes = stored.clone();
+    for (name, value) in patch["attributes"].as_object().into_iter().flatten() {
+        attributes.insert(name.clone(), value.as_str().unwrap_or_default().to_owned());
+    }
+    attributes
+}
+
+/// Refuses a patch as the admin API would, but already in the preview and without the attribute's key in the message.
+pub(super) fn check(stored: &Attributes, patch: &Value) -> Result<(), Error> {
+    branding::check(&patched(stored, patch)).map_err(|fault| invalid(fault.attribute, fault.message))
+}
+
+/// Shows or saves the form that uploads an image, and then returns to the branding page at `back`.
+pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply, Error> {
+    let file_hint = format!("A PNG, JPEG, WebP, SVG or ICO file of at most {} MiB.", MAX_IMAGE_BYTES >> 20);
+    let form = Form::action("Upload image")
+        .field(Field::file("file", "Image").required().hint(file_hint))
+        .field(Field::text("name", "Name").required().hint("The lists of images show this name."))
+        .cancel(cx.link("Cancel", back))
+        .api_calls(|body| {
+            let path = path!("branding/images?name={}", body["name"].as_str().unwrap_or_default());
+            vec![ApiCall::new("POST", path).body("application/octet-stream", "@logo.svg")]
+        });
+    let page =
+        page.detail("The realm and its clients share their images. An unused one is deleted after a week.");
+    form.serve(cx, page, async |submission| {
+        let file = submission.file("file").cloned().unwrap_or_default();
+        let image =
+            cx.core.upload_branding_image(&cx.actor, &cx.realm, submission.text("name"), &file).await?;
+        Ok(cx.done(back, format!("{} is uploaded. Choose it under Images.", image.name)))
+    })
+    .await
+}

@@ -1,0 +1,53 @@
+//! The Branding tab: the login theme and branding that replace the realm's while users sign in to a client.
+
+use keyraft_core::admin::branding_images::ImageInfo;
+use keyraft_model::{Client, JsonObject, branding::ThemeKind, client_attribute};
+
+use super::{
+    below, client_path, frame,
+    settings::{self, Groups, attribute},
+    subpage,
+};
+use crate::admin::{
+    pages::branding::{self, LIST_IMAGES, UPLOAD_IMAGE, preview},
+    prelude::*,
+};
+
+const UNSET: &str = "As in the realm";
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        settings::edit_route(below("branding"), edit).api([LIST_IMAGES]),
+        Route::action(below("branding/upload"), Permission::ManageClients, upload).api([UPLOAD_IMAGE]),
+    ]
+}
+
+pub(super) fn groups(images: &[ImageInfo]) -> Groups {
+    let key = attribute(client_attribute::LOGIN_THEME);
+    let theme = branding::theme_field(&key, "Login theme", ThemeKind::Login, UNSET)
+        .hint("A folder on the server. The values above, and the realm's, take precedence.");
+    let mut groups = branding::fields(images, UNSET);
+    groups.push(("Theme", vec![theme]));
+    groups
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, images) = (&view.client, cx.core.list_branding_images(&cx.actor, &cx.realm).await?);
+    let form = settings::form(&cx, client, groups(&images), JsonObject::new()).await?;
+    let form = form.map_body(|patch| branding::check(&client.attributes, &patch).map(|()| patch));
+    let typed =
+        Client { attributes: branding::patched(&client.attributes, &form.typed(&cx)), ..client.clone() };
+    let upload = cx.link("Upload an image…", &client_path(client, "/branding/upload")).button();
+    let page = frame(&cx, &view)
+        .await?
+        .with(Rows::default().with("An empty field takes the realm's value.", [upload]));
+    let reply = settings::serve(&cx, &view, page, form).await?;
+    Ok(preview::append(&cx, reply, &cx.realm.settings, Some(&typed)))
+}
+
+async fn upload(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let page = subpage(&cx, &view.client, "Upload an image", "Add a logo, a background or a favicon.");
+    branding::upload(&cx, page, &client_path(&view.client, "/branding")).await
+}

@@ -1,0 +1,56 @@
+//! The themes and branding of the realm's pages and emails.
+
+use keyraft_core::admin::branding_images::ImageInfo;
+use keyraft_model::{Realm, branding::ThemeKind};
+
+use super::{Groups, form, frame, serve, stored};
+use crate::admin::{
+    pages::branding::{self, LIST_IMAGES, UPLOAD_IMAGE, preview},
+    prelude::*,
+};
+
+pub(super) const PAGE: &str = "settings/branding";
+const UPLOAD: &str = "settings/branding/upload";
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm};
+    vec![
+        Route::edit(PAGE, ViewRealm, ManageRealm, edit).api(["GET", "PATCH", LIST_IMAGES]),
+        Route::action(UPLOAD, ManageRealm, upload).api([UPLOAD_IMAGE]),
+    ]
+}
+
+pub(super) fn fields(images: &[ImageInfo]) -> Groups {
+    let theme =
+        |kind: ThemeKind, label| branding::theme_field(kind.field(), label, kind, "The server's default");
+    let themes = vec![
+        theme(ThemeKind::Login, "Login theme")
+            .hint("A folder on the server. The values above take precedence."),
+        theme(ThemeKind::Account, "Account theme"),
+        theme(ThemeKind::Email, "Email theme"),
+    ];
+    let mut groups = branding::fields(images, "None");
+    groups.push(("Themes", themes));
+    groups
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let images = cx.core.list_branding_images(&cx.actor, &cx.realm).await?;
+    let form = form(stored(&cx), fields(&images), |patch| branding::check(&cx.realm.attributes, patch));
+    let typed = form.typed(&cx);
+    let attributes = branding::patched(&cx.realm.attributes, &typed);
+    let mut realm = Realm { attributes, ..Realm::clone(&cx.realm.settings) };
+    for field in ThemeKind::ALL.map(ThemeKind::field) {
+        realm.extra.extend(typed.get(field).map(|name| (field.to_owned(), name.clone())));
+    }
+    let page = frame(&cx, format!("This is how {} looks to its users.", realm.title()))
+        .action(cx.link("Upload an image…", UPLOAD).button());
+    let reply = serve(&cx, page, form).await?;
+    Ok(preview::append(&cx, reply, &realm, None))
+}
+
+async fn upload(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Upload an image", "Add a logo, a background or a favicon.")
+        .crumb(cx.link("Branding", PAGE));
+    branding::upload(&cx, page, PAGE).await
+}

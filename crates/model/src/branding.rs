@@ -1,0 +1,240 @@
+//! The branding of a realm or client: colours, corner radius and images, stored as attributes.
+//!
+//! Realms and clients use the same keys. An image attribute holds the id of an uploaded image, never its data. Values
+//! are parsed into types before they are used, so no stored text can reach a stylesheet.
+
+mod color;
+mod image;
+mod palette;
+
+pub use color::Color;
+pub use image::{ImageId, MAX_IMAGE_BYTES, image_media_type};
+pub use palette::{Palette, Scheme};
+
+use crate::{Attributes, Realm};
+
+/// The prefix of all branding attributes.
+pub const PREFIX: &str = "keyraft.branding.";
+/// The prefix of the realm attributes that carry images in an export: the id follows, and the value is a data URL.
+pub const IMAGE_DATA_PREFIX: &str = "keyraft.branding.image.";
+/// The colour of links and primary buttons.
+pub const ACCENT: Schemes<&str> =
+    Schemes { light: "keyraft.branding.accent", dark: "keyraft.branding.accent.dark" };
+/// The colour of the page behind the card.
+pub const PAPER: Schemes<&str> =
+    Schemes { light: "keyraft.branding.paper", dark: "keyraft.branding.paper.dark" };
+/// The logo.
+pub const LOGO: Schemes<&str> =
+    Schemes { light: "keyraft.branding.logo", dark: "keyraft.branding.logo.dark" };
+/// The image behind the card.
+pub const BACKGROUND: Schemes<&str> =
+    Schemes { light: "keyraft.branding.background", dark: "keyraft.branding.background.dark" };
+/// The favicon.
+pub const FAVICON: &str = "keyraft.branding.favicon";
+/// The corner radius of controls, in pixels.
+pub const RADIUS: &str = "keyraft.branding.radius";
+/// The largest corner radius, in pixels.
+pub const MAX_RADIUS: u8 = 16;
+
+const IMAGE_KEYS: [&str; 5] = [LOGO.light, LOGO.dark, BACKGROUND.light, BACKGROUND.dark, FAVICON];
+
+/// A value for each colour scheme.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Schemes<T> {
+    /// The value for the light scheme.
+    pub light: T,
+    /// The value for the dark scheme.
+    pub dark: T,
+}
+
+impl<T: Copy> Schemes<Option<T>> {
+    /// Lays these values over others. A light value also replaces the dark one, which is then derived from it.
+    #[must_use]
+    pub fn over(self, below: Self) -> Self {
+        if self.light.is_some() { self } else { Self { light: below.light, dark: self.dark.or(below.dark) } }
+    }
+}
+
+/// The valid branding attributes of a realm or client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Branding {
+    /// The colour of links and primary buttons.
+    pub accent: Schemes<Option<Color>>,
+    /// The colour of the page behind the card.
+    pub paper: Schemes<Option<Color>>,
+    /// The corner radius of controls, in pixels.
+    pub radius: Option<u8>,
+    /// The logo.
+    pub logo: Schemes<Option<ImageId>>,
+    /// The image behind the card.
+    pub background: Schemes<Option<ImageId>>,
+    /// The favicon.
+    pub favicon: Option<ImageId>,
+}
+
+/// A branding attribute whose value is refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fault {
+    /// The attribute's key.
+    pub attribute: &'static str,
+    /// The broken rule, as sentences for an administrator.
+    pub message: String,
+}
+
+impl Branding {
+    /// Reads the attributes of a realm or client, and ignores malformed values.
+    pub fn read(attributes: &Attributes) -> Self {
+        let text = |key: &str| attributes.get(key).map_or("", String::as_str);
+        let colors = |keys: Schemes<&str>| Schemes {
+            light: Color::parse(text(keys.light)),
+            dark: Color::parse(text(keys.dark)),
+        };
+        let images = |keys: Schemes<&str>| Schemes {
+            light: ImageId::parse(text(keys.light)),
+            dark: ImageId::parse(text(keys.dark)),
+        };
+        Self {
+            accent: colors(ACCENT),
+            paper: colors(PAPER),
+            radius: parse_radius(text(RADIUS)),
+            logo: images(LOGO),
+            background: images(BACKGROUND),
+            favicon: ImageId::parse(text(FAVICON)),
+        }
+    }
+
+    /// Lays a client's branding over its realm's.
+    #[must_use]
+    pub fn over(self, realm: Self) -> Self {
+        Self {
+            accent: self.accent.over(realm.accent),
+            paper: self.paper.over(realm.paper),
+            radius: self.radius.or(realm.radius),
+            logo: self.logo.over(realm.logo),
+            background: self.background.over(realm.background),
+            favicon: self.favicon.or(realm.favicon),
+        }
+    }
+
+    /// Returns the images that it uses.
+    pub fn images(self) -> impl Iterator<Item = ImageId> {
+        let Self { logo, background, favicon, .. } = self;
+        [logo.light, logo.dark, background.light, background.dark, favicon].into_iter().flatten()
+    }
+}
+
+/// Parses a corner radius.
+pub fn parse_radius(text: &str) -> Option<u8> {
+    text.parse().ok().filter(|radius| *radius <= MAX_RADIUS)
+}
+
+/// Checks the syntax of the branding attributes and the contrast of their colours. An empty value is not set.
+///
+/// # Errors
+/// The first fault. For a colour that lacks contrast, it names the nearest one that passes.
+pub fn check(attributes: &Attributes) -> Result<(), Fault> {
+    let syntax = |keys: &[&'static str], is_valid: fn(&str) -> bool, message: &str| {
+        let is_malformed =
+            |key: &&str| attributes.get(*key).is_some_and(|text| !text.is_empty() && !is_valid(text));
+        let found = keys.iter().copied().find(is_malformed);
+        found.map_or(Ok(()), |attribute| Err(Fault { attribute, message: message.to_owned() }))
+    };
+    syntax(
+        &[ACCENT.light, ACCENT.dark, PAPER.light, PAPER.dark],
+        |text| Color::parse(text).is_some(),
+        "Write a colour as # and six hexadecimal digits, such as #0a5a6e.",
+    )?;
+    syntax(&[RADIUS], |text| parse_radius(text).is_some(), "Write a radius from 0 to 16 pixels.")?;
+    syntax(
+        &IMAGE_KEYS,
+        |text| ImageId::parse(text).is_some(),
+        "Give the id of an uploaded image, which is its SHA-256 digest in hexadecimal.",
+    )?;
+    palette::check(&Branding::read(attributes))
+}
+
+/// The pages or messages that a theme folder applies to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ThemeKind {
+    /// The login, logout, device and error pages.
+    Login,
+    /// The account pages.
+    Account,
+    /// Emails.
+    Email,
+}
+
+impl ThemeKind {
+    /// Every kind.
+    pub const ALL: [Self; 3] = [Self::Login, Self::Account, Self::Email];
+
+    /// Returns Keycloak's name of the kind, which is also the name of its folder in a theme.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Login => "login",
+            Self::Account => "account",
+            Self::Email => "email",
+        }
+    }
+
+    /// Returns the field of a realm representation that chooses the theme.
+    pub fn field(self) -> &'static str {
+        match self {
+            Self::Login => "loginTheme",
+            Self::Account => "accountTheme",
+            Self::Email => "emailTheme",
+        }
+    }
+}
+
+/// Whether a theme name stands for the built-in look.
+pub fn is_built_in_theme(name: &str) -> bool {
+    matches!(name, "keyraft" | "keycloak" | "keycloak.v2" | "keycloak.v3" | "base")
+}
+
+impl Realm {
+    /// Returns the name of the theme that the realm has chosen.
+    pub fn theme(&self, kind: ThemeKind) -> Option<&str> {
+        self.extra.get(kind.field())?.as_str().filter(|name| !name.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn attributes(pairs: &[(&str, &str)]) -> Attributes {
+        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    }
+
+    #[test]
+    fn malformed_values_are_refused_and_never_read() {
+        for (key, value) in [
+            (ACCENT.light, "red"),
+            (ACCENT.dark, "#12345"),
+            (PAPER.light, "#fff;}a{"),
+            (PAPER.dark, "#+1+2+3"),
+            (RADIUS, "17"),
+            (RADIUS, "8px"),
+            (LOGO.light, "https://example.test/logo.png"),
+            (FAVICON, "00"),
+        ] {
+            let stored = attributes(&[(key, value)]);
+            assert_eq!(check(&stored).unwrap_err().attribute, key, "{value}");
+            assert_eq!(Branding::read(&stored), Branding::default(), "{value}");
+        }
+        assert_eq!(check(&attributes(&[(ACCENT.light, ""), (RADIUS, "0")])), Ok(()));
+    }
+
+    #[test]
+    fn client_light_value_replaces_both_values_of_the_realm() {
+        let realm = attributes(&[(ACCENT.light, "#5b21b6"), (ACCENT.dark, "#c4b5fd"), (RADIUS, "2")]);
+        let over = |client: &[(&str, &str)]| Branding::read(&attributes(client)).over(Branding::read(&realm));
+
+        let light = over(&[(ACCENT.light, "#9a3412")]);
+        assert_eq!(light.accent, Schemes { light: Color::parse("#9a3412"), dark: None });
+        assert_eq!(light.radius, Some(2));
+        let dark = over(&[(ACCENT.dark, "#fdba74")]).accent;
+        assert_eq!(dark, Schemes { light: Color::parse("#5b21b6"), dark: Color::parse("#fdba74") });
+    }
+}

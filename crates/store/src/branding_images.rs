@@ -1,0 +1,83 @@
+//! Stores the uploaded images of realms under the digests of their contents.
+
+use keyraft_model::{RealmId, UnixMs};
+
+use crate::{Error, Source, Tx, source::args, sql::statements};
+
+statements! {
+    PUT = "INSERT INTO branding_image (realm_id, id, name, size_bytes, used_ms, encoded) \
+           VALUES ($1, $2, $3, $4, $5, $6) \
+           ON CONFLICT (realm_id, id) DO UPDATE SET name = excluded.name, used_ms = excluded.used_ms";
+    FIND = "SELECT encoded FROM branding_image WHERE realm_id = $1 AND id = $2";
+    LIST = "SELECT id, name, size_bytes, used_ms FROM branding_image WHERE realm_id = $1 ORDER BY id";
+    MARK_USED = "UPDATE branding_image SET used_ms = $3 WHERE realm_id = $1 AND id = $2";
+    DELETE = "DELETE FROM branding_image WHERE realm_id = $1 AND id = $2";
+    NOT_USED_SINCE = "SELECT realm_id FROM branding_image WHERE used_ms < $1 ORDER BY used_ms";
+}
+
+/// An image without its data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImageInfo {
+    /// The SHA-256 digest, in hexadecimal.
+    pub id: String,
+    /// The name that administrators know it by.
+    pub name: String,
+    /// The size in bytes.
+    pub size: i64,
+    /// The time at which it was uploaded or last found in use.
+    pub used: UnixMs,
+}
+
+/// Inserts an image, given in base64. If the realm has it already, only its name and time change.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put(tx: &Tx, realm: &RealmId, image: &ImageInfo, encoded: &str) -> Result<(), Error> {
+    let args = args![realm.as_str(), &image.id, &image.name, image.size, image.used.0, encoded];
+    tx.exec(PUT, args).await.map(drop)
+}
+
+/// Returns an image in base64.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<String>, Error> {
+    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| row.text(FIND, 0)).transpose()
+}
+
+/// Returns the images of a realm, ordered by id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<ImageInfo>, Error> {
+    let rows = on.rows(LIST, args![realm.as_str()]).await?;
+    let images = rows.iter().map(|row| {
+        let (size, used) = (row.int(LIST, 2)?, UnixMs(row.int(LIST, 3)?));
+        Ok(ImageInfo { id: row.text(LIST, 0)?, name: row.text(LIST, 1)?, size, used })
+    });
+    images.collect()
+}
+
+/// Records that an image is in use.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn mark_used(tx: &Tx, realm: &RealmId, id: &str, now: UnixMs) -> Result<(), Error> {
+    tx.exec(MARK_USED, args![realm.as_str(), id, now.0]).await.map(drop)
+}
+
+/// Deletes an image and returns whether it existed.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, id: &str) -> Result<bool, Error> {
+    Ok(tx.exec(DELETE, args![realm.as_str(), id]).await? > 0)
+}
+
+/// Returns the realm of each image that was not found in use since a time.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn realms_not_used_since(on: &impl Source, since: UnixMs) -> Result<Vec<RealmId>, Error> {
+    on.rows(NOT_USED_SINCE, args![since.0]).await?.iter().map(|row| row.id(NOT_USED_SINCE, 0)).collect()
+}

@@ -1,0 +1,60 @@
+//! Replaces the bodies of an email by those that a realm or theme has written under Keycloak's keys.
+
+use askama::Template;
+
+use super::{MailedLink, RenderedEmail, span};
+use crate::{Html, Messages};
+
+#[derive(Template)]
+#[template(path = "mail/custom.html")]
+struct CustomBody<'a> {
+    t: &'a Messages,
+    subject: &'a str,
+    body: Html,
+}
+
+impl RenderedEmail {
+    /// Applies the bodies that belong to a subject's key. `about` is the organization of an invitation.
+    ///
+    /// A text body alone is also converted to HTML, so that mail programs do not show the built-in one instead.
+    pub(super) fn with_custom_bodies(
+        mut self,
+        t: &Messages,
+        subject_key: &str,
+        about: &str,
+        actions: &[String],
+        link: Option<MailedLink<'_>>,
+    ) -> Self {
+        let (href, realm) = (link.map_or("", |link| link.href), t.appearance().realm_title.as_str());
+        let minutes = link.map(|link| (link.lifespan.secs() / 60).to_string()).unwrap_or_default();
+        let (lifespan, actions) =
+            (link.map(|link| span(t, link.lifespan)).unwrap_or_default(), actions.join(", "));
+        // The positions are those of Keycloak's templates.
+        let (key, arguments): (_, &[&str]) = match subject_key {
+            "passwordResetSubject" => ("passwordResetBody", &[href, &minutes, realm, &lifespan]),
+            "emailVerificationSubject" => ("emailVerificationBody", &[href, &minutes, realm, &lifespan]),
+            "executeActionsSubject" => ("executeActionsBody", &[href, &minutes, realm, &actions, &lifespan]),
+            "orgInviteSubject" => ("orgInviteBody", &[href, &minutes, realm, about, &lifespan]),
+            "emailTestSubject" => ("emailTestBody", &[realm]),
+            _ => return self,
+        };
+        let text = t.fill_custom(key, arguments, str::to_owned);
+        let html = t.fill_custom(&format!("{key}Html"), arguments, |text| Html::escaped(text).into_string());
+        if let Some(body) = html.or_else(|| Some(paragraphs(text.as_deref()?, href))) {
+            // An email is not served from our origin, and its author also chooses the mail server.
+            let page = CustomBody { t, subject: &self.subject, body: Html::trusted(body) };
+            self.html = page.render().unwrap_or_default();
+        }
+        self.text = text.unwrap_or(self.text);
+        self
+    }
+}
+
+/// Converts a text body to HTML, in which its link can be followed.
+fn paragraphs(text: &str, href: &str) -> String {
+    let (mut html, href) = (Html::escaped(text.trim()).into_string(), Html::escaped(href).into_string());
+    if !href.is_empty() {
+        html = html.replace(&href, &format!(r#"<a href="{href}" rel="nofollow">{href}</a>"#));
+    }
+    format!("<p>{}</p>", html.replace("\n\n", "</p><p>").replace('\n', "<br>"))
+}

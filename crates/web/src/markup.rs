@@ -1,0 +1,191 @@
+//! Handles the HTML that messages written for Keycloak may contain.
+//!
+//! No input is passed through. It is split into text and known tags, and the output is written from those: text is
+//! escaped, and a tag has no attribute except the checked `href` of a link. Anything else stays visible as text.
+
+use crate::Html;
+
+/// The tags that are kept.
+const TAGS: [&str; 21] = [
+    "a",
+    "b",
+    "blockquote",
+    "br",
+    "div",
+    "em",
+    "h1",
+    "h2",
+    "h3",
+    "h4",
+    "h5",
+    "h6",
+    "hr",
+    "i",
+    "li",
+    "ol",
+    "p",
+    "span",
+    "strong",
+    "u",
+    "ul",
+];
+/// The longest tag, in bytes.
+const MAX_TAG: usize = 2_048;
+/// The deepest nesting.
+const MAX_DEPTH: usize = 32;
+
+/// The names of U+00A0 to U+00FF in HTML.
+const LATIN_1: &str = "nbsp iexcl cent pound curren yen brvbar sect uml copy ordf laquo not shy reg macr deg plusmn sup2 \
+    sup3 acute micro para middot cedil sup1 ordm raquo frac14 frac12 frac34 iquest Agrave Aacute Acirc Atilde Auml Aring \
+    AElig Ccedil Egrave Eacute Ecirc Euml Igrave Iacute Icirc Iuml ETH Ntilde Ograve Oacute Ocirc Otilde Ouml times \
+    Oslash Ugrave Uacute Ucirc Uuml Yacute THORN szlig agrave aacute acirc atilde auml aring aelig ccedil egrave eacute \
+    ecirc euml igrave iacute icirc iuml eth ntilde ograve oacute ocirc otilde ouml divide oslash ugrave uacute ucirc uuml \
+    yacute thorn yuml";
+
+enum Token<'a> {
+    Text(char),
+    Open(&'static str, &'a str),
+    Close(&'static str),
+}
+
+fn tokens(mut html: &str) -> impl Iterator<Item = Token<'_>> {
+    std::iter::from_fn(move || {
+        let first = html.chars().next()?;
+        let rest = &html[first.len_utf8()..];
+        let special = match first {
+            '<' => until(rest, b'>', MAX_TAG).and_then(|(inside, after)| Some((tag(inside)?, after))),
+            '&' => until(rest, b';', 10).and_then(|(name, after)| Some((Token::Text(entity(name)?), after))),
+            _ => None,
+        };
+        let (token, after) = special.unwrap_or((Token::Text(first), rest));
+        html = after;
+        Some(token)
+    })
+}
+
+/// Splits a text at an ASCII delimiter that comes within `limit` bytes and before the next tag.
+fn until(text: &str, delimiter: u8, limit: usize) -> Option<(&str, &str)> {
+    let at = text.bytes().take(limit).take_while(|byte| *byte != b'<').position(|byte| byte == delimiter)?;
+    Some((&text[..at], &text[at + 1..]))
+}
+
+fn tag(inside: &str) -> Option<Token<'_>> {
+    let closed = inside.strip_prefix('/');
+    let inside = closed.unwrap_or(inside);
+    let (name, attributes) = inside.split_once([' ', '\t', '\r', '\n', '/']).unwrap_or((inside, ""));
+    let name = TAGS.into_iter().find(|known| known.eq_ignore_ascii_case(name))?;
+    Some(if closed.is_some() { Token::Close(name) } else { Token::Open(name, attributes) })
+}
+
+fn entity(name: &str) -> Option<char> {
+    Some(match name {
+        "amp" => '&',
+        "apos" => '\'',
+        "euro" => '€',
+        "gt" => '>',
+        "hellip" => '…',
+        "ldquo" => '“',
+        "lsquo" => '‘',
+        "lt" => '<',
+        "mdash" => '—',
+        "ndash" => '–',
+        "quot" => '"',
+        "rdquo" => '”',
+        "rsquo" => '’',
+        "trade" => '™',
+        _ => match name.strip_prefix('#') {
+            Some(number) => {
+                let (digits, radix) =
+                    number.strip_prefix(['x', 'X']).map_or((number, 10), |digits| (digits, 16));
+                char::from_u32(u32::from_str_radix(digits, radix).ok()?)
+                    .filter(|found| !found.is_control())?
+            }
+            None => ('\u{a0}'..).zip(LATIN_1.split(' ')).find(|(_, known)| *known == name)?.0,
+        },
+    })
+}
+
+/// Returns the target of a link if it is a web page or an email address.
+fn href(attributes: &str) -> Option<String> {
+    let value = attributes.split_once("href=")?.1;
+    let (value, end) = match value.chars().next()? {
+        quote @ ('"' | '\'') => (&value[1..], quote),
+        _ => (value, ' '),
+    };
+    let url = url::Url::parse(&to_text(value.split(end).next()?)).ok()?;
+    matches!(url.scheme(), "http" | "https" | "mailto").then(|| url.into())
+}
+
+/// Removes known tags and decodes entities. The result is plain text, which must still be escaped.
+pub(crate) fn to_text(html: &str) -> String {
+    let text = tokens(html).filter_map(|token| match token {
+        Token::Text(letter) => Some(letter),
+        Token::Open("br", _) => Some(' '),
+        Token::Open(..) | Token::Close(_) => None,
+    });
+    text.collect()
+}
+
+/// Keeps paragraphs, lists, headings, emphasis and links, with balanced tags.
+pub(crate) fn sanitize(html: &str) -> Html {
+    // A page has one main heading, its own.
+    let demoted = |name: &'static str| if name == "h1" { "h2" } else { name };
+    let (mut out, mut open) = (String::with_capacity(html.len()), Vec::<&str>::new());
+    let close = |out: &mut String, names: Vec<&str>| {
+        out.extend(names.into_iter().rev().flat_map(|name| ["</", name, ">"]));
+    };
+    for token in tokens(html) {
+        match token {
+            Token::Text(letter) => {
+                out.push_str(&Html::escaped(letter.encode_utf8(&mut [0; 4])).into_string());
+            }
+            Token::Open(name @ ("br" | "hr"), _) => out.extend(["<", name, ">"]),
+            Token::Open(..) if open.len() == MAX_DEPTH => {}
+            Token::Open("a", attributes) => {
+                if let Some(url) = href(attributes) {
+                    let url = Html::escaped(&url).into_string();
+                    out.extend([r#"<a href=""#, &url, r#"" target="_blank" rel="noopener">"#]);
+                    open.push("a");
+                }
+            }
+            Token::Open(name, _) => {
+                out.extend(["<", demoted(name), ">"]);
+                open.push(demoted(name));
+            }
+            Token::Close(name) => {
+                if let Some(at) = open.iter().rposition(|open| *open == demoted(name)) {
+                    close(&mut out, open.split_off(at));
+                }
+            }
+        }
+    }
+    close(&mut out, open);
+    Html::trusted(out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sanitized_markup_has_only_known_balanced_tags_and_safe_links() {
+        for (html, expected) in [
+            ("<H1 class=x>A</h1><p>b<br/>c", "<h2>A</h2><p>b<br>c</p>"),
+            ("</div></main><b><i>a</b>", "&lt;/main&gt;<b><i>a</i></b>"),
+            ("<script>a</script><img src=x>", "&lt;script&gt;a&lt;/script&gt;&lt;img src=x&gt;"),
+            ("<p onclick=\"a()\" style=b>1 < 2 &amp; &x;</p>", "<p>1 &lt; 2 &amp; &amp;x;</p>"),
+            ("<a href=\"java&#115;cript:a()\">a</a>", "a"),
+            (
+                "<a id=a href='https://a.test/?b=\"&amp;c'>a</a>",
+                "<a href=\"https://a.test/?b=%22&amp;c\" target=\"_blank\" rel=\"noopener\">a</a>",
+            ),
+        ] {
+            assert_eq!(sanitize(html).into_string(), expected, "{html}");
+        }
+    }
+
+    #[test]
+    fn text_has_its_entities_decoded_once() {
+        assert_eq!(to_text("&laquo; <b>Zur&uuml;ck</b>&#33; &yuml;&amp;lt; <x>"), "« Zurück! ÿ&lt; <x>");
+    }
+}

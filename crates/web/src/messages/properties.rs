@@ -1,0 +1,93 @@
+//! Parses Java's `.properties` format.
+
+use std::{borrow::Cow, collections::HashMap};
+
+const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
+
+/// Reads a file as UTF-8 or, like Java, as ISO-8859-1 if it is not valid UTF-8.
+pub(crate) fn text(bytes: &[u8]) -> Cow<'_, str> {
+    match std::str::from_utf8(bytes) {
+        Ok(text) => text.trim_start_matches('\u{feff}').into(),
+        Err(_) => bytes.iter().copied().map(char::from).collect(),
+    }
+}
+
+/// Parses a file in either encoding.
+pub(crate) fn decode(bytes: &[u8]) -> HashMap<String, String> {
+    parse(&text(bytes))
+}
+
+/// Parses comments, keys that end at `=`, `:` or a blank, line continuations and escapes.
+pub(super) fn parse(source: &str) -> HashMap<String, String> {
+    let is_continued = |line: &str| line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
+    let mut texts = HashMap::new();
+    let mut lines = source.lines().map(|line| line.trim_start_matches(BLANKS));
+    while let Some(mut part) = lines.next() {
+        if part.is_empty() || part.starts_with(['#', '!']) {
+            continue;
+        }
+        let mut line = String::new();
+        while is_continued(part) {
+            line.push_str(&part[..part.len() - 1]);
+            part = lines.next().unwrap_or_default();
+        }
+        line.push_str(part);
+        let (key, rest) = line.split_at(key_end(&line));
+        let rest = rest.trim_start_matches(BLANKS);
+        let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANKS);
+        texts.insert(unescaped(key), unescaped(value));
+    }
+    texts
+}
+
+fn key_end(line: &str) -> usize {
+    let mut is_escaped = false;
+    let end = line.find(|letter: char| {
+        let is_end = !is_escaped && (matches!(letter, '=' | ':') || BLANKS.contains(&letter));
+        is_escaped = !is_escaped && letter == '\\';
+        is_end
+    });
+    end.unwrap_or(line.len())
+}
+
+fn unescaped(text: &str) -> String {
+    // In UTF-16, because two `\uXXXX` may form one character.
+    let mut units = Vec::with_capacity(text.len());
+    let mut letters = text.chars();
+    while let Some(letter) = letters.next() {
+        let letter = match (letter == '\\').then(|| letters.next()) {
+            None => letter,
+            Some(Some('f')) => '\u{c}',
+            Some(Some('n')) => '\n',
+            Some(Some('r')) => '\r',
+            Some(Some('t')) => '\t',
+            Some(Some('u')) => {
+                let digits: String = letters.by_ref().take(4).collect();
+                units.push(u16::from_str_radix(&digits, 16).unwrap_or(0xfffd));
+                continue;
+            }
+            Some(Some(other)) => other,
+            Some(None) => break,
+        };
+        units.extend_from_slice(letter.encode_utf16(&mut [0; 2]));
+    }
+    String::from_utf16_lossy(&units)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn syntax_is_that_of_java() {
+        let texts = parse("# a=1\n a : b=c\r\nd e\\\n   f\ng\\:\\ h=\\\\\\\ni\nj=\\ud83d\\udd11\\n\\\\\nk");
+        let expected = [("a", "b=c"), ("d", "ef"), ("g: h", "\\i"), ("j", "🔑\n\\"), ("k", "")];
+        assert_eq!(texts, expected.map(|(key, text)| (key.to_owned(), text.to_owned())).into());
+    }
+
+    #[test]
+    fn file_is_utf_8_or_else_latin_1() {
+        assert_eq!(decode("\u{feff}a=ü".as_bytes())["a"], "ü");
+        assert_eq!(decode(b"a=\xfc")["a"], "ü");
+    }
+}

@@ -1,0 +1,65 @@
+//! Chooses the theme of a request's messages, and looks up the texts that a realm or theme has written.
+
+use keyraft_model::{Client, Realm, branding::ThemeKind};
+
+use super::{Bundle, Messages, RealmLocales, format};
+use crate::{Html, Locales, markup, theme::Appearance};
+
+impl Messages {
+    pub(super) fn themed(realm: &Realm, locales: &Locales, kind: ThemeKind) -> Self {
+        let tag = RealmLocales::of(realm).choose(locales);
+        let own = realm.localization_texts(tag).filter(|texts| !texts.is_empty());
+        Self { own, appearance: Box::new(Appearance::of(realm, kind)), ..Self::of_tag(tag) }
+    }
+
+    /// Like [`Self::for_locale`], with the realm's account theme.
+    pub fn for_account(realm: &Realm, locales: &Locales) -> Self {
+        Self::themed(realm, locales, ThemeKind::Account)
+    }
+
+    /// Like [`Self::for_locale`], with the realm's email theme.
+    pub fn for_email(realm: &Realm, locales: &Locales) -> Self {
+        Self::themed(realm, locales, ThemeKind::Email)
+    }
+
+    /// Lays the login theme and branding of a client over those of its realm.
+    #[must_use]
+    pub fn for_client(mut self, client: &Client) -> Self {
+        self.appearance.apply_client(client);
+        self
+    }
+
+    /// The theme and branding that go with these messages.
+    pub fn appearance(&self) -> &Appearance {
+        &self.appearance
+    }
+
+    /// Returns the text of a key that may have paragraphs, lists and links. Any other markup is escaped.
+    pub fn rich(&self, key: &str) -> Html {
+        markup::sanitize(&self.get(key))
+    }
+
+    /// Returns the realm's or the theme's text for this language.
+    ///
+    /// The theme's English counts only where the built-in text would be English too, as in Keycloak.
+    pub(super) fn custom(&self, key: &str) -> Option<&str> {
+        let own = self.own.as_ref().and_then(|texts| texts.get(key).map(String::as_str));
+        own.or_else(|| self.appearance.theme?.text(&self.tag, key))
+            .or_else(|| self.english_of_theme(key).filter(|_| std::ptr::eq(self.bundle, Bundle::of("en"))))
+    }
+
+    pub(super) fn english_of_theme(&self, key: &str) -> Option<&str> {
+        self.appearance.theme?.text("en", key)
+    }
+
+    /// Fills the realm's or the theme's text of a key. The text is taken as it is, and `escape` is applied to arguments.
+    pub(crate) fn fill_custom(
+        &self,
+        key: &str,
+        arguments: &[&str],
+        escape: fn(&str) -> String,
+    ) -> Option<String> {
+        let text = self.custom(key).filter(|text| !text.trim().is_empty())?;
+        Some(format::format(text, arguments, &|text| text.to_owned(), &escape).into_owned())
+    }
+}
