@@ -31,6 +31,8 @@ BAD = [
     ("cluster.name", "My Cluster", "no part of a certificate's name"),
     ("gateway.enabled", True, "a route without a gateway"),
     ("realmImport", [{"configMap": "a", "secret": "b"}], "two sources in one"),
+    ("themes", {"../acme": {"emptyDir": {}}}, "a theme name that is a path"),
+    ("themes", {"acme": {}}, "a theme without a volume"),
     ("shutdown.delay", "10", "no unit"),
     ("podSecurityContext.runAsNonRoot", False, "root"),
     ("securityContext.privileged", True, "everything"),
@@ -42,6 +44,8 @@ BAD = [
 
 # Two values that contradict each other: the schema names the second.
 ELSEWHERE = {"sqlite": "/replicas", "": "/https/existingSecret", "True": "/gateway/parentRefs"}
+# The schema names a wrong key, but not the map that holds it.
+ELSEWHERE[str({"../acme": {"emptyDir": {}}})] = "invalid propertyName '../acme'"
 
 
 def with_value(path: str, value) -> dict:

@@ -99,6 +99,9 @@ settings: {}
 # -- Realms to import at startup unless they exist: `[{configMap: NAME}, {secret: NAME}]`. Each key is a file of a Keycloak export.
 realmImport: []
 
+# -- Themes by name, each with any volume source: `{acme: {configMap: {name: NAME, items: [{key: KEY, path: login/footer.html}]}}}`. Pods read them at startup.
+themes: {}
+
 persistence:
   # -- Give each pod a persistent volume. Without one, a replaced pod joins as a new node, and replacing all pods at once voids codes, counters and access tokens.
   enabled: true

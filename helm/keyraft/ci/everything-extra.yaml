@@ -3,6 +3,9 @@ hostname: {url: https://id.example.com}
 database: {host: cockroachdb-public}
 image: {repository: registry.example.com/id, tag: 0.1.0-patched, pullSecrets: [registry]}
 realmImport: [{configMap: realms}, {secret: realms-with-secrets}]
+themes:
+  acme: {configMap: {name: acme-theme, items: [{key: footer.html, path: login/footer.html}]}}
+  Old.v2: {persistentVolumeClaim: {claimName: old-theme}}
 settings: {threads: 4, import_variables: [SHOP_SECRET], log: {level: "info,keyraft_oidc:debug"}, management: {port: 9990}, cluster: {port: 7901}, http: {port: 8081}}
 extraEnv: [{name: SHOP_SECRET, valueFrom: {secretKeyRef: {name: shop, key: secret}}}]
 extraEnvFrom: [{configMapRef: {name: more}}]

@@ -124,6 +124,9 @@ spec:
             {{- if $values.realmImport }}
             - {name: realms, mountPath: /var/lib/keyraft/import, readOnly: true}
             {{- end }}
+            {{- range $index, $name := keys $values.themes | sortAlpha }}
+            - {name: theme-{{ $index }}, mountPath: /opt/keycloak/themes/{{ $name }}, readOnly: true}
+            {{- end }}
             {{- with $values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -160,6 +163,10 @@ spec:
               - secret: {name: {{ .secret }}}
               {{- end }}
               {{- end }}
+        {{- end }}
+        {{- range $index, $name := keys $values.themes | sortAlpha }}
+        - name: theme-{{ $index }}
+          {{- index $values.themes $name | toYaml | nindent 10 }}
         {{- end }}
         {{- if not $values.persistence.enabled }}
         - name: data
