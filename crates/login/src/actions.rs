@@ -64,6 +64,11 @@ pub(crate) async fn prepare(
     action: Action,
     user: &UserRecord,
 ) -> Result<Prepared, Error> {
+    if is_skipped(cx, action, user).await? {
+        // Not `complete`: the user has not proved possession of the credential, so it passes no step.
+        cx.note_done(action.alias());
+        return Ok(Prepared::NotNeeded);
+    }
     if let Some(refusal) = refuse_enrolment(cx, action, user).await? {
         return Ok(Prepared::Respond(refusal));
     }
@@ -94,6 +99,16 @@ pub(crate) async fn prepare(
         | Action::VerifyProfile
         | Action::Terms => Ok(Prepared::Show),
     }
+}
+
+/// Whether the client asked with `skip_if_exists` to enrol a type of credential that the user already has.
+async fn is_skipped(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<bool, Error> {
+    let Some(kind) = action.enrols() else { return Ok(false) };
+    cx.load_credentials().await?;
+    Ok(cx.request.action_parameter() == Some("skip_if_exists")
+        && is_cancellable(cx, action, user)
+        && !cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias())
+        && cx.credentials.iter().flatten().any(|held| held.kind == kind))
 }
 
 /// Rejects adding another credential of a type with only a password, which would bypass another client's step-up.
@@ -158,12 +173,12 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
         names.insert(action_id::UPDATE_PASSWORD.into());
     }
     // A link that signs nobody in runs only its own actions, whichever request it is combined with.
-    if let Some(requested) = &cx.request.action
+    if let Some(requested) = cx.request.action_name()
         && cx.auth_session.link.as_ref().is_none_or(|link| !link.ends_here)
         && cx.auth_session.action_status.is_none()
         && Action::parse(requested).is_none_or(Action::is_application_initiated)
     {
-        names.insert(requested.clone());
+        names.insert(requested.to_owned());
     }
     if user.user.email.as_deref().unwrap_or_default().is_empty() {
         // As in Keycloak, a user without an email address is not locked out.
@@ -226,7 +241,7 @@ async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Re
 
 /// Whether the action may be cancelled: the client requested it and the account does not require it.
 pub(crate) fn is_cancellable(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
-    let is_requested = cx.request.action.as_deref() == Some(action.alias());
+    let is_requested = cx.request.action_name() == Some(action.alias());
     is_requested && !user.user.required_actions.iter().any(|due| due == action.alias())
 }
 

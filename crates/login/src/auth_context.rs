@@ -119,7 +119,7 @@ impl AuthContext {
     pub(crate) fn note_done(&mut self, alias: &str) {
         self.auth_session.action_shown_at = None;
         self.auth_session.pending_actions.retain(|pending_actions| pending_actions != alias);
-        if self.request.action.as_deref() == Some(alias) {
+        if self.request.action_name() == Some(alias) {
             self.auth_session.action_status = Some("success".to_owned());
         }
     }

@@ -41,7 +41,7 @@ pub struct LoginRequest {
     pub demands_level: bool,
     /// `ui_locales`, space-separated.
     pub ui_locales: Option<String>,
-    /// `kc_action`: an application-initiated action.
+    /// `kc_action`: an application-initiated action, as `name` or `name:parameter`.
     pub action: Option<String>,
     /// The subject that `id_token_hint` names.
     pub subject: Option<String>,
@@ -54,6 +54,18 @@ pub struct LoginRequest {
     /// `kc_idp_hint`, even if it is empty. Sealed after the other fields, where nodes of format 1 ignore it.
     #[serde(skip)]
     pub idp_hint: Option<String>,
+}
+
+impl LoginRequest {
+    /// The alias of the action in `kc_action`.
+    pub fn action_name(&self) -> Option<&str> {
+        self.action.as_deref()?.split(':').next()
+    }
+
+    /// The parameter of the action in `kc_action`. As in Keycloak, it ends at a second colon.
+    pub fn action_parameter(&self) -> Option<&str> {
+        self.action.as_deref()?.split(':').nth(1).filter(|parameter| !parameter.is_empty())
+    }
 }
 
 /// The context of a browser's request.

@@ -47,7 +47,7 @@ impl AuthContext {
 
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
-        let kind = Action::parse(self.request.action.as_deref()?)?.enrols()?;
+        let kind = Action::parse(self.request.action_name()?)?.enrols()?;
         // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.
         let counts = self.auth_session.action_status.is_none()
             || self.auth_session.passed.values().any(|verified| verified == kind);
@@ -83,7 +83,7 @@ impl AuthContext {
     ///
     /// For a password change, the password policy takes precedence, as in Keycloak.
     fn max_age_of_action(&self) -> Option<i64> {
-        let (realm, alias) = (&self.browser.realm, self.request.action.as_deref()?);
+        let (realm, alias) = (&self.browser.realm, self.request.action_name()?);
         if self
             .identity
             .as_ref()

@@ -71,3 +71,17 @@ fn protocol_is_found_by_the_client_setting() {
         assert_eq!(found(name), "openid-connect", "{name:?}");
     }
 }
+
+#[test]
+fn kc_action_splits_into_name_and_parameter() {
+    for (action, name, parameter) in [
+        (None, None, None),
+        (Some("UPDATE_EMAIL"), Some("UPDATE_EMAIL"), None),
+        (Some("delete_credential:"), Some("delete_credential"), None),
+        (Some("delete_credential:7"), Some("delete_credential"), Some("7")),
+        (Some("delete_credential:7:8"), Some("delete_credential"), Some("7")),
+    ] {
+        let request = LoginRequest { action: action.map(str::to_owned), ..LoginRequest::default() };
+        assert_eq!((request.action_name(), request.action_parameter()), (name, parameter));
+    }
+}

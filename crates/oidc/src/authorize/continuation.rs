@@ -284,8 +284,7 @@ impl Continuation {
         let issuer = browser.origin.issuer(&browser.realm.settings);
         let has_session_state =
             !client.is_attribute(client_attribute::EXCLUDE_SESSION_STATE_FROM_AUTH_RESPONSE);
-        let action =
-            request.action.as_deref().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
+        let action = request.action_name().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
         AuthorizationResponse::to(&issuer, &self.redirect_uri, self.mode())
             .with("state", self.state.as_deref())
             .with("session_state", has_session_state.then_some(&granted.session.sid))
