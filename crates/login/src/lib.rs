@@ -24,6 +24,7 @@ mod login;
 pub mod logout;
 mod mailing;
 pub mod pages;
+pub mod profile_form;
 pub mod protocol;
 mod registration;
 mod required_action;

@@ -38,7 +38,7 @@ pub use sign_in::{PasswordPage, Remember, UsernamePage, UsernamePasswordPage, wr
 pub use sign_out::{ClientFrame, SignOutPage, SigningOutPage, signed_out};
 pub use terms::TermsPage;
 pub use update_password::{UpdatePasswordPage, password_rules};
-pub use update_profile::{FieldOption, ProfileField, UpdateProfilePage};
+pub use update_profile::{Control, FieldGroup, FieldOption, ProfileField, UpdateProfilePage};
 pub use verify_email::VerifyEmailPage;
 
 #[cfg(test)]

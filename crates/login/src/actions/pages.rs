@@ -6,7 +6,7 @@ use keyraft_core::{
     UserRecord,
     realm::{required_actions::Action, user_profile::Fault},
 };
-use keyraft_model::{MultiAttributes, user_attribute};
+use keyraft_model::MultiAttributes;
 use keyraft_web::{Messages, Page, layout};
 
 use crate::view::{Notice, client_name, error, frame, texts, unavailable};
@@ -17,6 +17,7 @@ use crate::{
         ConfigureTotpPage, ProfileField, TermsPage, UpdatePasswordPage, UpdateProfilePage, VerifyEmailPage,
         password_rules, qr_code,
     },
+    profile_form::{self, ProfileForm},
 };
 
 /// Renders the page of a required action.
@@ -158,7 +159,8 @@ fn update_profile(cx: &AuthContext, action: Action, user: &UserRecord, notice: &
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
     let url = cx.url("required-action", Some(action.alias()), true);
-    let is_name_fixed = !cx.browser.realm.edit_username_allowed;
+    let is_name_fixed =
+        !cx.browser.realm.edit_username_allowed || cx.browser.realm.registration_email_as_username;
     let values = keyraft_core::realm::user_profile::values_of(&user.user);
     let mut fields = if let Notice::Profile(submitted, faults) = notice {
         profile_fields(cx, &t, submitted, faults, is_name_fixed)
@@ -188,37 +190,7 @@ pub(crate) fn profile_fields(
     faults: &[Fault],
     is_name_fixed: bool,
 ) -> Vec<ProfileField> {
-    use keyraft_core::realm::user_profile::Editor;
-    let realm = &cx.browser.realm;
-    let profile = realm.profile();
-    let scopes = cx.scope_names();
-    let mut fields = Vec::new();
-    for attribute in profile.attributes().filter(|attribute| profile.may_view(&attribute.name, Editor::User))
-    {
-        if (attribute.name == user_attribute::USERNAME && is_name_fixed)
-            || !attribute.is_selected(Editor::User, &scopes)
-        {
-            continue;
-        }
-        let fault = faults.iter().find(|fault| fault.field == attribute.name);
-        let label = attribute.display_name.as_deref().unwrap_or(&attribute.name);
-        let value =
-            submitted.get(&attribute.name).and_then(|values| values.first()).map_or("", String::as_str);
-        let mut field = ProfileField::text(&attribute.name, &t.resolve(label), value);
-        field.required = attribute.is_required(Editor::User, &scopes);
-        field.read_only = !attribute.may_edit(Editor::User);
-        field.error = fault.map(|fault| {
-            // `{0}` of these texts is the field's name.
-            let name = std::iter::once(fault.field.clone());
-            let arguments: Vec<String> = name.chain(fault.params.iter().map(plain)).collect();
-            let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-            t.with(&fault.message, &arguments).into_owned()
-        });
-        fields.push(field);
-    }
-    fields
-}
-
-pub(crate) fn plain(value: &serde_json::Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+    let form =
+        ProfileForm { values: submitted, faults, scopes: &cx.scope_names(), has_username: !is_name_fixed };
+    profile_form::fields(cx.browser.realm.profile(), t, &form)
 }

@@ -2,13 +2,13 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    realm::user_profile::{self, Change, Editor, Fault, UserProfile},
+    realm::user_profile::{self, Change, Editor, Fault},
 };
 use keyraft_model::{EventType, MultiAttributes};
 use keyraft_web::Fields;
 
 use super::ActionOutcome;
-use crate::{auth_context::AuthContext, view::Notice};
+use crate::{auth_context::AuthContext, profile_form, view::Notice};
 
 /// Returns the validation errors of a user's profile, from the user's point of view.
 pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
@@ -40,7 +40,7 @@ pub(super) async fn submit(
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
     let realm = cx.browser.realm.clone();
-    let apply_form = |stored: &MultiAttributes| form_attributes(realm.profile(), stored, form);
+    let apply_form = |stored: &MultiAttributes| profile_form::read(realm.profile(), stored, form);
     let shown = apply_form(&user_profile::values_of(&user.user));
     if let Err(faults) = check(cx, user, &shown) {
         return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
@@ -68,22 +68,6 @@ pub(super) async fn submit(
 }
 
 const ACTION: &str = "UPDATE_PROFILE";
-
-/// Merges the form into the stored attributes. Omitted attributes are kept, and fields outside the profile are ignored.
-fn form_attributes(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
-    let mut merged = stored.clone();
-    for attribute in profile.attributes().filter(|attribute| attribute.may_edit(Editor::User)) {
-        let values: Vec<String> = form
-            .all(&attribute.name)
-            .map(|value| value.trim().to_owned())
-            .filter(|value| !value.is_empty())
-            .collect();
-        if form.has(&attribute.name) {
-            merged.insert(attribute.name.clone(), values);
-        }
-    }
-    merged
-}
 
 fn taken(field: &str, key: &str) -> Fault {
     Fault { field: field.into(), message: key.into(), params: Vec::new() }

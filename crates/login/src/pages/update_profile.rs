@@ -12,6 +12,67 @@ pub struct FieldOption {
     pub label: String,
 }
 
+/// The HTML control of a field.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Control {
+    /// An `<input>` for each value.
+    #[default]
+    Input,
+    /// A hidden `<input>` for each value.
+    Hidden,
+    /// A `<textarea>`.
+    TextArea,
+    /// A `<select>` of one option.
+    Select,
+    /// A `<select>` of several options.
+    MultiSelect,
+    /// A radio button for each option.
+    Radios,
+    /// A checkbox for each option.
+    Checkboxes,
+}
+
+impl Control {
+    /// Whether the user chooses among options.
+    pub fn has_options(self) -> bool {
+        self.is_select() || self.is_list()
+    }
+
+    /// Whether it is [`Self::Hidden`].
+    pub fn is_hidden(self) -> bool {
+        self == Self::Hidden
+    }
+
+    /// Whether it is [`Self::TextArea`].
+    pub fn is_text_area(self) -> bool {
+        self == Self::TextArea
+    }
+
+    /// Whether it is a `<select>`.
+    pub fn is_select(self) -> bool {
+        matches!(self, Self::Select | Self::MultiSelect)
+    }
+
+    /// Whether each option has its own `<input>`.
+    pub fn is_list(self) -> bool {
+        matches!(self, Self::Radios | Self::Checkboxes)
+    }
+
+    /// Whether several options can be chosen.
+    pub fn is_multiple(self) -> bool {
+        matches!(self, Self::MultiSelect | Self::Checkboxes)
+    }
+}
+
+/// The heading of an attribute group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FieldGroup {
+    /// The displayed name.
+    pub header: String,
+    /// The description.
+    pub description: Option<String>,
+}
+
 /// One attribute of the user profile as a field.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProfileField {
@@ -21,7 +82,7 @@ pub struct ProfileField {
     pub label: String,
     /// The stored or submitted value.
     pub value: String,
-    /// The input's type: `text`, `email`, `tel`, `url`, `number` or `date`.
+    /// The type of an `<input>`, such as `text`, `email` or `date`.
     pub kind: &'static str,
     /// Whether it must be filled.
     pub required: bool,
@@ -33,6 +94,16 @@ pub struct ProfileField {
     pub error: Option<String>,
     /// The allowed values; empty for free text.
     pub options: Vec<FieldOption>,
+    /// The HTML control.
+    pub control: Control,
+    /// The values after the first.
+    pub more_values: Vec<String>,
+    /// Help that follows the control.
+    pub hint_after: Option<String>,
+    /// Further attributes of the control, such as `maxlength`.
+    pub html_attributes: Vec<(&'static str, String)>,
+    /// The attribute group that starts with this field.
+    pub group: Option<FieldGroup>,
 }
 
 impl ProfileField {
@@ -43,7 +114,7 @@ impl ProfileField {
     }
 
     /// Returns the value of the HTML `autocomplete` attribute.
-    pub(super) fn purpose(&self) -> Option<&'static str> {
+    pub fn purpose(&self) -> Option<&'static str> {
         Some(match self.name.as_str() {
             "username" => "username",
             "email" => "email",
@@ -57,13 +128,18 @@ impl ProfileField {
         })
     }
 
-    pub(super) fn described_by(&self) -> Option<String> {
+    /// Whether an option is among the field's values.
+    pub fn is_chosen(&self, option: &FieldOption) -> bool {
+        self.value == option.value || self.more_values.contains(&option.value)
+    }
+
+    /// Returns the value of the HTML `aria-describedby` attribute.
+    pub fn described_by(&self) -> Option<String> {
         let hint = (self.hint.is_some() || self.read_only).then(|| format!("{}-hint", self.name));
         let error = self.error.is_some().then(|| format!("input-error-{}", self.name));
-        match (hint, error) {
-            (Some(hint), Some(error)) => Some(format!("{hint} {error}")),
-            (hint, error) => hint.or(error),
-        }
+        let after = self.hint_after.is_some().then(|| format!("form-help-text-after-{}", self.name));
+        let ids: Vec<_> = [hint, error, after].into_iter().flatten().collect();
+        (!ids.is_empty()).then(|| ids.join(" "))
     }
 }
 

@@ -6,10 +6,11 @@ use keyraft_web::{Notice, Page, Tone, headers::ContentPolicy};
 
 use super::{Parts, Password};
 use crate::{
-    actions::pages::{plain, profile_fields},
+    actions::pages::profile_fields,
     auth_context::AuthContext,
     invited::Invited,
     pages::{NewPassword, RegistrationPage, password_rules},
+    profile_form::plain,
     view::{Notice as ViewNotice, client_name, frame, texts},
 };
 
