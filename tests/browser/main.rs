@@ -18,6 +18,7 @@ mod every_page;
 mod no_dead_ends;
 mod page;
 mod recovery;
+mod required_actions;
 mod sign_in;
 mod single_sign_on;
 mod typing;

@@ -13,7 +13,12 @@ use crate::{
 };
 
 /// Submits username and password, and returns the next page.
-async fn enter(agent: &mut Agent, shop: &Shop<'_>, person: &Person, more: &[(&str, &str)]) -> Result<Answer> {
+pub(crate) async fn enter(
+    agent: &mut Agent,
+    shop: &Shop<'_>,
+    person: &Person,
+    more: &[(&str, &str)],
+) -> Result<Answer> {
     let mut form = agent.open(&shop.authorize(more)?).await?.form()?;
     form.fill("username", &person.name);
     form.fill("password", &person.password);

@@ -82,6 +82,7 @@ mod refresh;
 mod registration;
 mod released;
 mod request_ids;
+mod required_actions;
 mod reset_links;
 mod service_accounts;
 mod settings;

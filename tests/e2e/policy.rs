@@ -5,10 +5,7 @@ use http::Method;
 use keyraft_harness::{Agent, Answer, Realm};
 use serde_json::{Value, json};
 
-use crate::{
-    flows, keyraft,
-    shop::{Shop, parameter, reply},
-};
+use crate::{flows, keyraft, shop::{Shop, parameter, reply}};
 
 /// Signs in as far as the server lets a browser go.
 async fn as_far_as_it_goes(shop: &Shop<'_>, name: &str, password: &str) -> Result<(Agent, Answer)> {
@@ -96,7 +93,7 @@ async fn unimplemented_required_action_fails_the_login() -> Result<()> {
     let realm = keyraft.realm("actions", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
 
-    for action in ["CONFIGURE_RECOVERY_AUTHN_CODES", "webauthn-register", "CONFIGURE_TOTP"] {
+    for action in ["idp_link", "CONFIGURE_RECOVERY_AUTHN_CODES", "webauthn-register", "CONFIGURE_TOTP"] {
         let name = format!("person-{}", action.to_lowercase());
         let person = realm.person_with(&name, json!({ "requiredActions": [action] })).await?;
         let (_, page) = as_far_as_it_goes(&shop, &name, &person.password).await?;
@@ -296,7 +293,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     });
     let users = json!([
         { "username": "alice", "enabled": true, "credentials": [firebase] },
-        { "username": "bob", "enabled": true, "requiredActions": ["webauthn-register"],
+        { "username": "bob", "enabled": true, "requiredActions": ["idp_link"],
           "credentials": [{ "type": "password", "value": "walks" }] },
     ]);
     let cards = flows::flow("cards", true, vec![flows::step("direct-grant-auth-x509-username", "REQUIRED")]);
@@ -314,9 +311,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     assert_eq!(direct(&shop, "bob", "walks").await?.body, nobody.body);
 
     let events = keyraft.read(&realm.path("/events")).await?.to_string();
-    for name in
-        ["credential_not_supported", "webauthn-register", "client-x509", "direct-grant-auth-x509-username"]
-    {
+    for name in ["credential_not_supported", "idp_link", "client-x509", "direct-grant-auth-x509-username"] {
         assert!(events.contains(name), "{name}: {events}");
     }
     Ok(())

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Creates a realm with that flow. Level 1 lasts `first` seconds, level 2 ten minutes.
-async fn climbing(keyraft: &Keyraft, first: u32) -> Result<Realm<'_>> {
+pub(crate) async fn climbing(keyraft: &Keyraft, first: u32) -> Result<Realm<'_>> {
     let level = |name: &str| configured("conditional-level-of-authentication", "REQUIRED", name);
     let flows = [
         flow("climb", true, vec![step("auth-cookie", "ALTERNATIVE"), part("levels", "ALTERNATIVE")]),
@@ -41,7 +41,7 @@ async fn acr(shop: &Shop<'_>, back: &Answer) -> Result<Value> {
     Ok(claims(tokens.text("id_token")?)?["acr"].clone())
 }
 
-async fn give_code(agent: &mut Agent, page: &Answer, person: &Person) -> Result<Answer> {
+pub(crate) async fn give_code(agent: &mut Agent, page: &Answer, person: &Person) -> Result<Answer> {
     let mut form = page.form()?;
     form.fill("otp", &code_now(&person.otp_secret));
     agent.send(&form).await

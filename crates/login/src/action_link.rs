@@ -86,6 +86,7 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
         Purpose::VerifyEmail => verify(cx, verified_link).await,
         Purpose::ExecuteActions => execute(cx, verified_link).await,
         Purpose::JoinOrganization => invitation::join(cx, verified_link).await,
+        Purpose::UpdateEmail => Box::pin(crate::actions::update_email::follow(cx, verified_link)).await,
     }
 }
 
@@ -103,7 +104,7 @@ impl VerifiedLink {
     }
 
     /// Whether the user confirmed the link on the confirmation page.
-    fn is_confirmed(&self) -> bool {
+    pub(crate) fn is_confirmed(&self) -> bool {
         self.is_own && self.token.oasid.is_some()
     }
 

@@ -6,11 +6,11 @@
 mod configure_recovery_codes;
 mod configure_totp;
 mod delete_account;
-mod delete_credential;
+pub(crate) mod delete_credential;
 pub(crate) mod pages;
 pub(crate) mod terms;
-mod update_email;
-mod update_locale;
+pub(crate) mod update_email;
+pub(crate) mod update_locale;
 mod update_password;
 mod update_profile;
 mod verify_email;
@@ -85,19 +85,18 @@ pub(crate) async fn prepare(
         Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
             Box::pin(webauthn_register::prepare(cx, action, user)).await
         }
-        Action::UpdateEmail => Box::pin(update_email::prepare(cx, action, user)).await,
-        Action::DeleteAccount => Box::pin(delete_account::prepare(cx, action, user)).await,
-        Action::DeleteCredential => Box::pin(delete_credential::prepare(cx, action, user)).await,
-        Action::UpdateLocale => Box::pin(update_locale::prepare(cx, action, user)).await,
+        Action::UpdateEmail => Box::pin(update_email::prepare(cx, user)).await,
+        Action::DeleteAccount => Box::pin(delete_account::prepare(cx, user)).await,
+        Action::DeleteCredential => Box::pin(delete_credential::prepare(cx)).await,
+        Action::UpdateLocale => Ok(Prepared::NotNeeded),
         Action::UpdateProfile | Action::VerifyProfile if cx.browser.realm.profile().defect.is_some() => {
             let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
             Ok(Prepared::Respond(Box::new(page)))
         }
-        Action::ConfigureTotp
-        | Action::UpdatePassword
-        | Action::UpdateProfile
-        | Action::VerifyProfile
-        | Action::Terms => Ok(Prepared::Show),
+        Action::VerifyProfile => update_profile::verify(cx, user).await,
+        Action::ConfigureTotp | Action::UpdatePassword | Action::UpdateProfile | Action::Terms => {
+            Ok(Prepared::Show)
+        }
     }
 }
 
@@ -108,6 +107,7 @@ async fn is_skipped(cx: &mut AuthContext, action: Action, user: &UserRecord) -> 
     Ok(cx.request.action_parameter() == Some("skip_if_exists")
         && is_cancellable(cx, action, user)
         && !cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias())
+        && !cx.completion.enrolments.contains(&action)
         && cx.credentials.iter().flatten().any(|held| held.kind == kind))
 }
 
@@ -172,6 +172,9 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
     {
         names.insert(action_id::UPDATE_PASSWORD.into());
     }
+    // These have no page of their own to show, except that a client can name a credential to delete.
+    names.retain(|name| Action::parse(name).is_none_or(Action::is_assignable));
+    update_email::trigger(cx, user, &mut names);
     // A link that signs nobody in runs only its own actions, whichever request it is combined with.
     if let Some(requested) = cx.request.action_name()
         && cx.auth_session.link.as_ref().is_none_or(|link| !link.ends_here)
@@ -203,7 +206,9 @@ pub(crate) async fn submit(
     }
     let done = match action {
         Action::UpdatePassword => update_password::submit(cx, user, form).await?,
-        Action::UpdateProfile | Action::VerifyProfile => update_profile::submit(cx, user, form).await?,
+        Action::UpdateProfile | Action::VerifyProfile => {
+            update_profile::submit(cx, action, user, form).await?
+        }
         Action::VerifyEmail if user.user.email_verified => ActionOutcome::Completed,
         Action::VerifyEmail => verify_email::submit(cx, user).await?,
         Action::ConfigureTotp => configure_totp::submit(cx, user, form).await?,
@@ -214,10 +219,10 @@ pub(crate) async fn submit(
         Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
             Box::pin(webauthn_register::submit(cx, action, user, form)).await?
         }
-        Action::UpdateEmail => Box::pin(update_email::submit(cx, action, user, form)).await?,
-        Action::DeleteAccount => Box::pin(delete_account::submit(cx, action, user, form)).await?,
-        Action::DeleteCredential => Box::pin(delete_credential::submit(cx, action, user, form)).await?,
-        Action::UpdateLocale => Box::pin(update_locale::submit(cx, action, user, form)).await?,
+        Action::UpdateEmail => Box::pin(update_email::submit(cx, user, form)).await?,
+        Action::DeleteAccount => Box::pin(delete_account::submit(cx, user, form)).await?,
+        Action::DeleteCredential => Box::pin(delete_credential::submit(cx, user)).await?,
+        Action::UpdateLocale => ActionOutcome::Completed,
     };
     if matches!(done, ActionOutcome::Completed) {
         complete(cx, action, user).await?;
@@ -239,10 +244,20 @@ async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Re
     Ok(())
 }
 
+/// Gives up on an action that cannot be performed. A client that requested it gets `kc_action_status=error`.
+fn abandon(cx: &mut AuthContext, action: Action) -> Prepared {
+    cx.note_done(action.alias());
+    if cx.request.action_name() == Some(action.alias()) {
+        cx.auth_session.action_status = Some("error".to_owned());
+    }
+    Prepared::NotNeeded
+}
+
 /// Whether the action may be cancelled: the client requested it and the account does not require it.
 pub(crate) fn is_cancellable(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
     let is_requested = cx.request.action_name() == Some(action.alias());
-    is_requested && !user.user.required_actions.iter().any(|due| due == action.alias())
+    is_requested
+        && !(action.is_assignable() && user.user.required_actions.iter().any(|due| due == action.alias()))
 }
 
 /// Returns the validation errors of the user's profile.

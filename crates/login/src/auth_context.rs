@@ -22,6 +22,7 @@ use keyraft_crypto::{digest, encoding};
 use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
 
 use crate::{
+    actions::update_locale,
     auth_session::{AuthSession, ClientRef, FlowBinding, FollowedLink, TabRef},
     flow::Completion,
     identity::{self, IDENTITY, Identity},
@@ -71,7 +72,7 @@ impl AuthContext {
         match gathered.and_then(|gathered| Ok((gathered, roles?, invited?))) {
             Ok(((auth_session, identity, user, now), roles, invited)) => Ok(Self {
                 login,
-                browser,
+                browser: update_locale::with_choice(browser, &auth_session),
                 request,
                 browser_id,
                 tab_id,

@@ -92,6 +92,7 @@ impl AuthContext {
     }
 
     async fn after_flow(&mut self) -> Result<Response, Error> {
+        actions::update_locale::run(self).await;
         let Some(user) = self.user.clone() else {
             return Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await);
         };

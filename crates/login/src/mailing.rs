@@ -26,7 +26,8 @@ pub(crate) async fn link(
     Ok((link_url(cx, &token, execution).await?, lifespan))
 }
 
-fn token(cx: &AuthContext, purpose: Purpose, user: &UserRecord) -> (ActionToken, DurationMs) {
+/// Returns the unsigned token of an action link for this login, and its lifespan.
+pub(crate) fn token(cx: &AuthContext, purpose: Purpose, user: &UserRecord) -> (ActionToken, DurationMs) {
     let realm = &cx.browser.realm;
     let lifespan = purpose.lifespan(&realm.settings);
     let issuer = cx.browser.origin.issuer(&realm.settings);
@@ -61,7 +62,11 @@ pub(crate) async fn send(
     let message = message(to.to_owned(), rendered);
     let realm = &cx.browser.realm;
     let sent = cx.core().send_mail(realm, cx.browser.origin.realm_base(&realm.settings), &message).await;
-    cx.core().events.emit(&event(cx, kind, user, sent.is_ok()));
+    let mut event = event(cx, kind, user, sent.is_ok());
+    if user.user.email.as_deref() != Some(to) {
+        event.details.insert("email".into(), to.to_owned());
+    }
+    cx.core().events.emit(&event);
     sent
 }
 

@@ -6,6 +6,7 @@
 //! its title after an error.
 
 mod configure_totp;
+mod confirm_deletion;
 mod confirm_link;
 mod consent;
 mod device;
@@ -19,11 +20,13 @@ mod select_authenticator;
 mod sign_in;
 mod sign_out;
 mod terms;
+mod update_email;
 mod update_password;
 mod update_profile;
 mod verify_email;
 
 pub use configure_totp::{ConfigureTotpPage, qr_code};
+pub use confirm_deletion::ConfirmDeletionPage;
 pub use confirm_link::ConfirmLinkPage;
 pub use consent::{ConsentPage, ConsentScope};
 pub use device::DevicePage;
@@ -37,6 +40,7 @@ pub use select_authenticator::{Alternative, SelectAuthenticatorPage};
 pub use sign_in::{PasswordPage, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials};
 pub use sign_out::{ClientFrame, SignOutPage, SigningOutPage, signed_out};
 pub use terms::TermsPage;
+pub use update_email::UpdateEmailPage;
 pub use update_password::{UpdatePasswordPage, password_rules};
 pub use update_profile::{Control, FieldGroup, FieldOption, ProfileField, UpdateProfilePage};
 pub use verify_email::VerifyEmailPage;

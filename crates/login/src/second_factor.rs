@@ -1,11 +1,16 @@
 //! Prevents changing a credential that one client's flow requires through another client that requires only a
 //! password.
 
+use std::collections::BTreeMap;
+
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error, RealmView, realm::client_policies};
 use keyraft_model::{Flow, UnixMs, credential_type};
 
-use crate::flow::{Flows, Progress, levels};
+use crate::{
+    auth_context::AuthContext,
+    flow::{Flows, Progress, levels},
+};
 
 /// The credential types that a password alone must not be enough to change.
 pub const GUARDED: [&str; 4] = [
@@ -52,12 +57,39 @@ pub async fn needs_step_up(
     if !GUARDED.contains(&kind) || session.and_then(|session| session.notes.get(&note_name(kind))).is_some() {
         return Ok(false);
     }
-    let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
+    is_above(core, realm, kind, &levels::ages(session, now)).await
+}
+
+/// Like [`needs_step_up`] for a login whose flow has succeeded. The levels that it reached count, although its session
+/// has not noted them yet: a user who has lost one second factor steps up with another.
+pub(crate) async fn login_needs_step_up(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
+    let (realm, session) = (&cx.browser.realm, cx.continued().map(|identity| &*identity.session));
+    if is_verified(&cx.auth_session.progress(), kind)
+        || !needs_step_up(cx.core(), realm, session, kind, cx.now).await?
+    {
+        return Ok(false);
+    }
+    let mut ages = levels::ages(session, cx.now);
+    // A level that awaits an enrolment is not reached yet.
+    if cx.completion.enrolments.is_empty() {
+        ages.extend(cx.completion.new_levels.iter().map(|level| (*level, 0)));
+    }
+    is_above(cx.core(), realm, kind, &ages).await
+}
+
+/// Whether a flow in use requires a credential of this type for a level that is not among `ages`.
+async fn is_above(
+    core: &Core,
+    realm: &RealmView,
+    kind: &str,
+    ages: &BTreeMap<i64, i64>,
+) -> Result<bool, Error> {
+    let flows = Flows::of(realm);
     let time_to_act = realm.access_code_lifespan_user_action;
     let higher: Vec<&Flow> = realm
         .flows
         .iter()
-        .filter(|flow| !levels::may_remove(flows, &flow.alias, kind, &ages, time_to_act))
+        .filter(|flow| !levels::may_remove(flows, &flow.alias, kind, ages, time_to_act))
         .collect();
     if higher.is_empty() {
         return Ok(false);

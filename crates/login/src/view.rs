@@ -20,7 +20,7 @@ pub(crate) use self::{
         already_member, cookies_missing, disabled, error, error_at, error_with_back_link, home, no_realm,
         not_member, other_user, page_expired, step_not_available, unavailable, unavailable_without_realm,
     },
-    links::{Confirmation, account_updated, confirm_link, email_verified},
+    links::{Confirmation, account_updated, confirm_link, email_verified, info},
     steps::{StepForm, name_of, name_to_fill, remember, select_authenticator, step},
 };
 /// The message at the top of a page.
@@ -68,10 +68,14 @@ pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages 
 }
 
 pub(crate) fn texts(cx: &AuthContext) -> Messages {
-    messages(&cx.browser, cx.request.ui_locales.as_deref())
+    // Prevents user enumeration: a typed username alone must not change the page's language.
+    match cx.user.as_deref().filter(|_| !cx.is_unauthenticated() || cx.auth_session.link.is_some()) {
+        Some(user) => texts_for(cx, user),
+        None => messages(&cx.browser, cx.request.ui_locales.as_deref()),
+    }
 }
 
-/// Returns the messages for an email: in the user's locale, or else in this browser's language.
+/// Returns the messages for a user: in the language just chosen, or else their locale, or else this browser's language.
 pub(crate) fn texts_for(cx: &AuthContext, user: &UserRecord) -> Messages {
     let mut locales = cx.browser.locales.clone();
     locales.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);

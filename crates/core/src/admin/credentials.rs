@@ -14,6 +14,12 @@ use crate::{
 /// The `field` of the [`Error::Invalid`] that refuses an empty label, and Keycloak's error code for it.
 pub const MISSING_LABEL: &str = "missingCredentialLabel";
 
+/// Whether users may delete their own credentials of this type.
+pub fn is_removable_by_owner(kind: &str) -> bool {
+    use credential_type::{OTP, RECOVERY_CODES, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS};
+    [OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE].contains(&kind)
+}
+
 impl Core {
     /// Adds a credential to a user's existing ones.
     ///
@@ -46,8 +52,8 @@ impl Core {
         Ok(current.map(|held| Credential { secret_data: String::new(), ..held }).collect())
     }
 
-    /// Deletes a credential. Users may delete only their own OTP credentials, and the caller of this function checks
-    /// their level of authentication.
+    /// Deletes a credential. Users may delete only their own, of a type that [`is_removable_by_owner`] accepts, and the
+    /// caller of this function checks their level of authentication.
     ///
     /// # Errors
     /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
@@ -62,7 +68,7 @@ impl Core {
         let of = &realm.id;
         let found = self.credentials(of, user).await?.into_iter().find(|held| held.id == *id);
         if actor.is_self(realm, user) {
-            if found.as_ref().ok_or(Error::NotFound("credential"))?.kind != credential_type::OTP {
+            if !is_removable_by_owner(&found.as_ref().ok_or(Error::NotFound("credential"))?.kind) {
                 return Err(Error::Denied("users cannot delete a credential of this type"));
             }
         } else {

@@ -7,6 +7,8 @@
 
 mod input;
 mod names;
+mod own_account;
+pub mod own_email;
 mod own_profile;
 mod patch;
 

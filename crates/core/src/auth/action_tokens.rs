@@ -36,11 +36,18 @@ pub enum Purpose {
     ExecuteActions,
     /// An invitation to an organization.
     JoinOrganization,
+    /// Confirmation of a new email address.
+    UpdateEmail,
 }
 
 impl Purpose {
-    const ALL: [Self; 4] =
-        [Self::ResetCredentials, Self::VerifyEmail, Self::ExecuteActions, Self::JoinOrganization];
+    const ALL: [Self; 5] = [
+        Self::ResetCredentials,
+        Self::VerifyEmail,
+        Self::ExecuteActions,
+        Self::JoinOrganization,
+        Self::UpdateEmail,
+    ];
 
     /// Returns Keycloak's name: the token's `typ`, and the suffix of the realm attribute that sets its lifespan.
     pub fn name(self) -> &'static str {
@@ -49,6 +56,7 @@ impl Purpose {
             Self::VerifyEmail => "verify-email",
             Self::ExecuteActions => "execute-actions",
             Self::JoinOrganization => "ORGIVT",
+            Self::UpdateEmail => "update-email",
         }
     }
 
@@ -107,6 +115,15 @@ pub struct ActionToken {
     /// The version of the password that the link may replace; set by [`ActionToken::sign`]. Keycloak has no such claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pwv: Option<String>,
+    /// The email address that the link replaces, if the user had one.
+    #[serde(default, rename = "oldEmail", skip_serializing_if = "Option::is_none")]
+    pub old_email: Option<String>,
+    /// The email address that the link sets.
+    #[serde(default, rename = "newEmail", skip_serializing_if = "Option::is_none")]
+    pub new_email: Option<String>,
+    /// Whether setting the email address ends the user's other sessions.
+    #[serde(default, rename = "logoutSessions", skip_serializing_if = "std::ops::Not::not")]
+    pub logout_sessions: bool,
 }
 
 /// The reason why an action token is rejected.
@@ -145,6 +162,9 @@ impl ActionToken {
             reduri: None,
             org_id: None,
             pwv: None,
+            old_email: None,
+            new_email: None,
+            logout_sessions: false,
         }
     }
 

@@ -17,9 +17,9 @@ pub fn unknown_providers(actions: &[RequiredAction]) -> impl Iterator<Item = &st
     ids.map(String::as_str).filter(|id| Provider::find(ACTIONS, id).is_none())
 }
 
-/// The time that must pass before the verification email is sent again.
-pub fn resend_cooldown(actions: &[RequiredAction]) -> DurationMs {
-    let action = actions.iter().find(|action| action.alias == Action::VerifyEmail.alias());
+/// The time that must pass before an action sends its email again.
+pub fn resend_cooldown(actions: &[RequiredAction], of: Action) -> DurationMs {
+    let action = actions.iter().find(|action| action.alias == of.alias());
     let configured = action.and_then(|action| action.config.get("emailResendCooldownSeconds")?.parse().ok());
     DurationMs::from_secs(configured.unwrap_or(RESEND_COOLDOWN_SECS).into())
 }
@@ -95,6 +95,16 @@ impl Action {
             Self::DeleteCredential => action_id::DELETE_CREDENTIAL,
             Self::UpdateLocale => action_id::UPDATE_USER_LOCALE,
         }
+    }
+
+    /// Returns its settings, if the realm with these actions has it enabled.
+    pub fn enabled_in(self, actions: &[RequiredAction]) -> Option<&RequiredAction> {
+        actions.iter().find(|action| action.enabled && action.alias == self.alias())
+    }
+
+    /// Whether it has an effect if an administrator requires it of a user.
+    pub fn is_assignable(self) -> bool {
+        !matches!(self, Self::DeleteCredential | Self::UpdateLocale)
     }
 
     /// The type of credential that it enrols, unless that is a password.

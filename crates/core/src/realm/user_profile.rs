@@ -7,6 +7,7 @@
 mod changes;
 mod config;
 mod email;
+mod email_change;
 pub mod input;
 mod metadata;
 mod read;
@@ -17,7 +18,7 @@ mod validators;
 use indexmap::IndexMap;
 use keyraft_model::{
     JsonObject, MultiAttributes, User,
-    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, TEMPORARY_ADMIN, USERNAME},
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, PENDING_EMAIL, TEMPORARY_ADMIN, USERNAME},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -209,6 +210,7 @@ impl UserProfile {
             Some(attribute) => attribute.may_view(editor),
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
+            None if name == PENDING_EMAIL && editor == Editor::Admin => true,
             // Administrators can view attributes that the server writes, regardless of the policy.
             None if is_read_only(name) || name == TEMPORARY_ADMIN => editor == Editor::Admin,
             None => match self.unmanaged_attribute_policy {
@@ -249,6 +251,12 @@ impl UserProfile {
             Some(attribute) => attribute.may_edit(change.editor),
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
+            // An administrator cancels a change of the email address by removing the pending one.
+            None if name == PENDING_EMAIL
+                && change.submitted.get(name).into_iter().flatten().all(String::is_empty) =>
+            {
+                true
+            }
             None => match self.unmanaged_attribute_policy {
                 Some(Unmanaged::Enabled) => !(is_user && is_internal(name)),
                 Some(Unmanaged::AdminEdit) => change.editor == Editor::Admin,

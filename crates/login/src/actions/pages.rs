@@ -35,10 +35,11 @@ pub(crate) fn page(cx: &AuthContext, action: Action, notice: &Notice) -> Respons
         Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
             super::webauthn_register::page(cx, action, user, notice)
         }
-        Action::UpdateEmail => super::update_email::page(cx, action, user, notice),
-        Action::DeleteAccount => super::delete_account::page(cx, action, user, notice),
-        Action::DeleteCredential => super::delete_credential::page(cx, action, user, notice),
-        Action::UpdateLocale => super::update_locale::page(cx, action, user, notice),
+        Action::UpdateEmail => super::update_email::page(cx, user, notice),
+        Action::DeleteAccount => super::delete_account::page(cx, user),
+        Action::DeleteCredential => super::delete_credential::page(cx),
+        // It is never due.
+        Action::UpdateLocale => error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
     }
 }
 

@@ -1,33 +1,191 @@
-//! A required action that is declared and refuses.
+//! `UPDATE_EMAIL`: changes the email address, at once or when a link sent to the new address is followed.
+//!
+//! Until then the new address is the attribute `kc.email.pending`, which keeps the action due.
 
-use axum::response::Response;
+mod link;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
-use keyraft_web::Fields;
+use keyraft_core::{
+    Error, UserRecord,
+    admin::{
+        actor::Actor,
+        users::own_email::{self, EmailChange},
+    },
+    realm::user_profile::Fault,
+};
+use keyraft_model::{
+    EventType, MultiAttributes, User, action_id,
+    user_attribute::{EMAIL, PENDING_EMAIL},
+};
+use keyraft_web::{Fields, Page, Tone, layout, page::redirect};
 
-use super::{ActionOutcome, Prepared};
+pub(crate) use self::link::follow;
+use super::{Action, ActionOutcome, Prepared, update_profile::taken};
 use crate::{
     auth_context::AuthContext,
+    auth_session::FlowBinding,
+    pages::{ProfileField, UpdateEmailPage},
     view::{self, Notice},
 };
 
-pub(super) async fn prepare(
-    _cx: &mut AuthContext,
-    _action: Action,
-    _user: &UserRecord,
-) -> Result<Prepared, Error> {
-    Ok(Prepared::Show)
+fn pending(user: &UserRecord) -> Option<&str> {
+    user.user.attribute(PENDING_EMAIL).filter(|address| !address.is_empty())
 }
 
-pub(super) fn page(cx: &AuthContext, _action: Action, _user: &UserRecord, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+/// Adds the action to the due ones if an address is pending. It postpones `VERIFY_EMAIL`, because the old address may be
+/// unreachable.
+pub(super) fn trigger(cx: &AuthContext, user: &UserRecord, due: &mut BTreeSet<String>) {
+    let is_due = pending(user).is_some() || due.contains(action_id::UPDATE_EMAIL);
+    if is_due && own_email::may_change(&cx.browser.realm, &user.user) {
+        due.insert(action_id::UPDATE_EMAIL.to_owned());
+        // A new account must still be verified before it gets a credential.
+        if cx.auth_session.binding != FlowBinding::Registration {
+            due.remove(action_id::VERIFY_EMAIL);
+        }
+    }
+}
+
+/// Drops the action if the user may not edit their address, as Keycloak does.
+pub(super) async fn prepare(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Error> {
+    if own_email::may_change(&cx.browser.realm, &user.user) {
+        return Ok(Prepared::Show);
+    }
+    if user.user.required_actions.iter().any(|due| due == action_id::UPDATE_EMAIL) {
+        super::complete(cx, Action::UpdateEmail, user).await?;
+    }
+    Ok(super::abandon(cx, Action::UpdateEmail))
+}
+
+/// Whether the user may give up a pending address, which they may unless the change is required of them.
+fn may_discard(cx: &AuthContext, user: &UserRecord) -> bool {
+    let mut required = user.user.required_actions.iter().chain(&cx.auth_session.pending_actions);
+    pending(user).is_some() && !required.any(|due| due == action_id::UPDATE_EMAIL)
+}
+
+pub(super) fn page(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Response {
+    let t = view::texts(cx);
+    let client = view::client_name(&cx.browser, &t);
+    let current = as_values(pending(user).or(user.user.email.as_deref()).unwrap_or_default());
+    let (values, faults) = match notice {
+        Notice::Profile(submitted, faults) => (submitted, faults.as_slice()),
+        _ => (&current, &[][..]),
+    };
+    let fields = super::pages::profile_fields(cx, &t, values, faults, true);
+    let mut field = fields.into_iter().find(|field| field.name == EMAIL).unwrap_or_else(|| {
+        let value = values.get(EMAIL).and_then(|values| values.first());
+        ProfileField::text(EMAIL, &t.get("email"), value.map_or("", String::as_str))
+    });
+    field.group = None;
+    field.required |= cx.browser.realm.registration_email_as_username;
+    let banner = if let Some(fault) = faults.first() {
+        Some((Tone::Error, crate::profile_form::error_text(&t, fault)))
+    } else if let Notice::Wait(secs) = notice {
+        Some((Tone::Warning, t.with("emailVerifyWait", &[&secs.to_string()]).into_owned()))
+    } else {
+        pending(user).map(|address| (Tone::Warning, t.with("emailVerifySent", &[address]).into_owned()))
+    };
+    let page = UpdateEmailPage {
+        t: &t,
+        frame: &view::frame(cx, &t, &client),
+        action: &cx.url("required-action", Some(action_id::UPDATE_EMAIL), true),
+        notice: banner.map(|(tone, text)| layout::Notice::new(tone, text)),
+        field: &field,
+        may_discard: may_discard(cx, user),
+        may_cancel: pending(user).is_none() && super::is_cancellable(cx, Action::UpdateEmail, user),
+    };
+    Page::new(&page, &t).into_response()
+}
+
+fn as_values(address: &str) -> MultiAttributes {
+    MultiAttributes::from_iter([(EMAIL.to_owned(), vec![address.to_owned()])])
 }
 
 pub(super) async fn submit(
-    _cx: &mut AuthContext,
-    _action: Action,
-    _user: &UserRecord,
-    _form: &Fields,
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    form: &Fields,
 ) -> Result<ActionOutcome, Error> {
-    Ok(ActionOutcome::Retry(Notice::None))
+    if form.has("discard") && may_discard(cx, user) {
+        return discard(cx, user).await;
+    }
+    // A button that no longer applies must not save the form, and an omitted field must not remove the address.
+    let Some(typed) = form.get(EMAIL).filter(|_| !form.has("discard") && !form.has("cancel-aia")) else {
+        return Ok(ActionOutcome::Retry(Notice::Due));
+    };
+    let typed = typed.trim();
+    match change(cx, user, typed, form.has("logout-sessions")).await {
+        Err(error) => Ok(ActionOutcome::Retry(Notice::Profile(as_values(typed), faults_of(error)?))),
+        outcome => outcome,
+    }
+}
+
+async fn change(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    typed: &str,
+    ends_sessions: bool,
+) -> Result<ActionOutcome, Error> {
+    let (realm, scopes) = (Arc::clone(&cx.browser.realm), cx.scope_names());
+    let new = cx.core().check_new_email(&realm, &user.user, &scopes, typed).await?;
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
+    }
+    if own_email::needs_confirmation(&realm, &user.user, &new) {
+        return link::send(cx, user, &new, ends_sessions).await;
+    }
+    store(cx, user, EmailChange::Direct(&new), ends_sessions).await?;
+    Ok(ActionOutcome::Completed)
+}
+
+/// Stores the address and emits `UPDATE_EMAIL`.
+async fn store(
+    cx: &AuthContext,
+    user: &UserRecord,
+    change: EmailChange<'_>,
+    ends_sessions: bool,
+) -> Result<(), Error> {
+    let (realm, id) = (&cx.browser.realm, &user.user.id);
+    cx.core().update_own_email(&Actor::user(&realm.id, id), realm, id, &cx.scope_names(), change).await?;
+    let (EmailChange::Direct(new) | EmailChange::Confirmed { new, .. }) = change;
+    let mut details = vec![("updated_email", new)];
+    if matches!(change, EmailChange::Direct(_)) {
+        details.push(("custom_required_action", action_id::UPDATE_EMAIL));
+    }
+    if realm.registration_email_as_username {
+        details.extend([("previous_username", user.user.username.as_str()), ("updated_username", new)]);
+    }
+    details.extend(user.user.email.as_deref().map(|previous| ("previous_email", previous)));
+    cx.event_about(Some(user), EventType::UpdateEmail, None, &details);
+    if ends_sessions {
+        super::end_others(cx, user).await?;
+    }
+    Ok(())
+}
+
+/// Returns the validation errors that an error of the change stands for, or else the error.
+fn faults_of(error: Error) -> Result<Vec<Fault>, Error> {
+    match error {
+        Error::Profile(faults) => Ok(faults),
+        Error::Conflict { what: "username", .. } => Ok(vec![taken(EMAIL, "usernameExistsMessage")]),
+        Error::Conflict { .. } => Ok(vec![taken(EMAIL, "emailExistsMessage")]),
+        Error::Denied(_) => Ok(vec![taken(EMAIL, "error-user-attribute-read-only")]),
+        error => Err(error),
+    }
+}
+
+/// Removes the pending address, which voids its links, and continues the login.
+async fn discard(cx: &mut AuthContext, user: &UserRecord) -> Result<ActionOutcome, Error> {
+    let remove = |user: &mut User| {
+        user.attributes.shift_remove(PENDING_EMAIL);
+    };
+    cx.core().change_user(&cx.browser.realm, &user.user.id, remove).await?;
+    if super::is_cancellable(cx, Action::UpdateEmail, user) {
+        cx.auth_session.action_status = Some("cancelled".to_owned());
+    }
+    cx.save_auth_session();
+    let next = redirect(StatusCode::FOUND, &cx.url("required-action", None, false));
+    Ok(ActionOutcome::Respond(Box::new(cx.with_cookies(next))))
 }

@@ -1,33 +1,91 @@
-//! A required action that is declared and refuses.
+//! `update_user_locale`: stores the language that a user chose during a login as their `locale`.
+//!
+//! The action has no page and never fails a login. The choice travels in the authentication session until the user is
+//! authenticated, and in the cookie `KEYCLOAK_LOCALE` to later login pages.
 
-use axum::response::Response;
-use http::StatusCode;
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
-use keyraft_web::Fields;
+use std::sync::Arc;
 
-use super::{ActionOutcome, Prepared};
-use crate::{
-    auth_context::AuthContext,
-    view::{self, Notice},
+use keyraft_core::{
+    Error, UserRecord,
+    realm::{federation, required_actions::Action},
+};
+use keyraft_model::{EventType, User, user_attribute};
+use keyraft_web::{
+    cookies::{LOCALE, Lifetime},
+    messages::RealmLocales,
 };
 
-pub(super) async fn prepare(
-    _cx: &mut AuthContext,
-    _action: Action,
-    _user: &UserRecord,
-) -> Result<Prepared, Error> {
-    Ok(Prepared::Show)
+use crate::{auth_context::AuthContext, auth_session::AuthSession, protocol::Browser};
+
+/// The note of an authentication session that holds the chosen language.
+const NOTE: &str = "locale";
+
+/// Returns the realm's spelling of a language, if it supports it.
+fn supported(browser: &Browser, tag: Option<&str>) -> Option<String> {
+    let tag = tag?;
+    let known = RealmLocales::of(&browser.realm.settings).supported;
+    known.into_iter().find(|known| known.eq_ignore_ascii_case(tag)).map(str::to_owned)
 }
 
-pub(super) fn page(cx: &AuthContext, _action: Action, _user: &UserRecord, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+fn chosen(browser: &Browser) -> Option<String> {
+    supported(browser, browser.locales.chosen.as_deref())
 }
 
-pub(super) async fn submit(
-    _cx: &mut AuthContext,
-    _action: Action,
-    _user: &UserRecord,
-    _form: &Fields,
-) -> Result<ActionOutcome, Error> {
-    Ok(ActionOutcome::Retry(Notice::None))
+fn set_cookie(browser: &mut Browser, tag: &str) {
+    if browser.cookies.get(LOCALE) != Some(tag) {
+        browser.cookies.set(LOCALE, tag, Lifetime::Browser);
+    }
+}
+
+/// Applies the language that this request chooses, or else the one that was chosen earlier in its login.
+pub(crate) fn with_choice(mut browser: Browser, auth_session: &AuthSession) -> Browser {
+    if let Some(tag) = chosen(&browser) {
+        set_cookie(&mut browser, &tag);
+    } else if let Some(tag) = auth_session.notes.get(NOTE) {
+        browser.locales.chosen = Some(tag.clone());
+    }
+    browser
+}
+
+/// Keeps the chosen language for the next requests of this login.
+pub(crate) fn note_choice(cx: &mut AuthContext) {
+    if let Some(tag) = chosen(&cx.browser) {
+        cx.auth_session.notes.insert(NOTE.to_owned(), tag);
+    }
+}
+
+/// Runs the action for an authenticated user. Without a choice, the cookie follows the user's locale.
+pub(crate) async fn run(cx: &mut AuthContext) {
+    let realm = Arc::clone(&cx.browser.realm);
+    let is_enabled = Action::UpdateLocale.enabled_in(&realm.required_actions).is_some();
+    let Some(user) = cx.user.clone().filter(|_| is_enabled && realm.internationalization_enabled) else {
+        return;
+    };
+    let stored = user.user.attribute(user_attribute::LOCALE);
+    // The cookie is all that remembers the language of a read-only user.
+    let is_writable = !federation::is_read_only(&realm, &user.user);
+    if let Some(tag) = chosen(&cx.browser) {
+        if is_writable
+            && stored != Some(tag.as_str())
+            && let Err(error) = Box::pin(store(cx, &user, &tag)).await
+        {
+            tracing::warn!(%error, realm = realm.name, "failed to store the user's locale");
+        }
+    } else if let Some(tag) = supported(&cx.browser, stored) {
+        set_cookie(&mut cx.browser, &tag);
+    } else if is_writable && cx.browser.cookies.get(LOCALE).is_some() {
+        cx.browser.cookies.clear(LOCALE);
+    }
+}
+
+async fn store(cx: &mut AuthContext, user: &UserRecord, tag: &str) -> Result<(), Error> {
+    let set = |user: &mut User| {
+        user.attributes.insert(user_attribute::LOCALE.to_owned(), vec![tag.to_owned()]);
+    };
+    cx.core().change_user(&cx.browser.realm, &user.user.id, set).await?;
+    let mut details = vec![("updated_locale", tag)];
+    details.extend(user.user.attribute(user_attribute::LOCALE).map(|previous| ("previous_locale", previous)));
+    cx.event(EventType::UpdateProfile, None, &details);
+    cx.user = cx.core().user(&cx.browser.realm, &user.user.id).await?;
+    Ok(())
 }

@@ -1,13 +1,16 @@
 //! `UPDATE_PROFILE` and `VERIFY_PROFILE`: collect the attributes that the realm's user profile requires.
 
+use std::collections::BTreeSet;
+
 use keyraft_core::{
     Error, UserRecord,
+    admin::users::own_email,
     realm::user_profile::{self, Change, Editor, Fault},
 };
-use keyraft_model::{EventType, MultiAttributes};
+use keyraft_model::{EventType, MultiAttributes, User, action_id, user_attribute};
 use keyraft_web::Fields;
 
-use super::ActionOutcome;
+use super::{Action, ActionOutcome, Prepared};
 use crate::{auth_context::AuthContext, profile_form, view::Notice};
 
 /// Returns the validation errors of a user's profile, from the user's point of view.
@@ -34,8 +37,20 @@ fn check(
     })
 }
 
+/// Prepares `VERIFY_PROFILE`, which is complete if the profile is valid.
+pub(super) async fn verify(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Error> {
+    let fields: BTreeSet<String> = faults(cx, user).into_iter().map(|fault| fault.field).collect();
+    if fields.is_empty() {
+        super::complete(cx, Action::VerifyProfile, user).await?;
+        return Ok(Prepared::NotNeeded);
+    }
+    cx.event(EventType::VerifyProfile, None, &[("fields_to_update", &Vec::from_iter(fields).join(","))]);
+    Ok(Prepared::Show)
+}
+
 pub(super) async fn submit(
     cx: &mut AuthContext,
+    action: Action,
     user: &UserRecord,
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
@@ -55,8 +70,9 @@ pub(super) async fn submit(
         Ok(()) => {
             let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
             let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-            let details = [("context", ACTION), ("custom_required_action", ACTION)];
+            let details = [("context", "UPDATE_PROFILE"), ("custom_required_action", action.alias())];
             cx.event(EventType::UpdateProfile, None, &details.into_iter().chain(changes).collect::<Vec<_>>());
+            confirm_first_email(cx, user, &shown).await?;
             return Ok(ActionOutcome::Completed);
         }
         Err(Error::Profile(faults)) => faults,
@@ -67,8 +83,25 @@ pub(super) async fn submit(
     Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)))
 }
 
-const ACTION: &str = "UPDATE_PROFILE";
+/// Requires `UPDATE_EMAIL` after a user entered their first email address, if only that action would verify it.
+async fn confirm_first_email(
+    cx: &AuthContext,
+    before: &UserRecord,
+    saved: &MultiAttributes,
+) -> Result<(), Error> {
+    let realm = &cx.browser.realm;
+    let is_first = before.user.email.as_deref().unwrap_or_default().is_empty()
+        && saved.get(user_attribute::EMAIL).is_some_and(|values| !values.is_empty());
+    if !is_first || realm.verify_email || !own_email::confirms_addresses(realm) {
+        return Ok(());
+    }
+    let require = |user: &mut User| {
+        user.required_actions.retain(|due| due != action_id::UPDATE_EMAIL);
+        user.required_actions.push(action_id::UPDATE_EMAIL.to_owned());
+    };
+    cx.core().change_user(realm, &before.user.id, require).await
+}
 
-fn taken(field: &str, key: &str) -> Fault {
+pub(super) fn taken(field: &str, key: &str) -> Fault {
     Fault { field: field.into(), message: key.into(), params: Vec::new() }
 }

@@ -43,7 +43,7 @@ pub(super) async fn submit(cx: &mut AuthContext, user: &UserRecord) -> Result<Ac
     if let Some(sent_email) =
         cx.auth_session.sent_email.as_ref().filter(|sent_email| sent_email.to == address)
     {
-        let cooldown = resend_cooldown(&cx.browser.realm.required_actions);
+        let cooldown = resend_cooldown(&cx.browser.realm.required_actions, super::Action::VerifyEmail);
         let left = cooldown.secs() - cx.now.since(sent_email.at).secs();
         if left > 0 {
             return Ok(ActionOutcome::Retry(Notice::Wait(left)));

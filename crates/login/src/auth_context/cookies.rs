@@ -34,6 +34,7 @@ impl AuthContext {
 
     /// Writes the authentication session to its cookie, dropping the oldest tabs beyond five.
     pub(crate) fn save_auth_session(&mut self) {
+        crate::actions::update_locale::note_choice(self);
         if self.auth_session.is_blank() {
             return;
         }

@@ -5,6 +5,7 @@ use keyraft_model::UnixMs;
 
 use super::AuthContext;
 use crate::{
+    actions::delete_credential,
     auth_session::FlowBinding,
     flow::{self, Facts, FlowFailure, Flows, Session, Step, levels},
     identity::Identity,
@@ -47,7 +48,10 @@ impl AuthContext {
 
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
-        let kind = Action::parse(self.request.action_name()?)?.enrols()?;
+        let kind = match Action::parse(self.request.action_name()?)? {
+            Action::DeleteCredential => delete_credential::named(self)?.kind.as_str(),
+            action => action.enrols()?,
+        };
         // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.
         let counts = self.auth_session.action_status.is_none()
             || self.auth_session.passed.values().any(|verified| verified == kind);
@@ -92,6 +96,10 @@ impl AuthContext {
             return None;
         }
         let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
+        if alias == Action::DeleteAccount.alias() {
+            // No session is recent enough, not even one of this second.
+            return Some(-1);
+        }
         let policy = realm.password_policy.as_deref().filter(|_| alias == Action::UpdatePassword.alias());
         let configured = action.config.get("max_auth_age").and_then(|secs| secs.parse().ok());
         Some(PasswordPolicy::of(policy).max_auth_age_secs().or(configured).unwrap_or(MAX_AUTH_AGE_SECS))

@@ -41,10 +41,14 @@ impl AuthContext {
     /// Starts a login in a new tab.
     pub(crate) async fn begin(
         login: Login,
-        browser: Browser,
+        mut browser: Browser,
         request: LoginRequest,
         binding: FlowBinding,
     ) -> Response {
+        if binding == FlowBinding::SignIn {
+            // In a client's request, `kc_locale` is not the user's choice, so it must not be stored as their locale.
+            browser.locales.client = browser.locales.chosen.take().or(browser.locales.client.take());
+        }
         match Self::in_new_tab(login, browser, request).await {
             Ok(mut cx) => {
                 if binding != FlowBinding::SignIn {

@@ -58,7 +58,8 @@ pub(crate) fn account_updated(cx: &AuthContext, back: Option<&str>) -> Response 
     info(cx, "accountUpdatedTitle", "accountUpdatedMessage", back)
 }
 
-fn info(cx: &AuthContext, heading: &str, detail: &str, back: Option<&str>) -> Response {
+/// Renders a page that reports a result, given by two message keys.
+pub(crate) fn info(cx: &AuthContext, heading: &str, detail: &str, back: Option<&str>) -> Response {
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);

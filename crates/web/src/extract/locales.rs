@@ -7,7 +7,7 @@ use http::request::Parts;
 use super::Fields;
 use crate::accept;
 
-/// The sources of a user's language preference, in order of precedence.
+/// The sources of a user's language preference.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Locales {
     /// The language link that was just followed (`kc_locale`).
@@ -35,11 +35,11 @@ impl Locales {
         }
     }
 
-    /// Returns the language tags in order of precedence.
+    /// Returns the language tags in Keycloak's order of precedence.
     pub fn preferred(&self) -> impl Iterator<Item = &str> {
-        let own = [&self.chosen, &self.cookie, &self.user].into_iter().flatten().map(String::as_str);
+        let own = [&self.chosen, &self.user].into_iter().flatten().map(String::as_str);
         let client = self.client.iter().flat_map(|tags| tags.split_whitespace());
-        own.chain(client).chain(self.browser.iter().map(String::as_str))
+        own.chain(client).chain(self.cookie.as_deref()).chain(self.browser.iter().map(String::as_str))
     }
 }
 

@@ -134,7 +134,9 @@ fn is_caller(cx: &Context, user: &User) -> bool {
 
 /// A field with the realm's enabled required actions that Keyraft runs.
 fn required_actions(cx: &Context) -> Field {
-    let is_offered = |action: &&RequiredAction| action.enabled && Action::parse(&action.alias).is_some();
+    let is_offered = |action: &&RequiredAction| {
+        action.enabled && Action::parse(&action.alias).is_some_and(Action::is_assignable)
+    };
     let choice = |action: &RequiredAction| {
         Choice::new(&action.alias, if action.name.is_empty() { &action.alias } else { &action.name })
     };

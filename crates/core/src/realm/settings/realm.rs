@@ -243,6 +243,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         realm_attribute::CREATE_DEFAULT_CLIENT_SCOPES,
         "actionTokenGeneratedByUserLifespan.reset-credentials",
         "actionTokenGeneratedByUserLifespan.verify-email",
+        "actionTokenGeneratedByUserLifespan.update-email",
     ]),
     // Attributes in which Keycloak stores fields; see `aliases`.
     Settings::run(&[
@@ -280,10 +281,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         "as in Keycloak, these links last for actionTokenGeneratedByAdminLifespan or as long as the request says",
     ),
     Settings::harmless(
-        &[
-            "actionTokenGeneratedByUserLifespan.idp-verify-account-via-email",
-            "actionTokenGeneratedByUserLifespan.update-email",
-        ],
+        &["actionTokenGeneratedByUserLifespan.idp-verify-account-via-email"],
         IF_SET,
         "such links are never sent",
     ),

@@ -28,11 +28,14 @@ pub const ACTIONS: &[Provider] = &[
     Provider::run(action_id::VERIFY_EMAIL, &[MAX_AGE, &[("emailResendCooldownSeconds", Run)]]),
     Provider::run(action_id::VERIFY_PROFILE, &[MAX_AGE]),
     Provider::refuses(action_id::CONFIGURE_RECOVERY_CODES),
-    Provider::refuses(action_id::UPDATE_EMAIL),
-    Provider::refuses(action_id::DELETE_ACCOUNT),
-    Provider::refuses(action_id::DELETE_CREDENTIAL),
+    Provider::run(
+        action_id::UPDATE_EMAIL,
+        &[MAX_AGE, &[("verifyEmail", Run), ("emailResendCooldownSeconds", Run)]],
+    ),
+    Provider::run(action_id::DELETE_ACCOUNT, &[]),
+    Provider::run(action_id::DELETE_CREDENTIAL, &[MAX_AGE]),
     Provider::refuses(action_id::IDP_LINK),
-    Provider::refuses(action_id::UPDATE_USER_LOCALE),
+    Provider::run(action_id::UPDATE_USER_LOCALE, &[MAX_AGE]),
     Provider::refuses(action_id::WEBAUTHN_REGISTER),
     Provider::refuses(action_id::WEBAUTHN_REGISTER_PASSWORDLESS),
 ];

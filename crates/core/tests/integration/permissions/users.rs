@@ -93,6 +93,8 @@ async fn user_operations_deny_unprivileged_actors() {
         write patch_user(realm, alice, &UserPatch::default());
         write delete_user(realm, &alice.user);
         write update_own_profile(realm, id, &[], Clone::clone);
+        write update_own_email(realm, id, &[], keyraft_core::admin::users::own_email::EmailChange::Direct(""));
+        write delete_own_account(realm, id);
         write set_user_profile(realm, &UserProfileInput::default());
         read list_members(realm, &group.id, 0, None);
         write join_group(realm, alice, group);
@@ -174,7 +176,7 @@ async fn limited_administrators_cannot_read_or_take_over_users() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn self_service_sees_no_secrets_and_deletes_only_otp() {
+async fn self_service_sees_no_secrets_and_deletes_no_password() {
     let lab = Lab::with(json!({})).await;
     let (core, realm, id) = (&lab.core, &*lab.realm, &"alice".into());
     let owner = Actor::user(&realm.id, id);

@@ -8,6 +8,7 @@ use crate::admin::{form::duration::format as in_words, prelude::*};
 
 const RESET_LINK: &str = "actionTokenGeneratedByUserLifespan.reset-credentials";
 const VERIFICATION_LINK: &str = "actionTokenGeneratedByUserLifespan.verify-email";
+const EMAIL_CHANGE_LINK: &str = "actionTokenGeneratedByUserLifespan.update-email";
 
 pub(super) fn fields() -> Groups {
     let algorithms = Algorithm::ALL.map(Algorithm::as_str);
@@ -43,6 +44,7 @@ pub(super) fn fields() -> Groups {
         duration("actionTokenGeneratedByUserLifespan", "Lifespan of links that users ask for"),
         Field::duration(attribute(RESET_LINK), "Password reset link lifespan").hint(inherited),
         Field::duration(attribute(VERIFICATION_LINK), "Email verification link lifespan").hint(inherited),
+        Field::duration(attribute(EMAIL_CHANGE_LINK), "Email change link lifespan").hint(inherited),
         duration("actionTokenGeneratedByAdminLifespan", "Lifespan of links that administrators send"),
     ];
     vec![
@@ -57,7 +59,7 @@ pub(super) fn fields() -> Groups {
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let lede = format!("Access tokens are valid for {}.", in_words(cx.realm.access_token_lifespan));
     let form = form(stored(&cx), fields(), |patch| {
-        check_lifespans(patch, &[PAR_REQUEST_URI_LIFESPAN, RESET_LINK, VERIFICATION_LINK])
+        check_lifespans(patch, &[PAR_REQUEST_URI_LIFESPAN, RESET_LINK, VERIFICATION_LINK, EMAIL_CHANGE_LINK])
     });
     serve(&cx, frame(&cx, lede), form).await
 }

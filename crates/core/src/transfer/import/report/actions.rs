@@ -1,7 +1,5 @@
 //! Reports required actions, and keys of their configuration, that are not built.
 
-use keyraft_model::action_id;
-
 use super::users::Samples;
 use crate::{
     realm::{
@@ -29,9 +27,6 @@ pub(super) fn actions(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut
             }
         } else if action.default_action {
             unbuilt.push(format!("the required action {alias:?} is a default and is not built"));
-        } else if alias == action_id::UPDATE_EMAIL {
-            unbuilt
-                .push(format!("the required action {alias:?} is not built; users cannot change their email"));
         }
     }
 }

@@ -1,0 +1,106 @@
+//! Sends and handles the link that confirms a new email address (the action token `update-email`).
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_core::{
+    Error, UserRecord,
+    admin::users::own_email::{self, EmailChange},
+    auth::action_tokens::{ActionToken, Purpose},
+    realm::required_actions::{Action, resend_cooldown},
+};
+use keyraft_crypto::digest;
+use keyraft_model::{EventType, User, action_id, user_attribute::PENDING_EMAIL};
+use keyraft_web::mail::{MailedLink, RenderedEmail};
+
+use crate::{
+    action_link::{self, VerifiedLink},
+    actions::{self, ActionOutcome},
+    auth_context::AuthContext,
+    mailing,
+    view::{self, Confirmation, Notice},
+};
+
+const STALE: &str = "staleEmailVerificationLink";
+
+/// Sends the link to `new` and stores that address as pending.
+pub(super) async fn send(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    new: &str,
+    ends_sessions: bool,
+) -> Result<ActionOutcome, Error> {
+    let (realm, id) = (Arc::clone(&cx.browser.realm), &user.user.id);
+    // The user chooses the recipient, so the cooldown holds for all their browsers.
+    let cooldown = resend_cooldown(&realm.required_actions, Action::UpdateEmail);
+    let key = OnceKey {
+        kind: OnceKind::CredentialAction,
+        realm: realm.id.clone(),
+        owner: id.to_string(),
+        id: digest::sha256(b"update-email-cooldown"),
+    };
+    if cooldown.secs() > 0 && !cx.core().sessions.take_once(key, cooldown).await? {
+        return Ok(ActionOutcome::Retry(Notice::Wait(cooldown.secs())));
+    }
+    cx.core().admit_verification_mail(&realm, id, cx.browser.origin.client_ip).await?;
+    let (token, lifespan) = mailing::token(cx, Purpose::UpdateEmail, user);
+    let token = ActionToken {
+        eml: None,
+        old_email: user.user.email.clone(),
+        new_email: Some(new.to_owned()),
+        logout_sessions: ends_sessions,
+        ..token
+    };
+    let href = mailing::link_url(cx, &token, None).await?;
+    let t = view::texts_for(cx, user);
+    let rendered = RenderedEmail::verify_email(&t, realm.title(), MailedLink { href: &href, lifespan });
+    if mailing::send(cx, EventType::SendVerifyEmail, user, new, rendered).await.is_err() {
+        let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
+        return Ok(ActionOutcome::Respond(Box::new(page)));
+    }
+    let set = |user: &mut User| {
+        user.attributes.insert(PENDING_EMAIL.to_owned(), vec![new.to_owned()]);
+    };
+    cx.core().change_user(&realm, id, set).await?;
+    actions::reload(cx, user).await?;
+    Ok(ActionOutcome::Retry(Notice::Due))
+}
+
+/// Handles the link. In another browser than the one that requested it, it asks for confirmation first.
+pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
+    let (token, user) = (&link.token, &*link.user);
+    let (old, new) = (token.old_email.as_deref(), token.new_email.as_deref().unwrap_or_default());
+    if !own_email::is_pending(&user.user, old, new) {
+        return Ok(refuse(&cx, user, STALE));
+    }
+    if !link.is_own {
+        return action_link::confirm(&cx, &link, Confirmation::Email(new)).await;
+    }
+    if !cx.core().consume_action_token(&cx.browser.realm, &user.user.id, &token.ticket(), cx.now).await? {
+        return Ok(refuse(&cx, user, "expiredActionMessage"));
+    }
+    match super::store(&cx, user, EmailChange::Confirmed { old, new }, token.logout_sessions).await {
+        Ok(()) => {}
+        Err(Error::NotFound(_) | Error::Denied(_)) => return Ok(refuse(&cx, user, STALE)),
+        Err(Error::Conflict { .. }) => return Ok(refuse(&cx, user, "emailExistsMessage")),
+        Err(Error::Profile(_)) => return Ok(refuse(&cx, user, "invalidEmailMessage")),
+        Err(error) => return Err(error),
+    }
+    // The tab may have moved on to another account, whose actions this link must not complete.
+    let is_own_login =
+        !link.is_confirmed() && cx.user.as_ref().is_some_and(|own| own.user.id == user.user.id);
+    let next = is_own_login.then(|| {
+        cx.note_done(action_id::UPDATE_EMAIL);
+        cx.note_done(action_id::VERIFY_EMAIL);
+        cx.save_auth_session();
+        cx.url("required-action", None, false)
+    });
+    Ok(cx.with_cookies(view::info(&cx, "emailUpdatedTitle", "emailVerifiedMessage", next.as_deref())))
+}
+
+fn refuse(cx: &AuthContext, user: &UserRecord, key: &str) -> Response {
+    cx.event_about(Some(user), EventType::ExecuteActionsError, Some("invalid_email"), &[("reason", key)]);
+    cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, key))
+}
