@@ -104,7 +104,7 @@ async fn update_email_link_is_void_after_a_cancellation_or_another_change() -> R
         assert_eq!(user["attributes"]["kc.email.pending"], json!([new]));
         match case {
             "discarded" => {
-                assert_eq!(status(&submit(&mut agent, &sent, &[("discard", "true")]).await?)?, "cancelled")
+                assert_eq!(status(&submit(&mut agent, &sent, &[("discard", "true")]).await?)?, "cancelled");
             }
             "removed" => user["attributes"] = json!({}),
             "moved" => user["email"] = json!("elsewhere@example.com"),

@@ -19,11 +19,11 @@ use crate::{
 
 pub(super) async fn prepare(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Error> {
     let is_allowed = cx.core().may_delete_own_account(&cx.browser.realm, user).await?;
-    Ok(if is_allowed { Prepared::Show } else { Prepared::Respond(forbidden(cx)) })
+    Ok(if is_allowed { Prepared::Show } else { Prepared::Respond(Box::new(forbidden(cx))) })
 }
 
-fn forbidden(cx: &AuthContext) -> Box<Response> {
-    Box::new(view::error(cx, StatusCode::FORBIDDEN, "deletingAccountForbidden"))
+fn forbidden(cx: &AuthContext) -> Response {
+    view::error(cx, StatusCode::FORBIDDEN, "deletingAccountForbidden")
 }
 
 pub(super) fn page(cx: &AuthContext, user: &UserRecord) -> Response {
@@ -64,7 +64,7 @@ pub(super) async fn submit(
         Ok(()) => cx.event(EventType::DeleteAccount, None, &[action, ("username", &user.user.username)]),
         Err(Error::Denied(reason)) => {
             cx.event(EventType::DeleteAccountError, Some("user_delete_error"), &[action, ("reason", reason)]);
-            return Ok(ActionOutcome::Respond(forbidden(cx)));
+            return Ok(ActionOutcome::Respond(Box::new(forbidden(cx))));
         }
         Err(Error::NotFound(_)) => return Ok(ActionOutcome::Stale),
         Err(error) => return Err(error),

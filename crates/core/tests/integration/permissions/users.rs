@@ -194,6 +194,16 @@ async fn self_service_sees_no_secrets_and_deletes_no_password() {
     let refused = core.delete_credential(&owner, realm, id, &password).await;
     assert!(matches!(refused, Err(Error::Denied(_))), "{refused:?}");
     core.delete_credential(&owner, realm, id, &credential_type::OTP.into()).await.expect("deletes");
+    for kind in [
+        credential_type::WEBAUTHN,
+        credential_type::WEBAUTHN_PASSWORDLESS,
+        credential_type::RECOVERY_CODES,
+        credential_type::TRUSTED_DEVICE,
+    ] {
+        let held = Credential { id: kind.into(), kind: kind.into(), ..Credential::default() };
+        core.add_credential(realm, id, &held).await.expect("adds");
+        core.delete_credential(&owner, realm, id, &held.id).await.expect("deletes");
+    }
     let listed = core.list_credentials(&owner, realm, id).await.expect("lists");
     assert_eq!(
         listed.iter().map(|held| (&held.id, &*held.secret_data)).collect::<Vec<_>>(),
