@@ -50,8 +50,7 @@ pub fn name_uuid(data: &[u8]) -> String {
     let mut raw: [u8; 16] = Md5::digest(data).into();
     raw[6] = raw[6] & 0x0f | 0x30;
     raw[8] = raw[8] & 0x3f | 0x80;
-    let hex = encoding::hex(&raw);
-    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
+    encoding::uuid(&raw)
 }
 
 /// Whether two byte strings are equal, in a time that depends on their lengths only.

@@ -16,6 +16,7 @@ pub mod password;
 pub mod random;
 pub mod seal;
 pub mod secret;
+pub mod webauthn;
 
 mod der;
 mod error;

@@ -98,7 +98,12 @@ impl PublicKey {
     /// Reads a PKCS#1 `RSAPublicKey`.
     pub(crate) fn from_pkcs1(pkcs1: &[u8]) -> Result<Self, Error> {
         let (_, key) = RSAPublicKey::from_der(pkcs1).map_err(|_| der::BROKEN)?;
-        Ok(Self::Rsa { n: without_leading_zeros(key.modulus), e: without_leading_zeros(key.exponent) })
+        Ok(Self::rsa(key.modulus, key.exponent))
+    }
+
+    /// Creates an RSA key from its big-endian modulus and exponent.
+    pub(crate) fn rsa(n: &[u8], e: &[u8]) -> Self {
+        Self::Rsa { n: without_leading_zeros(n), e: without_leading_zeros(e) }
     }
 
     /// Reads an uncompressed SEC 1 point.
@@ -121,7 +126,7 @@ impl PublicKey {
     ///
     /// The library checks neither when parsing. A short key allows forgery, and an external key with a huge modulus or
     /// exponent makes every verification slow.
-    pub(super) fn has_acceptable_size(&self) -> bool {
+    pub(crate) fn has_acceptable_size(&self) -> bool {
         match self {
             Self::Rsa { n, e } => {
                 let bits = n.first().map_or(0, |top| n.len() * 8 - top.leading_zeros() as usize);

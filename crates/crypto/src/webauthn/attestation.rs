@@ -1,0 +1,158 @@
+//! Verifies attestation statements (WebAuthn §8) and applies a realm's policy to the result.
+
+use ciborium::Value;
+use rustls_pki_types::CertificateDer;
+
+use super::authenticator_data::{AttestedCredential, AuthenticatorData};
+use super::cbor::Map;
+use super::certificate::Chain;
+use super::{Algorithm, Error, MAX_OBJECT};
+use crate::encoding;
+
+const BAD_SIGNATURE: Error = Error::AttestationInvalid("wrong signature");
+
+/// The evidence of an authenticator's model that a realm requires. The default requires none.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct AttestationPolicy<'a> {
+    /// The policy's `attestationConveyancePreference`. Every value but `none`, `not specified` and the empty string
+    /// requires self attestation or a trusted certificate.
+    pub conveyance: &'a str,
+    /// The acceptable models, as UUIDs. Any entry makes a trusted certificate necessary.
+    pub acceptable_aaguids: &'a [String],
+    /// The CAs of the acceptable manufacturers: the server's truststore. Without any, no certificate is trusted.
+    pub trust_anchors: &'a [CertificateDer<'a>],
+    /// The current time, in Unix seconds.
+    pub now: i64,
+}
+
+/// The verified evidence of an authenticator's model.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Attestation {
+    /// No statement, a format that is not verified, or an untrusted certificate.
+    None,
+    /// A signature by the credential's own key, which says nothing about the model.
+    SelfSigned,
+    /// A signature by a certificate with a valid path to a trust anchor.
+    Trusted,
+}
+
+/// A parsed attestation object (§6.5.4).
+pub(super) struct AttestationObject {
+    pub(super) format: String,
+    pub(super) authenticator_data: Vec<u8>,
+    statement: Value,
+}
+
+/// The signer of a valid statement.
+enum Signer<'a> {
+    Nobody,
+    UnsupportedFormat,
+    Credential,
+    Certificate(Chain<'a>),
+}
+
+impl AttestationObject {
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, Error> {
+        const INCOMPLETE: Error = Error::Malformed("incomplete attestation object");
+        if bytes.len() > MAX_OBJECT {
+            return Err(Error::TooLarge("attestation object"));
+        }
+        let map = Map::parse(bytes)?;
+        Ok(Self {
+            format: map.get("fmt").and_then(Value::as_text).ok_or(INCOMPLETE)?.to_owned(),
+            authenticator_data: map.bytes("authData").ok_or(INCOMPLETE)?.to_vec(),
+            statement: map.get("attStmt").ok_or(INCOMPLETE)?.clone(),
+        })
+    }
+
+    /// Verifies the statement. An invalid statement of a supported format is refused under every policy.
+    pub(super) fn verify(
+        &self,
+        policy: &AttestationPolicy<'_>,
+        data: &AuthenticatorData<'_>,
+        credential: &AttestedCredential<'_>,
+        client_data_hash: &[u8; 32],
+    ) -> Result<Attestation, Error> {
+        let statement = self.statement.as_map().cloned().map(Map);
+        let signer = match (self.format.as_str(), &statement) {
+            ("none", Some(statement)) if statement.0.is_empty() => Signer::Nobody,
+            ("packed", Some(statement)) => {
+                packed(statement, credential, &[&self.authenticator_data, &client_data_hash[..]].concat())?
+            }
+            ("fido-u2f", Some(statement)) => fido_u2f(statement, data, credential, client_data_hash)?,
+            ("none" | "packed" | "fido-u2f", _) => return Err(Error::AttestationInvalid("wrong structure")),
+            _ => Signer::UnsupportedFormat,
+        };
+        policy.assess(&signer, &credential.aaguid)
+    }
+}
+
+impl AttestationPolicy<'_> {
+    fn assess(&self, signer: &Signer<'_>, aaguid: &[u8; 16]) -> Result<Attestation, Error> {
+        // Any software can claim an AAGUID, so a list of them needs a manufacturer's signature.
+        let restricts_models = !self.acceptable_aaguids.is_empty();
+        let is_required = restricts_models || !matches!(self.conveyance, "" | "none" | "not specified");
+        match signer {
+            Signer::Certificate(chain) if chain.is_trusted(self.trust_anchors, self.now) => {
+                let aaguid = encoding::uuid(aaguid);
+                let is_listed = self.acceptable_aaguids.iter().any(|it| it.eq_ignore_ascii_case(&aaguid));
+                if restricts_models && !is_listed {
+                    return Err(Error::AaguidNotAcceptable);
+                }
+                Ok(Attestation::Trusted)
+            }
+            Signer::Credential if !restricts_models => Ok(Attestation::SelfSigned),
+            _ if !is_required => Ok(Attestation::None),
+            Signer::Nobody | Signer::Credential => Err(Error::AttestationRequired),
+            Signer::UnsupportedFormat => Err(Error::AttestationFormatUnsupported),
+            Signer::Certificate(_) => Err(Error::AttestationUntrusted),
+        }
+    }
+}
+
+/// Verifies a `packed` statement (§8.2).
+fn packed<'a>(
+    statement: &'a Map,
+    credential: &AttestedCredential<'_>,
+    signed: &[u8],
+) -> Result<Signer<'a>, Error> {
+    let (Some(algorithm), Some(signature)) = (statement.integer("alg"), statement.bytes("sig")) else {
+        return Err(Error::AttestationInvalid("alg or sig is missing"));
+    };
+    let algorithm = Algorithm::from_cose_id(algorithm)?;
+    let Some(x5c) = statement.get("x5c") else {
+        if algorithm != credential.key.algorithm {
+            return Err(Error::AttestationInvalid("alg is not that of the credential"));
+        }
+        return credential.key.verifies(signed, signature).then_some(Signer::Credential).ok_or(BAD_SIGNATURE);
+    };
+    let chain = Chain::from_x5c(x5c)?;
+    algorithm.parse_key(&chain.public_key()?)?.verify_sig(signed, signature).map_err(|_| BAD_SIGNATURE)?;
+    chain.check_packed_requirements(&credential.aaguid)?;
+    Ok(Signer::Certificate(chain))
+}
+
+/// Verifies a `fido-u2f` statement (§8.6).
+fn fido_u2f<'a>(
+    statement: &'a Map,
+    data: &AuthenticatorData<'_>,
+    credential: &AttestedCredential<'_>,
+    client_data_hash: &[u8; 32],
+) -> Result<Signer<'a>, Error> {
+    let (Some(x5c), Some(signature)) = (statement.get("x5c"), statement.bytes("sig")) else {
+        return Err(Error::AttestationInvalid("x5c or sig is missing"));
+    };
+    let chain = Chain::from_x5c(x5c)?;
+    if chain.has_intermediates() || credential.key.algorithm != Algorithm::ES256 {
+        return Err(Error::AttestationInvalid("fido-u2f needs one certificate and an ES256 credential"));
+    }
+    // Prevents model spoofing: this format's signature does not cover the AAGUID.
+    if credential.aaguid != [0; 16] {
+        return Err(Error::AttestationInvalid("fido-u2f has no AAGUID"));
+    }
+    let point = credential.key.public.raw();
+    let signed = [&[0][..], &data.rp_id_hash, client_data_hash, credential.id, &point].concat();
+    let key = Algorithm::ES256.parse_key(&chain.public_key()?)?;
+    key.verify_sig(&signed, signature).map_err(|_| BAD_SIGNATURE)?;
+    Ok(Signer::Certificate(chain))
+}

@@ -1,0 +1,85 @@
+//! Reads and writes a credential's public key as a `COSE_Key` (RFC 9052 §7).
+
+use aws_lc_rs::signature::ParsedPublicKey;
+use ciborium::Value;
+
+use super::cbor::Map;
+use super::{Algorithm, Error};
+use crate::keys::{Curve, PublicKey};
+
+const KEY_TYPE: i64 = 1;
+const ALGORITHM: i64 = 3;
+
+const OKP: i64 = 1;
+const EC2: i64 = 2;
+const RSA: i64 = 3;
+
+const ED25519: i64 = 6;
+
+/// A valid public key with the one algorithm that it is used with.
+pub(super) struct CoseKey {
+    pub(super) algorithm: Algorithm,
+    pub(super) public: PublicKey,
+    parsed: ParsedPublicKey,
+}
+
+impl CoseKey {
+    /// Reads a key. The labels -1, -2 and -3 are `crv`, `x` and `y`; in an RSA key, -1 and -2 are `n` and `e`.
+    pub(super) fn from_map(map: &Map) -> Result<Self, Error> {
+        const INCOMPLETE: Error = Error::KeyUnusable("missing or invalid parameter");
+        let algorithm = Algorithm::from_cose_id(map.integer(ALGORITHM).ok_or(INCOMPLETE)?)?;
+        let bytes = |label: i64| map.bytes(label).ok_or(INCOMPLETE);
+        let public = match (map.integer(KEY_TYPE), map.integer(-1)) {
+            (Some(OKP), Some(ED25519)) => PublicKey::from_ed25519(bytes(-2)?).map_err(|_| INCOMPLETE)?,
+            (Some(EC2), Some(id)) => {
+                let curve = Curve::ALL.into_iter().find(|curve| curve_id(*curve) == id).ok_or(INCOMPLETE)?;
+                let (x, y) = (bytes(-2)?.to_vec(), bytes(-3)?.to_vec());
+                if x.len() != curve.coordinate_len() || y.len() != curve.coordinate_len() {
+                    return Err(INCOMPLETE);
+                }
+                PublicKey::Ec { curve, x, y }
+            }
+            (Some(RSA), _) => PublicKey::rsa(bytes(-1)?, bytes(-2)?),
+            _ => return Err(Error::KeyUnusable("unknown key type or curve")),
+        };
+        Ok(Self { algorithm, parsed: algorithm.parse_key(&public)?, public })
+    }
+
+    /// Reads a stored key. A general-purpose CBOR writer may have turned its labels into strings, such as `"-1"`.
+    pub(super) fn from_stored(bytes: &[u8]) -> Result<Self, Error> {
+        let mut map = Map::parse(bytes)?;
+        for (label, _) in &mut map.0 {
+            if let Some(number) = label.as_text().and_then(|text| text.parse::<i64>().ok()) {
+                *label = number.into();
+            }
+        }
+        Self::from_map(&map)
+    }
+
+    /// Encodes the key in CTAP2's canonical form, without any optional parameter that the authenticator added.
+    pub(super) fn to_bytes(&self) -> Result<Vec<u8>, Error> {
+        let (key_type, parameters): (i64, Vec<Value>) = match &self.public {
+            PublicKey::Ed25519 { x } => (OKP, vec![ED25519.into(), x[..].into()]),
+            PublicKey::Ec { curve, x, y } => (EC2, vec![curve_id(*curve).into(), x[..].into(), y[..].into()]),
+            PublicKey::Rsa { n, e } => (RSA, vec![n[..].into(), e[..].into()]),
+        };
+        let labels = [KEY_TYPE, ALGORITHM, -1, -2, -3].map(Value::from);
+        let values = [key_type, self.algorithm.cose_id()].map(Value::from).into_iter().chain(parameters);
+        let mut bytes = Vec::new();
+        ciborium::into_writer(&Value::Map(labels.into_iter().zip(values).collect()), &mut bytes)
+            .map_err(|_| Error::KeyUnusable("cannot be encoded"))?;
+        Ok(bytes)
+    }
+
+    pub(super) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
+        self.parsed.verify_sig(message, signature).is_ok()
+    }
+}
+
+fn curve_id(curve: Curve) -> i64 {
+    match curve {
+        Curve::P256 => 1,
+        Curve::P384 => 2,
+        Curve::P521 => 3,
+    }
+}
