@@ -23,18 +23,18 @@ pub enum Algorithm {
 }
 
 impl Algorithm {
-    /// All algorithms.
+    /// All algorithms, in order of preference.
     pub const ALL: [Self; 11] = [
         Self::ES256,
         Self::ES384,
         Self::ES512,
+        Self::Ed25519,
         Self::RS256,
         Self::RS384,
         Self::RS512,
         Self::PS256,
         Self::PS384,
         Self::PS512,
-        Self::Ed25519,
         Self::RS1,
     ];
 

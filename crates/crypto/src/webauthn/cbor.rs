@@ -1,6 +1,6 @@
 //! Reads CBOR maps (RFC 8949) within limits.
 //!
-//! Canonical encoding is not required: some authenticators and the keys stored by older Keycloak releases do not use it.
+//! Canonical encoding is not required: Keycloak does not use it for the RSA keys that it stores.
 
 use ciborium::Value;
 

@@ -56,17 +56,28 @@ impl CoseKey {
         Self::from_map(&map)
     }
 
-    /// Encodes the key in CTAP2's canonical form, without any optional parameter that the authenticator added.
+    /// Encodes the key byte for byte as Keycloak does, without any optional parameter that the authenticator added.
     pub(super) fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        let (key_type, parameters): (i64, Vec<Value>) = match &self.public {
-            PublicKey::Ed25519 { x } => (OKP, vec![ED25519.into(), x[..].into()]),
-            PublicKey::Ec { curve, x, y } => (EC2, vec![curve_id(*curve).into(), x[..].into(), y[..].into()]),
-            PublicKey::Rsa { n, e } => (RSA, vec![n[..].into(), e[..].into()]),
+        let number = |label: i64, value: i64| (Value::from(label), Value::from(value));
+        let string = |label: i64, value: &[u8]| (Value::from(label), Value::from(value));
+        let algorithm = number(ALGORITHM, self.algorithm.cose_id());
+        let entries = match &self.public {
+            PublicKey::Ed25519 { x } => {
+                vec![number(KEY_TYPE, OKP), algorithm, number(-1, ED25519), string(-2, x)]
+            }
+            PublicKey::Ec { curve, x, y } => {
+                vec![
+                    number(KEY_TYPE, EC2),
+                    algorithm,
+                    number(-1, curve_id(*curve)),
+                    string(-2, x),
+                    string(-3, y),
+                ]
+            }
+            PublicKey::Rsa { n, e } => vec![string(-2, e), string(-1, n), number(KEY_TYPE, RSA), algorithm],
         };
-        let labels = [KEY_TYPE, ALGORITHM, -1, -2, -3].map(Value::from);
-        let values = [key_type, self.algorithm.cose_id()].map(Value::from).into_iter().chain(parameters);
         let mut bytes = Vec::new();
-        ciborium::into_writer(&Value::Map(labels.into_iter().zip(values).collect()), &mut bytes)
+        ciborium::into_writer(&Value::Map(entries), &mut bytes)
             .map_err(|_| Error::KeyUnusable("cannot be encoded"))?;
         Ok(bytes)
     }
