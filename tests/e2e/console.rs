@@ -24,6 +24,7 @@ mod test_sign_in;
 mod tour;
 mod user_profile;
 mod users;
+mod webauthn_policy;
 
 use anyhow::Result;
 use keyraft_harness::{Person, Realm};

@@ -29,7 +29,8 @@ impl WebAuthnPolicyKind {
         [Self::Passwordless, Self::TwoFactor].into_iter().find(|kind| name.starts_with(kind.prefix()))
     }
 
-    fn prefix(self) -> &'static str {
+    /// The prefix of the policy's realm fields.
+    pub fn prefix(self) -> &'static str {
         match self {
             Self::TwoFactor => WebAuthnPolicy::FIELD_PREFIX,
             Self::Passwordless => "webAuthnPolicyPasswordless",

@@ -1,4 +1,4 @@
-//! Authentication flows and their bindings, required actions, and the password and OTP policies.
+//! Authentication flows and their bindings, required actions, and the password, OTP and WebAuthn policies.
 
 mod bindings;
 mod configs;
@@ -9,6 +9,7 @@ mod password_policy;
 mod required_actions;
 mod review;
 mod steps;
+mod webauthn_policy;
 
 use keyraft_core::{
     RealmView,
@@ -33,6 +34,7 @@ pub(super) fn routes() -> Vec<Route> {
         required_actions::routes(),
         password_policy::routes(),
         otp_policy::routes(),
+        webauthn_policy::routes(),
         vec![Route::page("authentication/history", Permission::ViewRealm, show_history)],
     ];
     areas.into_iter().flatten().collect()
@@ -55,7 +57,9 @@ pub(super) fn warnings(realm: &RealmView) -> Vec<(String, String)> {
 
 /// Returns the path and the fields of each policy page.
 pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
-    vec![(password_policy::PATH, password_policy::fields()), (otp_policy::PATH, otp_policy::fields())]
+    let pages =
+        [(password_policy::PATH, password_policy::fields()), (otp_policy::PATH, otp_policy::fields())];
+    pages.into_iter().chain(webauthn_policy::index()).collect()
 }
 
 /// The head and tabs of the area.
@@ -66,6 +70,8 @@ fn frame(cx: &Context, lede: impl Into<String>) -> Page {
         cx.link("Required actions", required_actions::PATH),
         cx.link("Password policy", password_policy::PATH),
         cx.link("OTP policy", otp_policy::PATH),
+        cx.link("WebAuthn policy", webauthn_policy::TWO_FACTOR),
+        cx.link("Passwordless policy", webauthn_policy::PASSWORDLESS),
         cx.link("History", "authentication/history"),
     ])
 }

@@ -2,11 +2,7 @@
 
 use keyraft_model::realm_attribute;
 
-use super::{
-    IF_SET,
-    Reported::{IfTrue, Never, Unless},
-    Settings,
-};
+use super::{IF_SET, Reported::{IfTrue, Never, Unless}, Settings};
 
 const DISPLAY_NAME_HTML: &str = "pages show displayName as plain text";
 const ADMIN_PERMISSIONS: &str = "administrators have only the permissions that their roles give them";
@@ -162,38 +158,35 @@ pub const FIELDS: &[Settings] = &[
         Never,
         "applies only to Docker clients, which are refused",
     ),
-    Settings::harmless(
-        &[
-            "webAuthnPolicyRpEntityName",
-            "webAuthnPolicySignatureAlgorithms",
-            "webAuthnPolicyRpId",
-            "webAuthnPolicyAttestationConveyancePreference",
-            "webAuthnPolicyAuthenticatorAttachment",
-            "webAuthnPolicyRequireResidentKey",
-            "webAuthnPolicyResidentKey",
-            "webAuthnPolicyUserVerificationRequirement",
-            "webAuthnPolicyCreateTimeout",
-            "webAuthnPolicyAvoidSameAuthenticatorRegister",
-            "webAuthnPolicyAcceptableAaguids",
-            "webAuthnPolicyExtraOrigins",
-            "webAuthnPolicyPasswordlessRpEntityName",
-            "webAuthnPolicyPasswordlessSignatureAlgorithms",
-            "webAuthnPolicyPasswordlessRpId",
-            "webAuthnPolicyPasswordlessAttestationConveyancePreference",
-            "webAuthnPolicyPasswordlessAuthenticatorAttachment",
-            "webAuthnPolicyPasswordlessRequireResidentKey",
-            "webAuthnPolicyPasswordlessResidentKey",
-            "webAuthnPolicyPasswordlessUserVerificationRequirement",
-            "webAuthnPolicyPasswordlessCreateTimeout",
-            "webAuthnPolicyPasswordlessAvoidSameAuthenticatorRegister",
-            "webAuthnPolicyPasswordlessAcceptableAaguids",
-            "webAuthnPolicyPasswordlessExtraOrigins",
-            "webAuthnPolicyPasswordlessPasskeysEnabled",
-            "webAuthnPolicyPasswordlessMediation",
-        ],
-        Unless(&["keycloak", "not specified", "Yes", "[\"ES256\"]", "false", "0"]),
-        "applies only to WebAuthn, which is refused",
-    ),
+    // WebAuthn policies.
+    Settings::run(&[
+        "webAuthnPolicyRpEntityName",
+        "webAuthnPolicySignatureAlgorithms",
+        "webAuthnPolicyRpId",
+        "webAuthnPolicyAttestationConveyancePreference",
+        "webAuthnPolicyAuthenticatorAttachment",
+        "webAuthnPolicyRequireResidentKey",
+        "webAuthnPolicyResidentKey",
+        "webAuthnPolicyUserVerificationRequirement",
+        "webAuthnPolicyCreateTimeout",
+        "webAuthnPolicyAvoidSameAuthenticatorRegister",
+        "webAuthnPolicyAcceptableAaguids",
+        "webAuthnPolicyExtraOrigins",
+        "webAuthnPolicyPasswordlessRpEntityName",
+        "webAuthnPolicyPasswordlessSignatureAlgorithms",
+        "webAuthnPolicyPasswordlessRpId",
+        "webAuthnPolicyPasswordlessAttestationConveyancePreference",
+        "webAuthnPolicyPasswordlessAuthenticatorAttachment",
+        "webAuthnPolicyPasswordlessRequireResidentKey",
+        "webAuthnPolicyPasswordlessResidentKey",
+        "webAuthnPolicyPasswordlessUserVerificationRequirement",
+        "webAuthnPolicyPasswordlessCreateTimeout",
+        "webAuthnPolicyPasswordlessAvoidSameAuthenticatorRegister",
+        "webAuthnPolicyPasswordlessAcceptableAaguids",
+        "webAuthnPolicyPasswordlessExtraOrigins",
+        "webAuthnPolicyPasswordlessPasskeysEnabled",
+        "webAuthnPolicyPasswordlessMediation",
+    ]),
     Settings::run(&["loginTheme", "accountTheme", "emailTheme"]),
     Settings::harmless(
         &["adminTheme"],

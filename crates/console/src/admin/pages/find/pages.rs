@@ -35,6 +35,8 @@ const OTHERS: &[Entry] = &[
     ("Required actions", "authentication/required-actions", ""),
     ("Password policy", "authentication/password-policy", ""),
     ("OTP policy", "authentication/otp-policy", "totp"),
+    ("WebAuthn policy", "authentication/webauthn-policy", "fido"),
+    ("Passwordless policy", "authentication/webauthn-passwordless-policy", "passkeys webauthn fido"),
     ("Login settings", "settings/login", "registration"),
     ("Email settings", "settings/email", "smtp"),
     ("Token settings", "settings/tokens", "lifespan"),
