@@ -3,7 +3,7 @@
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from cryptography import x509
@@ -79,8 +79,8 @@ class Certificate:
             subject_name=self.name,
             public_key=self.key.private.public_key(),
             serial_number=x509.random_serial_number(),
-            not_valid_before=datetime(2020, 1, 1, tzinfo=timezone.utc),
-            not_valid_after=datetime(last_year, 1, 1, tzinfo=timezone.utc),
+            not_valid_before=datetime(2020, 1, 1, tzinfo=UTC),
+            not_valid_after=datetime(last_year, 1, 1, tzinfo=UTC),
         )
         for extension, critical in [(x509.BasicConstraints(is_ca, None), True), *extensions]:
             builder = builder.add_extension(extension, critical)

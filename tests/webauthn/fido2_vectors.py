@@ -12,7 +12,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from authenticator import AAGUID, ALGORITHMS, AT, BE, BS, ED, UP, UV, Certificate, Credential, Key, aaguid_extension
+from authenticator import (
+    AAGUID,
+    ALGORITHMS,
+    AT,
+    BE,
+    BS,
+    ED,
+    UP,
+    UV,
+    Certificate,
+    Credential,
+    Key,
+    aaguid_extension,
+)
 from cryptography import x509
 from fido2 import cbor
 from fido2.attestation import AttestationResult, AttestationVerifier
