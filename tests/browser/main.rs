@@ -17,6 +17,7 @@ mod enrolment;
 mod every_page;
 mod no_dead_ends;
 mod page;
+mod passkeys;
 mod recovery;
 mod required_actions;
 mod sign_in;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{App, Browser, Keyraft, Window};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::KEYRAFT;
 
@@ -13,15 +13,30 @@ const MAX_REQUESTS: usize = 4;
 
 #[tokio::test]
 async fn login_page_is_small_and_loads_no_third_party_resources() -> Result<()> {
+    check_weight(json!({ "rememberMe": true, "resetPasswordAllowed": true }), "#kc-form-login").await
+}
+
+#[tokio::test]
+async fn login_page_with_passkeys_is_small_too() -> Result<()> {
+    let settings = json!({
+        "rememberMe": true, "resetPasswordAllowed": true,
+        "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+    });
+    check_weight(settings, "#webauth:not([hidden])").await
+}
+
+/// Checks the first page of a realm with these settings, which must show `form`.
+async fn check_weight(settings: Value, form: &str) -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's page is fifty times as large
     }
-    let realm = keyraft.realm("weight", json!({ "rememberMe": true, "resetPasswordAllowed": true })).await?;
+    let realm = keyraft.realm("weight", settings).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;
+    browser.find(form).await?;
     let fetched = browser
         .run(
             "return [...performance.getEntriesByType('navigation'), ...performance.getEntriesByType('resource')]

@@ -28,6 +28,7 @@ mod operators;
 mod outage;
 mod overload;
 mod partitions;
+mod passkeys;
 mod races;
 mod shop;
 mod versions;

@@ -17,7 +17,7 @@ use crate::shop::{Shop, claims, parameter};
 const STEP_UP: &str = "A cookie, A { C { R loa1, R up }, C { R loa2, R otp } }";
 
 /// A realm with these flows, each as its binding (such as `browserFlow`) and its tree, and further settings.
-async fn realm_with<'a>(
+pub(crate) async fn realm_with<'a>(
     keyraft: &'a Keyraft,
     bound: &[(&str, &str)],
     mut settings: Value,
@@ -54,7 +54,7 @@ async fn realm_with<'a>(
 }
 
 /// Fills the fields that the page's first form has, and sends it.
-async fn submit(agent: &mut Agent, page: &Answer, values: &[(&str, &str)]) -> Result<Answer> {
+pub(crate) async fn submit(agent: &mut Agent, page: &Answer, values: &[(&str, &str)]) -> Result<Answer> {
     let mut form = page.form()?;
     for (name, value) in values {
         form.fill(name, value);
@@ -93,7 +93,7 @@ async fn sign_in(
     answer_all(&mut agent, page, person).await
 }
 
-fn has_code(answer: &Answer) -> bool {
+pub(crate) fn has_code(answer: &Answer) -> bool {
     answer.status == 0 && parameter(&answer.url, "code").is_ok()
 }
 
@@ -105,7 +105,7 @@ async fn acr(shop: &Shop<'_>, back: &Answer) -> Result<Value> {
 }
 
 #[track_caller]
-fn assert_page(answer: &Answer, status: u16, text: &str) {
+pub(crate) fn assert_page(answer: &Answer, status: u16, text: &str) {
     assert!(
         answer.status == status && answer.body.contains(text),
         "{} {} {}",

@@ -69,6 +69,7 @@ mod offline;
 mod organizations;
 mod outage;
 mod outbound;
+mod passkeys;
 mod password_blacklist;
 mod permissions;
 mod pgbouncer;

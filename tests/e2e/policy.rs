@@ -5,10 +5,7 @@ use http::Method;
 use keyraft_harness::{Agent, Answer, Realm};
 use serde_json::{Value, json};
 
-use crate::{
-    flows, keyraft,
-    shop::{Shop, parameter, reply},
-};
+use crate::{flows, keyraft, shop::{Shop, parameter, reply}};
 
 /// Signs in as far as the server lets a browser go.
 async fn as_far_as_it_goes(shop: &Shop<'_>, name: &str, password: &str) -> Result<(Agent, Answer)> {
@@ -63,16 +60,16 @@ async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
     let password = json!({ "type": "password", "value": "a long password", "temporary": false });
     let user = json!({
         "username": "alice", "enabled": true, "emailVerified": true, "email": "alice@example.com",
-        "firstName": "Alice", "lastName": "Example", "credentials": [password, key("webauthn")],
+        "firstName": "Alice", "lastName": "Example", "credentials": [password, key("webauthn-passwordless")],
     });
     let step = |authenticator: &str, requirement: &str, priority: u32| json!({ "authenticator": authenticator, "requirement": requirement, "priority": priority, "autheticatorFlow": false });
-    // Keycloak's browser flow, with security keys enabled.
+    // Keycloak's browser flow, with a step for passkeys that is not built.
     let second = json!({
         "alias": "second", "providerId": "basic-flow", "topLevel": false, "builtIn": false,
         "authenticationExecutions": [
             step("conditional-user-configured", "REQUIRED", 10),
             step("auth-otp-form", "ALTERNATIVE", 20),
-            step("webauthn-authenticator", "ALTERNATIVE", 30),
+            step("passkeys-authenticator", "ALTERNATIVE", 30),
         ],
     });
     let below = json!({ "flowAlias": "second", "requirement": "CONDITIONAL", "priority": 20, "autheticatorFlow": true });
@@ -87,7 +84,7 @@ async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
     let bob = realm.person("bob").await?;
     assert_eq!(shop.sign_in(&bob).await?.status, 200);
 
-    assert_refused(&shop, "alice", "a long password", "webauthn-authenticator").await
+    assert_refused(&shop, "alice", "a long password", "passkeys-authenticator").await
 }
 
 #[tokio::test]

@@ -34,6 +34,7 @@ mod security_key;
 mod skip;
 mod tools;
 mod visitor;
+mod webauthn_page;
 
 pub use agent::{Agent, Answer, Form};
 pub use app::{App, Library, Metadata, More, PendingLogin, Rp, Tokens, Unreachable, fetch};
@@ -57,3 +58,4 @@ pub use security_key::{Ceremony, KeyAlgorithm, SecurityKey};
 pub use skip::skip;
 pub use tools::{conda_program, find_program, folder, node_modules, python_with};
 pub use visitor::ClusterClient;
+pub use webauthn_page::WebAuthnPage;

@@ -16,3 +16,4 @@ pub mod registration;
 pub mod sessions;
 pub(crate) mod sign_ins;
 pub(crate) mod timing_equalization;
+pub mod webauthn_keys;

@@ -14,7 +14,7 @@ pub(crate) mod update_locale;
 mod update_password;
 mod update_profile;
 mod verify_email;
-mod webauthn_register;
+pub(crate) mod webauthn_register;
 
 use std::collections::BTreeSet;
 
@@ -157,6 +157,9 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
     let mut names: BTreeSet<String> = user.user.required_actions.iter().cloned().collect();
     names.extend(cx.auth_session.pending_actions.iter().cloned());
     names.extend(cx.completion.enrolments.iter().map(|action| action.alias().to_owned()));
+    if webauthn_register::offer::is_due(cx, user) {
+        names.insert(webauthn_register::offer::ACTION.alias().into());
+    }
     if realm.verify_email && !user.user.email_verified {
         names.insert(action_id::VERIFY_EMAIL.into());
     }

@@ -24,6 +24,7 @@ use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
 use crate::{
     actions::update_locale,
     auth_session::{AuthSession, ClientRef, FlowBinding, FollowedLink, TabRef},
+    ceremony::CeremonyState,
     flow::Completion,
     identity::{self, IDENTITY, Identity},
     invited::Invited,
@@ -54,6 +55,8 @@ pub(crate) struct AuthContext {
     pub(crate) completion: Completion,
     /// The successful credential attempt of this request.
     pub(crate) attempt: SuccessfulAttempt,
+    /// The WebAuthn data of this request.
+    pub(crate) ceremony: CeremonyState,
     pub(crate) now: UnixMs,
 }
 
@@ -84,6 +87,7 @@ impl AuthContext {
                 invited,
                 completion: Completion::default(),
                 attempt: SuccessfulAttempt::default(),
+                ceremony: CeremonyState::default(),
                 now,
             }),
             Err(error) => Err((Box::new(browser), error)),

@@ -101,6 +101,10 @@ async fn respond(cx: &mut AuthContext, prompt: Prompt, form: &Fields) -> Result<
     if form.has("tryAnotherWay") {
         return Ok(Some(view::select_authenticator(cx, &prompt)));
     }
+    // The WebAuthn error page asks for its step again, which need not be among the alternatives.
+    if form.filled("isSetRetry").is_some() {
+        return Ok(None);
+    }
     if let Some(picked) = form.filled("authenticationExecution") {
         let Some((id, _)) = prompt.alternatives.into_iter().find(|(id, _)| id.as_str() == picked) else {
             return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")));

@@ -23,7 +23,7 @@ mod spnego;
 mod trust_device;
 mod username_form;
 mod username_password_form;
-mod webauthn;
+pub(crate) mod webauthn;
 
 use axum::response::Response;
 use keyraft_core::{Error, admin::flows::providers::Authenticator};
@@ -60,17 +60,17 @@ pub(crate) fn authenticate(
         A::EmailLink => email_link::authenticate(node, context),
         A::RecoveryCodeForm => recovery_code_form::authenticate(node, context),
         A::TrustDevice => trust_device::authenticate(node, context),
-        A::WebAuthn | A::WebAuthnPasswordless => webauthn::authenticate(node, context),
         A::ConditionalOtpForm => conditional_otp_form::authenticate(node, context),
         // The server never asks for a client certificate, and without one Keycloak moves on too.
         A::X509Form => Ok(Outcome::Attempted),
+        A::PasswordForm | A::UsernamePasswordForm => Ok(webauthn::passkey::unless_used(context)),
         A::ChooseUser
         | A::DirectOtp
         | A::DirectPassword
         | A::DirectUsername
         | A::OtpForm
-        | A::PasswordForm
-        | A::UsernamePasswordForm => Ok(Outcome::Challenge),
+        | A::WebAuthn
+        | A::WebAuthnPasswordless => Ok(Outcome::Challenge),
     }
 }
 
@@ -127,6 +127,11 @@ pub(crate) async fn verify(
     match prompt.authenticator {
         A::ChooseUser => Box::pin(choose_user::verify(cx, prompt, form)).await,
         A::OtpForm => otp_form::verify(cx, prompt, form).await,
+        A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm
+            if webauthn::passkey::is_posted(cx, form) =>
+        {
+            Box::pin(webauthn::passkey::verify(cx, prompt, form)).await
+        }
         A::PasswordForm => password_form::verify(cx, prompt, form).await,
         A::RegistrationForm => Box::pin(registration_form::verify(cx, prompt, form)).await,
         A::UsernameForm => username_form::verify(cx, prompt, form).await,

@@ -12,6 +12,7 @@ mod authenticate;
 pub mod authenticators;
 pub mod branding_images;
 mod browser_request;
+mod ceremony;
 mod conditions;
 mod consent;
 mod engine;

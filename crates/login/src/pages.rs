@@ -24,6 +24,7 @@ mod update_email;
 mod update_password;
 mod update_profile;
 mod verify_email;
+mod webauthn;
 
 pub use configure_totp::{ConfigureTotpPage, qr_code};
 pub use confirm_deletion::ConfirmDeletionPage;
@@ -44,6 +45,7 @@ pub use update_email::UpdateEmailPage;
 pub use update_password::{UpdatePasswordPage, password_rules};
 pub use update_profile::{Control, FieldGroup, FieldOption, ProfileField, UpdateProfilePage};
 pub use verify_email::VerifyEmailPage;
+pub use webauthn::{Ceremony, WebAuthnErrorPage, WebAuthnPage, WebAuthnRegisterPage};
 
 #[cfg(test)]
 mod tests;

@@ -44,6 +44,8 @@ pub const CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT: &str = "clientOfflineSessionIdleT
 pub const CLIENT_OFFLINE_SESSION_MAX_LIFESPAN: &str = "clientOfflineSessionMaxLifespan";
 /// The attribute behind the field of the same name.
 pub const SCIM_API_ENABLED: &str = "scimApiEnabled";
+/// Whether users are offered a passkey after a password login.
+pub const OFFER_PASSKEY: &str = "keyraft.offerPasskey";
 /// The period of automatic key rotation, in days.
 pub const ROTATE_SIGNING_KEYS_AFTER_DAYS: &str = "keyraft.rotateSigningKeysAfterDays";
 /// The prefix of the settings of abuse limits.

@@ -47,6 +47,8 @@ pub enum Asset {
     AdminScript,
     /// htmx, which the admin console uses to update parts of a page.
     Htmx,
+    /// [`Self::SignInScript`] and the WebAuthn ceremonies, in one file to save a request.
+    WebAuthnScript,
 }
 
 struct File {
@@ -75,10 +77,11 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let sign_in = [TOKENS, CONTROLS, include_str!("../../../web/styles/signin.css")].concat();
     let console = [TOKENS, CONTROLS, include_str!("../../../web/styles/console.css")].concat();
     let admin = [&console, include_str!("../../../web/styles/admin.css")].concat();
+    let sign_in_script = include_str!("../../../web/scripts/signin.js");
     vec![
         file("sign-in.css", css, sign_in),
         file("console.css", css, console),
-        file("sign-in.js", js, include_str!("../../../web/scripts/signin.js").into()),
+        file("sign-in.js", js, sign_in_script.into()),
         file("submit.js", js, include_str!("../../../web/scripts/submit.js").into()),
         file("sign-out.js", js, include_str!("../../../web/scripts/signout.js").into()),
         file("recaptcha.js", js, include_str!("../../../web/scripts/recaptcha.js").into()),
@@ -86,6 +89,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
         file("admin.css", css, admin),
         file("admin.js", js, ADMIN_SCRIPTS.concat()),
         file("htmx.js", js, include_str!("../../../web/scripts/vendor/htmx.min.js").into()),
+        file("webauthn.js", js, [sign_in_script, include_str!("../../../web/scripts/webauthn.js")].concat()),
     ]
 });
 
@@ -195,6 +199,7 @@ mod tests {
             (Asset::AdminStyle, "admin.css", 20_480),
             (Asset::AdminScript, "admin.js", 25_000),
             (Asset::Htmx, "htmx.js", 56_000),
+            (Asset::WebAuthnScript, "webauthn.js", 12_288),
         ];
         assert_eq!(budgets.len(), FILES.len());
         for (asset, name, budget) in budgets {

@@ -112,7 +112,9 @@ async fn built_in_flows_have_no_warning_and_configurations_keep_their_secrets() 
     }
     let list = console.open("authentication").await?;
     let browser = console.follow(&list, "browser").await?;
-    assert!(browser.text().contains("WebAuthn Authenticator Keyraft does not run"), "{}", browser.text());
+    let broker = console.follow(&list, "first broker login").await?;
+    assert!(broker.text().contains("Keyraft does not run"), "{}", broker.text());
+    assert!(!browser.text().contains("WebAuthn Authenticator Keyraft does not run"), "{}", browser.text());
     assert!(browser.href("Add step to browser").is_err() && browser.href("Remove… Cookie").is_err());
     let cookie = target(&console, &browser, "Cookie")?;
     assert_eq!(console.try_submit(&format!("{cookie}/delete"), &[]).await?.status(), 400);

@@ -34,16 +34,16 @@ async fn flow_refusals_end_the_login_with_their_own_page() -> Result<()> {
 #[tokio::test]
 async fn flow_does_not_let_a_password_replace_a_passkey() -> Result<()> {
     let keyraft = keyraft().await?;
-    let tree = "R up, R { A webauthn, A otp, A { R otp } }";
+    let tree = "R up, R { A passkeys-authenticator, A otp, A { R otp } }";
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
     let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
     let credentials = json!([
         { "type": "password", "value": "alice likes long walks" },
-        { "type": "webauthn", "secretData": "{}", "credentialData": "{}" },
+        { "type": "webauthn-passwordless", "secretData": "{}", "credentialData": "{}" },
     ]);
     let alice = realm.person_with("alice", json!({ "credentials": credentials })).await?;
 
-    assert_page(&sign_in(&realm, &shop, &alice, &[]).await?, 400, "webauthn-authenticator");
+    assert_page(&sign_in(&realm, &shop, &alice, &[]).await?, 400, "passkeys-authenticator");
     assert!(sign_in(&realm, &shop, &bob, &[]).await?.form()?.has("totpSecret"));
     Ok(())
 }

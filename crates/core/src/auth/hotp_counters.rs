@@ -7,10 +7,10 @@ use keyraft_crypto::otp::{Otp, OtpKind};
 use keyraft_model::{Credential, CredentialId, RealmId, UserId, credential_type};
 use keyraft_store::credentials;
 
-use crate::{Core, Error};
+use crate::{Core, Error, auth::webauthn_keys};
 
 impl Core {
-    /// As [`Core::credentials`], with current HOTP counters.
+    /// As [`Core::credentials`], with current HOTP and WebAuthn counters.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -20,7 +20,10 @@ impl Core {
         user: &UserId,
     ) -> Result<Vec<Credential>, Error> {
         let held = self.credentials(realm, user).await?;
-        if held.iter().all(|credential| as_hotp(credential).is_none()) {
+        if held
+            .iter()
+            .all(|credential| as_hotp(credential).is_none() && !webauthn_keys::has_counter(credential))
+        {
             return Ok(held);
         }
         let listed = credentials::list(&self.store, realm, user).await?;

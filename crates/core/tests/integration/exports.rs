@@ -306,7 +306,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
         step("auth-spnego", None),
         step("identity-provider-redirector", Some("idp")),
         step("organization", Some("members")),
-        step("webauthn-authenticator", None),
+        step("passkeys-authenticator", None),
         step("user-session-limits", None),
     ];
     let representation = json!({

@@ -1,33 +1,202 @@
-//! A required action that is declared and refuses.
+//! `webauthn-register` and `webauthn-register-passwordless`: register a security key or a passkey (WebAuthn section
+//! 7.1).
 
-use axum::response::Response;
-use http::StatusCode;
+pub(crate) mod offer;
+mod page;
+
 use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_crypto::{
+    encoding,
+    webauthn::{self, Algorithm, AttestationPolicy, ExpectedRegistration, StoredCredential},
+};
+use keyraft_model::{Credential, CredentialId, EventType, WebAuthnPolicy, credential_type};
 use keyraft_web::Fields;
 
-use super::{ActionOutcome, Prepared};
+pub(super) use self::page::page;
+use super::{ActionOutcome, Prepared, end_others};
 use crate::{
     auth_context::AuthContext,
-    view::{self, Notice},
+    ceremony::{self, Challenge, RelyingParty},
+    view::Notice,
 };
 
+/// The maximum number of characters of a label.
+const MAX_LABEL: usize = 255;
+
+/// The maximum number of keys of one type that a user can register. Chromium refuses a list of more than 64.
+const MAX_KEYS: usize = 50;
+
+/// The message key for a refusal whose reason is of no use to the user.
+const NOT_CREATED: &str = "passkeyNotCreated";
+
+/// A verified registration that is not stored yet.
+struct NewKey {
+    stored: StoredCredential,
+    label: String,
+    challenge: Challenge,
+}
+
+/// A refused registration.
+struct Refusal {
+    /// The message key for the page.
+    message: &'static str,
+    /// The reason for the event.
+    reason: String,
+}
+
+impl From<String> for Refusal {
+    fn from(reason: String) -> Self {
+        Self { message: NOT_CREATED, reason }
+    }
+}
+
 pub(super) async fn prepare(
-    _cx: &mut AuthContext,
+    cx: &mut AuthContext,
     _action: Action,
-    _user: &UserRecord,
+    user: &UserRecord,
 ) -> Result<Prepared, Error> {
+    load_keys(cx, user).await?;
     Ok(Prepared::Show)
 }
 
-pub(super) fn page(cx: &AuthContext, _action: Action, _user: &UserRecord, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+pub(super) async fn submit(
+    cx: &mut AuthContext,
+    action: Action,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
+    if form.has("cancel-aia") && is_offer(cx, action, user) {
+        offer::decline(cx);
+        // Not `Completed`, which would count as a verified passkey.
+        return Ok(ActionOutcome::Respond(Box::new(Box::pin(cx.conclude(Ok(None))).await?)));
+    }
+    load_keys(cx, user).await?;
+    if form.filled("isSetRetry").is_some() {
+        return Ok(ActionOutcome::Retry(Notice::None));
+    }
+    let kind = kind_of(action);
+    let NewKey { stored, label, challenge } = match check(cx, kind, form) {
+        Ok(key) => key,
+        Err(refusal) => return Ok(refuse(cx, action, form, &refusal)),
+    };
+    if !challenge.take(cx).await? {
+        return Ok(refuse(cx, action, form, &Challenge::USED.to_owned().into()));
+    }
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
+    }
+    let credential = Credential {
+        id: CredentialId::random(),
+        kind: kind.into(),
+        user_label: Some(label.clone()),
+        created_date: cx.now.0,
+        secret_data: StoredCredential::SECRET_DATA.into(),
+        credential_data: stored.to_json(),
+        ..Credential::default()
+    };
+    cx.core().add_credential(&cx.browser.realm, &user.user.id, &credential).await?;
+    let details = [
+        ("credential_type", kind),
+        ("custom_required_action", action.alias()),
+        ("public_key_credential_id", &encoding::base64url(stored.id())),
+        ("public_key_credential_label", &label),
+        ("public_key_credential_aaguid", stored.aaguid()),
+    ];
+    cx.credential_event(EventType::CustomRequiredAction, None, &details);
+    if form.get("logout-sessions") == Some("on") {
+        end_others(cx, user).await?;
+    }
+    Ok(ActionOutcome::Completed)
 }
 
-pub(super) async fn submit(
-    _cx: &mut AuthContext,
-    _action: Action,
-    _user: &UserRecord,
-    _form: &Fields,
-) -> Result<ActionOutcome, Error> {
-    Ok(ActionOutcome::Retry(Notice::None))
+/// Checks the form against the policy and the user's keys, which must be loaded.
+fn check(cx: &AuthContext, kind: &'static str, form: &Fields) -> Result<NewKey, Refusal> {
+    if let Some(error) = ceremony::browser_error(form) {
+        return Err(error.into());
+    }
+    let party = RelyingParty::registering(cx, kind);
+    let policy = &party.policy;
+    let client_data = ceremony::binary(form, "clientDataJSON")?;
+    let challenge = party.open_challenge(cx, &client_data)?;
+    let attestation = AttestationPolicy {
+        conveyance: &policy.attestation_conveyance_preference,
+        acceptable_aaguids: &policy.acceptable_aaguids,
+        trust_anchors: &cx.core().outbound.egress().roots,
+        now: cx.now.secs(),
+    };
+    let expected =
+        ExpectedRegistration { ceremony: party.expected(), algorithms: &algorithms(policy), attestation };
+    let object = ceremony::binary(form, "attestationObject")?;
+    let verified = webauthn::verify_registration(&expected, &client_data, &object);
+    let mut stored = verified.map_err(|error| error.to_string())?.credential;
+    stored.set_transports(form.get("transports").unwrap_or_default().split(','));
+
+    // The browser reports the attachment, and nothing signs it.
+    let attachment = policy.authenticator_attachment.as_str();
+    if attachment != "not specified" && form.get("authenticatorAttachment") != Some(attachment) {
+        return Err(format!("the policy requires the authenticator attachment {attachment}").into());
+    }
+    if cx.ceremony.keys.iter().any(|key| key.stored.id() == stored.id()) {
+        return Err("the user has already registered this credential id".to_owned().into());
+    }
+    if cx.ceremony.ids(kind).len() >= MAX_KEYS {
+        return Err(Refusal { message: "passkeyLimit", reason: format!("the user has {MAX_KEYS} keys") });
+    }
+    Ok(NewKey { stored, label: label(cx, kind, form)?, challenge })
+}
+
+fn label(cx: &AuthContext, kind: &str, form: &Fields) -> Result<String, Refusal> {
+    let label = form.get("authenticatorLabel").unwrap_or_default().trim();
+    if label.is_empty() {
+        return Ok(page::default_label(cx, kind));
+    }
+    if label.chars().count() > MAX_LABEL || label.contains(char::is_control) {
+        return Err(format!("the label has control characters or more than {MAX_LABEL} characters").into());
+    }
+    if labels(cx, kind).contains(&label.to_lowercase()) {
+        let reason = "Device already exists with the same name".to_owned();
+        return Err(Refusal { message: "passkeyNameTaken", reason });
+    }
+    Ok(label.to_owned())
+}
+
+/// Emits the events with Keycloak's errors and details, and asks for the error page.
+fn refuse(cx: &AuthContext, action: Action, form: &Fields, refusal: &Refusal) -> ActionOutcome {
+    let (error, case) = if form.filled("error").is_some() {
+        ("invalid_user_credentials", "webauthn-error-register-verification")
+    } else {
+        ("invalid_registration", "webauthn-error-registration")
+    };
+    let details = [
+        ("credential_type", kind_of(action)),
+        ("custom_required_action", action.alias()),
+        ("web_authn_registration_error", case),
+        ("web_authn_registration_error_detail", &refusal.reason),
+    ];
+    cx.credential_event(EventType::CustomRequiredAction, Some(error), &details);
+    ActionOutcome::Retry(Notice::Problem(refusal.message))
+}
+
+async fn load_keys(cx: &mut AuthContext, user: &UserRecord) -> Result<(), Error> {
+    cx.ceremony.keys = cx.core().webauthn_keys(&cx.browser.realm.id, &user.user.id).await?;
+    Ok(())
+}
+
+fn kind_of(action: Action) -> &'static str {
+    action.enrols().unwrap_or(credential_type::WEBAUTHN)
+}
+
+fn is_offer(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
+    action == offer::ACTION && offer::is_due(cx, user)
+}
+
+/// Returns the labels of the user's keys of one type, in lower case.
+fn labels(cx: &AuthContext, kind: &str) -> Vec<String> {
+    let of_kind = cx.credentials.iter().flatten().filter(|held| held.kind == kind);
+    of_kind.filter_map(|held| held.user_label.as_deref()).map(str::to_lowercase).collect()
+}
+
+/// Returns the policy's algorithms that can be verified.
+fn algorithms(policy: &WebAuthnPolicy) -> Vec<Algorithm> {
+    policy.signature_algorithms.iter().filter_map(|name| Algorithm::from_name(name)).collect()
 }

@@ -13,8 +13,12 @@ use crate::{
 };
 
 /// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
-const ASSUMED: [&[&str]; 2] =
-    [&[credential_type::PASSWORD], &[credential_type::PASSWORD, credential_type::OTP]];
+const ASSUMED: [&[&str]; 4] = [
+    &[credential_type::PASSWORD],
+    &[credential_type::PASSWORD, credential_type::OTP],
+    &[credential_type::PASSWORD, credential_type::WEBAUTHN],
+    &[credential_type::PASSWORD, credential_type::WEBAUTHN_PASSWORDLESS],
+];
 
 impl AuthContext {
     /// Returns the flow's next step. If the flow has succeeded, [`AuthContext::completion`] is set too.
@@ -47,7 +51,10 @@ impl AuthContext {
     /// Prevents user enumeration: after only a username, the flow prompts for a credential even if the account does not
     /// exist or lacks it. Every answer to such a page is wrong.
     fn interpret_discreetly(&self) -> Result<Step, FlowFailure> {
-        let held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
+        let mut held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
+        held.extend(
+            authenticators::webauthn::passkey::replaces_password(self).then_some(credential_type::PASSWORD),
+        );
         let step = self.interpret(&held);
         let would_reveal = self.user.is_none()
             || matches!(

@@ -13,6 +13,7 @@ use keyraft_model::{EventType, credential_type};
 use keyraft_web::{Fields, Page};
 
 use crate::{
+    actions::webauthn_register::offer,
     auth_context::AuthContext,
     flow::Prompt,
     pages::PasswordPage,
@@ -30,6 +31,7 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         remember: None,
         reset: form.reset,
         has_other_way: form.has_other_way,
+        passkey: super::webauthn::passkey::ceremony(cx),
     };
     Page::new(&page, form.t).into_response()
 }
@@ -78,5 +80,6 @@ pub(super) async fn check(
         return cx.page(prompt, Notice::Disabled).await.map(Some);
     }
     cx.record_success(&prompt.execution, Some(user), credential_type::PASSWORD).await?;
+    offer::note_password(cx, form);
     Ok(None)
 }

@@ -25,6 +25,7 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         remember: view::remember(cx),
         register: form.register,
         has_other_way: form.has_other_way,
+        passkey: super::webauthn::passkey::ceremony(cx),
     };
     Page::new(&page, form.t).into_response()
 }

@@ -1,28 +1,112 @@
-//! An authenticator that is declared and refuses.
+//! `webauthn-authenticator` and `webauthn-authenticator-passwordless`: check a security key or a passkey.
 
-use axum::response::Response;
-use http::StatusCode;
-use keyraft_core::Error;
-use keyraft_web::Fields;
+mod assertion;
+pub(crate) mod passkey;
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{Error, admin::flows::providers::Authenticator};
+use keyraft_model::credential_type::{WEBAUTHN, WEBAUTHN_PASSWORDLESS};
+use keyraft_web::{Fields, Page};
+use serde_json::json;
 
 use crate::{
     auth_context::AuthContext,
-    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    ceremony::{self, RelyingParty},
+    flow::Prompt,
+    pages::{Ceremony, WebAuthnErrorPage, WebAuthnPage},
     view::{self, Notice},
 };
 
-pub(super) fn authenticate(_node: NodeId, _context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-    Ok(Outcome::Challenge)
+/// Loads the user's keys if the page of this step lists them.
+pub(crate) async fn load_keys(cx: &mut AuthContext, prompt: &Prompt) -> Result<(), Error> {
+    use Authenticator as A;
+    let Some(user) = cx.user.clone() else { return Ok(()) };
+    let is_listed = match prompt.authenticator {
+        A::WebAuthn | A::WebAuthnPasswordless => true,
+        A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm => {
+            passkey::is_held(cx) && ceremony::are_passkeys_enabled(&cx.browser.realm)
+        }
+        _ => false,
+    };
+    if is_listed {
+        cx.ceremony.keys = Box::pin(cx.core().webauthn_keys(&cx.browser.realm.id, &user.user.id)).await?;
+    }
+    Ok(())
 }
 
-pub(super) fn challenge(cx: &AuthContext, _prompt: &Prompt, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
+    view::step(cx, prompt, notice, |cx, form| {
+        if matches!(notice, Notice::Problem(_) | Notice::Disabled) {
+            let page = WebAuthnErrorPage {
+                t: form.t,
+                frame: form.frame,
+                action: form.action,
+                title: "webauthn-login-title",
+                notice: form.notice,
+                execution: prompt.execution.as_str(),
+                has_other_way: form.has_other_way,
+                cancel: None,
+                signal: cx.ceremony.removed.as_ref().map(|_| request(cx, kind_of(prompt))),
+            };
+            return Page::new(&page, form.t).into_response();
+        }
+        let page = WebAuthnPage {
+            t: form.t,
+            frame: form.frame,
+            action: form.action,
+            username: if is_user_identified(cx) { view::name_of(cx) } else { "" },
+            restart: Some(form.restart),
+            register: form.register.filter(|_| !is_user_identified(cx)),
+            notice: form.notice,
+            ceremony: request(cx, kind_of(prompt)),
+            has_other_way: form.has_other_way,
+        };
+        Page::new(&page, form.t).into_response()
+    })
 }
 
 pub(super) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,
-    _form: &Fields,
+    form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    cx.page(prompt, Notice::None).await.map(Some)
+    assertion::verify(cx, prompt, kind_of(prompt), form).await
+}
+
+/// Whether this login verified WebAuthn keys and nothing else. As in Keycloak, it then leaves the user's login failures
+/// alone, because it says nothing about who is guessing the password.
+pub(crate) fn is_only_credential(cx: &AuthContext) -> bool {
+    let mut verified = cx.auth_session.passed.values().filter(|kind| !kind.is_empty()).peekable();
+    verified.peek().is_some() && verified.all(|kind| kind == WEBAUTHN || kind == WEBAUTHN_PASSWORDLESS)
+}
+
+fn kind_of(prompt: &Prompt) -> &'static str {
+    if prompt.authenticator == Authenticator::WebAuthn { WEBAUTHN } else { WEBAUTHN_PASSWORDLESS }
+}
+
+/// Whether the session or an earlier step has named the user. An unknown username counts.
+fn is_user_identified(cx: &AuthContext) -> bool {
+    cx.user.is_some() || !cx.auth_session.passed.is_empty()
+}
+
+/// Returns the script's input for an authentication with a key of type `kind`.
+fn request(cx: &AuthContext, kind: &'static str) -> Ceremony {
+    let (party, is_identified) = (RelyingParty::authenticating(cx, kind), is_user_identified(cx));
+    let mut allowed = cx.ceremony.ids(kind);
+    if is_identified && allowed.is_empty() {
+        let sealing = &cx.login.services().sealing;
+        allowed = sealing.decoy_credential_ids(&cx.browser.realm.id, kind, view::name_of(cx));
+    }
+    let mut options = json!({
+        "challenge": party.challenge(cx),
+        "rpId": party.id,
+        "isUserIdentified": is_identified,
+        "userVerification": party.policy.user_verification_requirement,
+        "createTimeout": party.policy.create_timeout,
+        "mediation": party.policy.mediation.as_deref().unwrap_or("conditional"),
+    });
+    if let Some(id) = &cx.ceremony.removed {
+        options["unknownCredentialId"] = id.as_str().into();
+    }
+    Ceremony::new(&options, allowed)
 }

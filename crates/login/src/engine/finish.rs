@@ -18,6 +18,7 @@ use keyraft_web::device;
 
 use crate::{
     auth_context::{AuthContext, facts},
+    authenticators::webauthn,
     flow::levels,
     identity::{self, REMEMBER_ME},
     protocol::{AbortReason, EventDetails, Finished, Grant, Granted},
@@ -98,6 +99,7 @@ impl AuthContext {
     /// Emits the event of a successful login.
     fn emit_login_event(&self, session: &UserSession, user: &UserRecord, carried: EventDetails) {
         let details = self.protocol().event_details(&self.request).into_iter().chain(carried);
+        let details = details.chain(self.ceremony.login_details.clone());
         let asks = self.browser.client.client.consent_required || self.request.demands_consent;
         let consent = if asks { "consent_granted" } else { "no_consent_required" };
         let name = if self.auth_session.attempted.is_empty() {
@@ -192,7 +194,7 @@ impl AuthContext {
     /// concurrent password guessing.
     async fn apply_step(&mut self, step: SessionStep) -> Result<Started, Error> {
         let sessions = &self.login.services().core.sessions;
-        if self.is_fresh() {
+        if self.is_fresh() && !webauthn::is_only_credential(self) {
             return sessions.sign_in(&self.browser.realm, step, &mut self.attempt).await;
         }
         // A flow may ask for an OTP after the cookie, and a replayed one must not reach the session.

@@ -27,6 +27,7 @@ impl AuthContext {
     /// Shows the page of an execution that prompts the user.
     pub(crate) async fn page(&mut self, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
         self.load_credentials().await?;
+        authenticators::webauthn::load_keys(self, prompt).await?;
         self.save_auth_session();
         let response = authenticators::challenge(self, prompt, &notice);
         Ok(self.with_cookies(response))

@@ -4,6 +4,8 @@ use askama::Template;
 use keyraft_model::DurationMs;
 use keyraft_web::{Frame, Html, Messages, Notice, Tone};
 
+use super::Ceremony;
+
 /// The "remember me" checkbox, unchecked by default. Its label states the duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remember {
@@ -49,6 +51,8 @@ pub struct UsernamePasswordPage<'a> {
     pub register: Option<&'a str>,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
+    /// The input of the WebAuthn script, if the page offers a passkey.
+    pub passkey: Option<Ceremony>,
 }
 
 impl UsernamePasswordPage<'_> {
@@ -85,6 +89,8 @@ pub struct UsernamePage<'a> {
     pub register: Option<&'a str>,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
+    /// The input of the WebAuthn script, if the page offers a passkey.
+    pub passkey: Option<Ceremony>,
 }
 
 impl UsernamePage<'_> {
@@ -117,6 +123,8 @@ pub struct PasswordPage<'a> {
     pub reset: Option<&'a str>,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
+    /// The input of the WebAuthn script, if the page offers a passkey.
+    pub passkey: Option<Ceremony>,
 }
 
 impl PasswordPage<'_> {

@@ -51,6 +51,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         reset: Some("/reset"),
         register: Some("/register"),
         has_other_way: false,
+        passkey: None,
     };
     let long = UsernamePasswordPage {
         t,
@@ -62,6 +63,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         reset: Some(&reset),
         register: Some(&register),
         has_other_way: false,
+        passkey: None,
     };
     let username = UsernamePage {
         t,
@@ -72,6 +74,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         remember,
         register: None,
         has_other_way: false,
+        passkey: None,
     };
     let password = PasswordPage {
         t,
@@ -83,6 +86,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         remember: None,
         reset: Some(&reset),
         has_other_way: false,
+        passkey: None,
     };
     let one = [OtpCredential { id: "0d4b", label: "Phone", chosen: true }];
     let two = [one[0], OtpCredential { id: "8e1f", label: "Tablet", chosen: false }];
@@ -417,6 +421,7 @@ fn user_input_is_escaped_on_login_pages() {
         reset: Some("/x\"><script>"),
         register: None,
         has_other_way: false,
+        passkey: None,
     };
     let html = page.render().unwrap();
     assert_eq!(html.matches("<script").count(), 1, "{html}");
@@ -437,6 +442,7 @@ fn login_page_omits_options_that_the_realm_disables() {
         reset: None,
         register: None,
         has_other_way: false,
+        passkey: None,
     };
     let html = page.render().unwrap();
     assert!(!html.contains("rememberMe") && !html.contains("Forgot") && !html.contains("New here"));

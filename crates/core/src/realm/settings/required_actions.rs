@@ -5,11 +5,8 @@
 
 use keyraft_model::action_id;
 
+use crate::realm::support::{Keys, Support::{Harmless, Run}};
 use super::Provider;
-use crate::realm::support::{
-    Keys,
-    Support::{Harmless, Run},
-};
 
 const MAX_AGE: Keys = &[("max_auth_age", Run)];
 
@@ -36,6 +33,6 @@ pub const ACTIONS: &[Provider] = &[
     Provider::run(action_id::DELETE_CREDENTIAL, &[MAX_AGE]),
     Provider::refuses(action_id::IDP_LINK),
     Provider::run(action_id::UPDATE_USER_LOCALE, &[MAX_AGE]),
-    Provider::refuses(action_id::WEBAUTHN_REGISTER),
-    Provider::refuses(action_id::WEBAUTHN_REGISTER_PASSWORDLESS),
+    Provider::run(action_id::WEBAUTHN_REGISTER, &[MAX_AGE]),
+    Provider::run(action_id::WEBAUTHN_REGISTER_PASSWORDLESS, &[MAX_AGE]),
 ];

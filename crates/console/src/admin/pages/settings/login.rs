@@ -1,6 +1,8 @@
 //! The options of the sign-in pages, and the role of email addresses.
 
-use super::{Groups, form, frame, serve, stored};
+use keyraft_model::realm_attribute::OFFER_PASSKEY;
+
+use super::{Groups, attribute, form, frame, serve, stored};
 use crate::admin::prelude::*;
 
 const DUPLICATES: &str = "duplicateEmailsAllowed";
@@ -16,6 +18,10 @@ pub(super) fn fields() -> Groups {
             .hint("Users can ask for an email with a link to set a new password."),
         Field::toggle("rememberMe", "Remember me")
             .hint("Users can stay signed in after they close the browser."),
+        Field::toggle(attribute(OFFER_PASSKEY), "Offer a passkey").hint(
+            "Users without a passkey are offered one after they sign in with a password. \
+             Passkeys must be enabled in the passwordless WebAuthn policy.",
+        ),
     ];
     let names = vec![
         Field::toggle("loginWithEmailAllowed", "Sign in with email address")

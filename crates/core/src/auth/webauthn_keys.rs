@@ -1,0 +1,84 @@
+//! Reads a user's WebAuthn keys and advances their signature counters.
+//!
+//! As for HOTP, only the database is authoritative for a counter. A cached one may be too low, but it is 0 only if the
+//! stored one is. A key without a counter, which most passkeys are, therefore signs in without the database.
+
+use keyraft_crypto::webauthn::StoredCredential;
+use keyraft_model::{Credential, CredentialId, RealmId, UserId, credential_type};
+use keyraft_store::credentials;
+
+use crate::{Core, Error};
+
+/// A registered security key or passkey.
+#[derive(Clone, Debug)]
+pub struct WebAuthnKey {
+    /// The id of the user's credential, which is not the id that the authenticator chose.
+    pub id: CredentialId,
+    /// `webauthn` or `webauthn-passwordless`.
+    pub kind: String,
+    /// The public key and the authenticator's id for it.
+    pub stored: StoredCredential,
+}
+
+impl WebAuthnKey {
+    /// Returns `None` for a credential of another type, and for one that cannot be read and so matches no assertion.
+    fn of(credential: &Credential) -> Option<Self> {
+        if ![credential_type::WEBAUTHN, credential_type::WEBAUTHN_PASSWORDLESS].contains(&&*credential.kind) {
+            return None;
+        }
+        let stored = StoredCredential::parse(&credential.credential_data).ok()?;
+        Some(Self { id: credential.id.clone(), kind: credential.kind.clone(), stored })
+    }
+}
+
+/// Whether a credential is a WebAuthn key whose cached counter may be stale.
+pub(crate) fn has_counter(credential: &Credential) -> bool {
+    WebAuthnKey::of(credential).is_some_and(|key| key.stored.counter() > 0)
+}
+
+impl Core {
+    /// Returns a user's WebAuthn keys of both types.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn webauthn_keys(&self, realm: &RealmId, user: &UserId) -> Result<Vec<WebAuthnKey>, Error> {
+        Ok(self.credentials(realm, user).await?.iter().filter_map(WebAuthnKey::of).collect())
+    }
+
+    /// Stores the counter of a verified assertion. Returns `false` if the stored counter is already as high, which
+    /// suggests a cloned authenticator, or if the key is gone.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn advance_webauthn_counter(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        key: &WebAuthnKey,
+        counter: u32,
+    ) -> Result<bool, Error> {
+        if counter == 0 {
+            return Ok(key.stored.counter() == 0);
+        }
+        self.write(async |tx| {
+            let listed = credentials::list(&tx, realm, user).await?;
+            let Some(held) = listed.into_iter().find(|held| held.value.id == key.id) else {
+                return Ok(false);
+            };
+            let Some(WebAuthnKey { mut stored, .. }) = WebAuthnKey::of(&held.value) else { return Ok(false) };
+            let before = stored.counter();
+            if counter <= before {
+                return Ok(false);
+            }
+            stored.set_counter(counter);
+            let advanced = Credential { credential_data: stored.to_json(), ..held.value };
+            if before == 0 {
+                credentials::update(&tx, realm, user, &advanced, held.ver).await?;
+            } else {
+                credentials::update_without_invalidation(&tx, realm, user, &advanced, held.ver).await?;
+            }
+            Ok::<_, Error>(true)
+        })
+        .await
+    }
+}

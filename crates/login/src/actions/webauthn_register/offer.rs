@@ -1,0 +1,62 @@
+//! Offers a passkey after a password login, in realms that ask for it. The browser remembers "not now".
+
+use keyraft_core::{UserRecord, realm::required_actions::Action};
+use keyraft_model::{DurationMs, realm_attribute};
+use keyraft_web::{
+    Fields,
+    cookies::{Cookie, Lifetime, SameSite},
+};
+
+use crate::{
+    auth_context::AuthContext, auth_session::FlowBinding, authenticators::webauthn::passkey, ceremony,
+    second_factor,
+};
+
+/// The action whose page makes the offer.
+pub(in crate::actions) const ACTION: Action = Action::WebAuthnRegisterPasswordless;
+
+/// The note of a login that verified a password in a browser that can create a passkey.
+const NOTE: &str = "offer";
+
+/// The cookie of a browser in which the offer was declined.
+const DECLINED: Cookie =
+    Cookie { name: "keyraft-passkey-declined", scripts: false, same_site: SameSite::None, keycloak: false };
+
+const DECLINED_FOR: DurationMs = DurationMs::from_secs(365 * 86_400);
+
+/// Notes a correct password. Only the WebAuthn script adds the field, so a client without script gets no offer.
+pub(crate) fn note_password(cx: &mut AuthContext, form: &Fields) {
+    if form.has("webauthnAvailable")
+        && cx.browser.realm.attribute(realm_attribute::OFFER_PASSKEY) == Some("true")
+        && cx.browser.cookies.get(DECLINED).is_none()
+    {
+        cx.auth_session.notes.insert(NOTE.to_owned(), String::new());
+    }
+}
+
+/// Whether the offer is due, and nothing else asks for its action. The credentials must be loaded.
+pub(in crate::actions) fn is_due(cx: &AuthContext, user: &UserRecord) -> bool {
+    if !cx.auth_session.notes.contains_key(NOTE) {
+        return false;
+    }
+    let mut required = user.user.required_actions.iter().chain(&cx.auth_session.pending_actions);
+    let is_required =
+        required.any(|alias| alias == ACTION.alias()) || cx.completion.enrolments.contains(&ACTION);
+    // A passkey skips the second factor, so a login that skipped it must not create one.
+    let (progress, mut held) = (cx.auth_session.progress(), cx.credentials.iter().flatten());
+    let is_strong_enough = !held.any(|held| second_factor::GUARDED.contains(&held.kind.as_str()))
+        || second_factor::GUARDED.iter().any(|kind| second_factor::is_verified(&progress, kind));
+    cx.auth_session.binding == FlowBinding::SignIn
+        && cx.request.action.is_none()
+        && !is_required
+        && is_strong_enough
+        && !passkey::is_held(cx)
+        && ceremony::are_passkeys_enabled(&cx.browser.realm)
+}
+
+/// Withdraws the offer from this login and from later ones in this browser.
+pub(super) fn decline(cx: &mut AuthContext) {
+    cx.auth_session.notes.remove(NOTE);
+    cx.auth_session.action_shown_at = None;
+    cx.browser.cookies.set(DECLINED, "1", Lifetime::For(DECLINED_FOR));
+}

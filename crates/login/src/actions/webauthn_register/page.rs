@@ -1,0 +1,88 @@
+//! The page that registers a key, and the suggested label.
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{UserRecord, realm::required_actions::Action};
+use keyraft_crypto::encoding;
+use keyraft_web::{Page, device, layout};
+use serde_json::json;
+
+use super::{algorithms, is_offer, kind_of, labels};
+use crate::{
+    actions,
+    auth_context::AuthContext,
+    ceremony::RelyingParty,
+    pages::{Ceremony, WebAuthnErrorPage, WebAuthnRegisterPage},
+    view::{self, Notice},
+};
+
+pub(in crate::actions) fn page(
+    cx: &AuthContext,
+    action: Action,
+    user: &UserRecord,
+    notice: &Notice,
+) -> Response {
+    let t = &view::texts(cx);
+    let client = view::client_name(&cx.browser, t);
+    let frame = &view::frame(cx, t, &client);
+    let url = &cx.url("required-action", Some(action.alias()), true);
+    let is_offer = is_offer(cx, action, user);
+    let cancel = if is_offer {
+        Some("passkeyOfferLater")
+    } else {
+        actions::is_cancellable(cx, action, user).then_some("doCancel")
+    };
+    if let Notice::Problem(key) = notice {
+        let page = WebAuthnErrorPage {
+            t,
+            frame,
+            action: url,
+            title: "webauthn-registration-title",
+            notice: Some(layout::Notice::new(layout::Tone::Error, t.get(key))),
+            execution: action.alias(),
+            has_other_way: false,
+            cancel,
+            signal: None,
+        };
+        return Page::new(&page, t).into_response();
+    }
+    let kind = kind_of(action);
+    let (ceremony, label) = (ceremony(cx, kind, user), &default_label(cx, kind));
+    Page::new(&WebAuthnRegisterPage { t, frame, action: url, ceremony, label, is_offer, cancel }, t)
+        .into_response()
+}
+
+fn ceremony(cx: &AuthContext, kind: &'static str, user: &UserRecord) -> Ceremony {
+    let party = RelyingParty::registering(cx, kind);
+    let policy = &party.policy;
+    let excluded = if policy.avoid_same_authenticator_register { cx.ceremony.ids(kind) } else { Vec::new() };
+    let options = json!({
+        "challenge": party.challenge(cx),
+        "userid": encoding::base64url(user.user.id.as_str().as_bytes()),
+        "username": user.user.username,
+        "signatureAlgorithms": algorithms(policy).into_iter().map(super::Algorithm::cose_id).collect::<Vec<_>>(),
+        "rpEntityName": policy.rp_entity_name,
+        "rpId": party.id,
+        "attestationConveyancePreference": policy.attestation_conveyance_preference,
+        "authenticatorAttachment": policy.authenticator_attachment,
+        "requireResidentKey": policy.require_resident_key,
+        "residentKey": policy.resident_key,
+        "userVerificationRequirement": policy.user_verification_requirement,
+        "createTimeout": policy.create_timeout,
+        "excludeCredentialIds": excluded.join(","),
+        "labels": labels(cx, kind),
+    });
+    Ceremony::new(&options, Vec::new())
+}
+
+/// Returns the name of this browser and system, numbered if the user has a key with that label.
+pub(super) fn default_label(cx: &AuthContext, kind: &str) -> String {
+    let (t, device) = (view::texts(cx), device::name(cx.browser.origin.user_agent.as_ref()));
+    let name = match device.split_once('/') {
+        Some((browser, system)) => t.with("deviceName", &[browser, system]).into_owned(),
+        None => t.get("webauthn-passwordless-display-name").into_owned(),
+    };
+    let taken = labels(cx, kind);
+    let numbered = (2..=taken.len() + 1).map(|number| format!("{name} {number}"));
+    let mut candidates = std::iter::once(name.clone()).chain(numbered);
+    candidates.find(|label| !taken.contains(&label.to_lowercase())).unwrap_or_default()
+}

@@ -1,0 +1,180 @@
+//! Checks the form `webauth`: the response of `navigator.credentials.get()` (WebAuthn section 7.2).
+//!
+//! A key is always looked up among those of one user, so a credential id that another user has registered too matches
+//! nothing of theirs. As in Keycloak, brute-force detection is not involved: a signature cannot be guessed.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use keyraft_core::{Error, UserRecord, auth::eligibility};
+use keyraft_crypto::{encoding, webauthn};
+use keyraft_model::{EventType, UserId};
+use keyraft_web::Fields;
+
+use super::is_user_identified;
+use crate::{
+    auth_context::AuthContext,
+    ceremony::{self, Challenge, RelyingParty},
+    flow::Prompt,
+    view::Notice,
+};
+
+/// The decoded fields of the form.
+struct Assertion {
+    credential_id: Vec<u8>,
+    client_data: Vec<u8>,
+    authenticator_data: Vec<u8>,
+    signature: Vec<u8>,
+    /// The user's id, which only a discoverable credential returns.
+    user_handle: Option<UserId>,
+}
+
+/// The reason why an assertion is refused. Texts are for the event.
+enum Refusal {
+    /// The browser reported an error, or the form is incomplete.
+    Api(String),
+    /// The user handle names another user than the identified one.
+    DifferentUser,
+    /// There is no such user, or they have no such key of the step's type.
+    UnknownKey,
+    /// The user exists and has no such key of either type.
+    RemovedKey(String),
+    /// The response did not verify.
+    Invalid(String),
+}
+
+impl Assertion {
+    fn read(form: &Fields) -> Result<Self, String> {
+        if let Some(error) = ceremony::browser_error(form) {
+            return Err(error);
+        }
+        let handle = form.filled("userHandle").map(|_| ceremony::binary(form, "userHandle")).transpose()?;
+        let handle = handle.map(String::from_utf8).transpose().map_err(|_| "userHandle is not a user id")?;
+        Ok(Self {
+            credential_id: ceremony::binary(form, "credentialId")?,
+            client_data: ceremony::binary(form, "clientDataJSON")?,
+            authenticator_data: ceremony::binary(form, "authenticatorData")?,
+            signature: ceremony::binary(form, "signature")?,
+            user_handle: handle.map(UserId::from),
+        })
+    }
+}
+
+/// Passes the step if the form holds a valid assertion by a key of type `kind`.
+pub(super) async fn verify(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    kind: &'static str,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    let (party, was_identified) = (RelyingParty::authenticating(cx, kind), is_user_identified(cx));
+    let checked = match Assertion::read(form) {
+        Ok(assertion) => check(cx, &party, &assertion).await?.map(|user| (user, assertion.credential_id)),
+        Err(reason) => Err(Refusal::Api(reason)),
+    };
+    let (user, credential_id) = match checked {
+        Ok(verified) => verified,
+        Err(refusal) => return refuse(cx, prompt, kind, refusal).await.map(Some),
+    };
+    if eligibility::check_user(&cx.browser.realm, &user).is_err() {
+        cx.event_about(
+            Some(&user),
+            EventType::LoginError,
+            Some("user_disabled"),
+            &[("credential_type", kind)],
+        );
+        return cx.page(prompt, Notice::Disabled).await.map(Some);
+    }
+    if !was_identified {
+        // A username that was typed before belongs to a failed attempt.
+        cx.auth_session.attempted.clear();
+        cx.auth_session.remember_me = form.get("rememberMe") == Some("on");
+    }
+    let is_verified = party.expected().requires_user_verification;
+    cx.ceremony.login_details = vec![
+        ("credential_type", kind.to_owned()),
+        ("public_key_credential_id", encoding::base64url(&credential_id)),
+        ("web_authn_authenticator_user_verification_checked", is_verified.to_string()),
+    ];
+    cx.record_success(&prompt.execution, Some(&user), kind).await?;
+    Ok(None)
+}
+
+/// Returns the user whose key made the assertion.
+async fn check(
+    cx: &AuthContext,
+    party: &RelyingParty,
+    assertion: &Assertion,
+) -> Result<Result<Arc<UserRecord>, Refusal>, Error> {
+    let challenge = match party.open_challenge(cx, &assertion.client_data) {
+        Ok(challenge) => challenge,
+        Err(reason) => return Ok(Err(Refusal::Invalid(reason))),
+    };
+    let (realm, is_identified) = (&cx.browser.realm, is_user_identified(cx));
+    let user = match &assertion.user_handle {
+        Some(id) if !is_identified => cx.core().user(realm, id).await?,
+        Some(id) if cx.user.as_ref().is_some_and(|user| user.user.id != *id) => {
+            return Ok(Err(Refusal::DifferentUser));
+        }
+        _ => cx.user.clone(),
+    };
+    let Some(user) = user.filter(|user| user.user.service_account_client.is_none()) else {
+        return Ok(Err(Refusal::UnknownKey));
+    };
+    let mut keys = cx.core().webauthn_keys(&realm.id, &user.user.id).await?;
+    keys.retain(|key| key.stored.id() == assertion.credential_id);
+    // The browser may delete a passkey that is reported as unknown. Realms on one host share an RP ID, so a passkey is
+    // reported only if its user is in this realm.
+    if keys.is_empty() && !is_identified && assertion.credential_id.len() <= webauthn::MAX_CREDENTIAL_ID {
+        return Ok(Err(Refusal::RemovedKey(encoding::base64url(&assertion.credential_id))));
+    }
+    let Some(key) = keys.iter().find(|key| key.kind == party.kind) else {
+        return Ok(Err(Refusal::UnknownKey));
+    };
+    let Assertion { client_data, authenticator_data, signature, .. } = assertion;
+    let counter = match webauthn::verify_assertion(
+        &party.expected(),
+        &key.stored,
+        client_data,
+        authenticator_data,
+        signature,
+    ) {
+        Ok(verified) => verified.counter,
+        Err(error) => return Ok(Err(Refusal::Invalid(error.to_string()))),
+    };
+    if !challenge.take(cx).await? {
+        return Ok(Err(Refusal::Invalid(Challenge::USED.to_owned())));
+    }
+    if !cx.core().advance_webauthn_counter(&realm.id, &user.user.id, key, counter).await? {
+        let reason = "signature counter did not grow; the authenticator may have been cloned";
+        return Ok(Err(Refusal::Invalid(reason.to_owned())));
+    }
+    Ok(Ok(user))
+}
+
+/// Emits the event with Keycloak's error and details. The page is the same for an unknown username and a wrong key.
+async fn refuse(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    kind: &str,
+    refusal: Refusal,
+) -> Result<Response, Error> {
+    let (error, case, reason) = match &refusal {
+        Refusal::Api(reason) => ("not_allowed", "webauthn-error-api-get", Some(reason)),
+        Refusal::DifferentUser => ("different_user_authenticated", "webauthn-error-different-user", None),
+        Refusal::UnknownKey | Refusal::RemovedKey(_) => {
+            ("user_not_found", "webauthn-error-user-not-found", None)
+        }
+        Refusal::Invalid(reason) => {
+            ("invalid_user_credentials", "webauthn-error-auth-verification", Some(reason))
+        }
+    };
+    let mut details = vec![("credential_type", kind), ("web_authn_authentication_error", case)];
+    details.extend(reason.map(|reason| ("web_authn_authentication_error_detail", reason.as_str())));
+    cx.event(EventType::LoginError, Some(error), &details);
+    if let Refusal::RemovedKey(id) = refusal {
+        cx.ceremony.removed = Some(id);
+        return cx.page(prompt, Notice::Problem("passkeyUnknown")).await;
+    }
+    cx.page(prompt, Notice::Problem("passkeyNotUsed")).await
+}

@@ -1,0 +1,56 @@
+//! Passkeys on the username and password forms, which the passwordless policy can enable.
+
+use axum::response::Response;
+use keyraft_core::Error;
+use keyraft_model::credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS};
+use keyraft_web::Fields;
+
+use super::{assertion, is_user_identified, request};
+use crate::{
+    auth_context::AuthContext,
+    ceremony::are_passkeys_enabled,
+    flow::{Context, Outcome, Prompt},
+    pages::Ceremony,
+};
+
+/// Decides a step that asks for the password. A passkey earlier in this login stands in for it.
+pub(in crate::authenticators) fn unless_used(context: &Context<'_>) -> Outcome {
+    if context.used.contains(&WEBAUTHN_PASSWORDLESS) && are_passkeys_enabled(context.facts.realm) {
+        Outcome::Success
+    } else {
+        Outcome::Challenge
+    }
+}
+
+/// Returns the script's input for a username or password page, if that page offers a passkey.
+pub(in crate::authenticators) fn ceremony(cx: &AuthContext) -> Option<Ceremony> {
+    // Prevents user enumeration: after only a username, the page does not show whether that user has a passkey.
+    let may_have_one = !is_user_identified(cx) || cx.is_unauthenticated() || is_held(cx);
+    (may_have_one && are_passkeys_enabled(&cx.browser.realm)).then(|| request(cx, WEBAUTHN_PASSWORDLESS))
+}
+
+/// Whether the posted form is the passkey form of a username or password page.
+pub(in crate::authenticators) fn is_posted(cx: &AuthContext, form: &Fields) -> bool {
+    (form.has("authenticatorData") || form.has("error")) && are_passkeys_enabled(&cx.browser.realm)
+}
+
+/// Checks the passkey form.
+pub(in crate::authenticators) async fn verify(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    assertion::verify(cx, prompt, WEBAUTHN_PASSWORDLESS, form).await
+}
+
+/// Whether a passkey is the user's only way through the password form, which then counts as set up, as in Keycloak.
+pub(crate) fn replaces_password(cx: &AuthContext) -> bool {
+    is_held(cx)
+        && cx.credentials.iter().flatten().all(|held| held.kind != PASSWORD)
+        && are_passkeys_enabled(&cx.browser.realm)
+}
+
+/// Whether the user has a passkey. The credentials must be loaded.
+pub(crate) fn is_held(cx: &AuthContext) -> bool {
+    cx.credentials.iter().flatten().any(|held| held.kind == WEBAUTHN_PASSWORDLESS)
+}
