@@ -434,8 +434,8 @@ mod tests {
         let new = sealing.seal_auth_session(client_ref, TAB_REF, &extended).expect("small");
         assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &new, UnixMs(9)), Some(extended));
         assert_eq!(
-            sealing.open::<AuthSession, ()>(&tab_aad(client_ref, TAB_REF), &new),
-            Some((auth_session, ()))
+            sealing.open::<AuthSession, (), ()>(&tab_aad(client_ref, TAB_REF), &new),
+            Some((auth_session, (), ()))
         );
     }
 
