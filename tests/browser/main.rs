@@ -20,6 +20,7 @@ mod page;
 mod passkeys;
 mod recovery;
 mod required_actions;
+mod second_factors;
 mod sign_in;
 mod single_sign_on;
 mod typing;

@@ -30,6 +30,7 @@ mod overload;
 mod partitions;
 mod passkeys;
 mod races;
+mod recovery_codes;
 mod shop;
 mod versions;
 

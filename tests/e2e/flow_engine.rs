@@ -1,12 +1,15 @@
 //! Custom authentication flows through the server: what the interpreter's own tests cannot see.
 
 mod browser;
+mod conditional_otp;
 mod limits;
 #[path = "../fixtures/flow_notation.rs"]
 mod notation;
 mod recaptcha;
+mod recovery_codes;
 mod registration;
 mod reset;
+mod trusted_devices;
 
 use anyhow::{Result, ensure};
 use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};

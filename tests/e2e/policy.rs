@@ -5,7 +5,10 @@ use http::Method;
 use keyraft_harness::{Agent, Answer, Realm};
 use serde_json::{Value, json};
 
-use crate::{flows, keyraft, shop::{Shop, parameter, reply}};
+use crate::{
+    flows, keyraft,
+    shop::{Shop, parameter, reply},
+};
 
 /// Signs in as far as the server lets a browser go.
 async fn as_far_as_it_goes(shop: &Shop<'_>, name: &str, password: &str) -> Result<(Agent, Answer)> {

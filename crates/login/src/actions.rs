@@ -28,7 +28,6 @@ use keyraft_core::{
 use keyraft_model::{action_id, credential_type};
 use keyraft_web::Fields;
 
-pub(crate) use self::pages::page;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -36,6 +35,7 @@ use crate::{
     view::{self, Notice},
 };
 
+pub(crate) use self::pages::page;
 /// The result of submitting an action's form.
 pub(crate) enum ActionOutcome {
     /// The action is complete.
@@ -111,7 +111,7 @@ async fn is_skipped(cx: &mut AuthContext, action: Action, user: &UserRecord) -> 
         && cx.credentials.iter().flatten().any(|held| held.kind == kind))
 }
 
-/// Rejects adding another credential of a type with only a password, which would bypass another client's step-up.
+/// Rejects adding another second factor with only a password, which would bypass another client's step-up.
 async fn refuse_enrolment(
     cx: &mut AuthContext,
     action: Action,
@@ -121,13 +121,7 @@ async fn refuse_enrolment(
     cx.load_credentials().await?;
     let is_own_wish = is_cancellable(cx, action, user)
         && !cx.auth_session.pending_actions.iter().any(|pending_actions| pending_actions == action.alias());
-    let has_one = cx.credentials.iter().flatten().any(|held| held.kind == kind);
-    if !is_own_wish || !has_one || second_factor::is_verified(&cx.auth_session.progress(), kind) {
-        return Ok(None);
-    }
-    let session = cx.continued().map(|identity| &*identity.session);
-    let is_refused =
-        second_factor::needs_step_up(cx.core(), &cx.browser.realm, session, kind, cx.now).await?;
+    let is_refused = is_own_wish && second_factor::needs_step_up_to_enrol(cx, kind).await?;
     Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
 }
 

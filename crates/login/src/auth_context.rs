@@ -57,6 +57,10 @@ pub(crate) struct AuthContext {
     pub(crate) attempt: SuccessfulAttempt,
     /// The WebAuthn data of this request.
     pub(crate) ceremony: CeremonyState,
+    /// The trust in this browser, as of the last run of the flow.
+    pub(crate) device: crate::flow::Device,
+    /// The state of the user's recovery codes, loaded for their page.
+    pub(crate) recovery_codes: Option<keyraft_core::auth::recovery_codes::Remaining>,
     pub(crate) now: UnixMs,
 }
 
@@ -88,6 +92,8 @@ impl AuthContext {
                 completion: Completion::default(),
                 attempt: SuccessfulAttempt::default(),
                 ceremony: CeremonyState::default(),
+                device: crate::flow::Device::Ineligible,
+                recovery_codes: None,
                 now,
             }),
             Err(error) => Err((Box::new(browser), error)),

@@ -4,7 +4,7 @@
 //! the user. `challenge` renders its page, and `verify` checks the submitted form.
 
 mod choose_user;
-mod conditional_otp_form;
+pub(crate) mod conditional_otp_form;
 mod cookie;
 mod deny_access;
 mod email_code;
@@ -12,7 +12,7 @@ mod email_link;
 pub mod organization;
 mod otp_form;
 mod password_form;
-mod recovery_code_form;
+pub(crate) mod recovery_code_form;
 mod redirector;
 pub(crate) mod registration_form;
 mod reset_email;
@@ -20,7 +20,7 @@ mod reset_otp;
 mod reset_password;
 pub mod session_limits;
 mod spnego;
-mod trust_device;
+pub(crate) mod trust_device;
 mod username_form;
 mod username_password_form;
 pub(crate) mod webauthn;
@@ -58,7 +58,6 @@ pub(crate) fn authenticate(
         A::UsernameForm => Ok(username_form::authenticate(context)),
         A::EmailCode => email_code::authenticate(node, context),
         A::EmailLink => email_link::authenticate(node, context),
-        A::RecoveryCodeForm => recovery_code_form::authenticate(node, context),
         A::TrustDevice => trust_device::authenticate(node, context),
         A::ConditionalOtpForm => conditional_otp_form::authenticate(node, context),
         // The server never asks for a client certificate, and without one Keycloak moves on too.
@@ -69,6 +68,7 @@ pub(crate) fn authenticate(
         | A::DirectPassword
         | A::DirectUsername
         | A::OtpForm
+        | A::RecoveryCodeForm
         | A::WebAuthn
         | A::WebAuthnPasswordless => Ok(Outcome::Challenge),
     }
@@ -86,6 +86,7 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
         | A::EmailLink
         | A::RecoveryCodeForm
         | A::TrustDevice
+        | A::RecoveryCodeForm
         | A::WebAuthn
         | A::WebAuthnPasswordless
         | A::ConditionalOtpForm => true,
@@ -107,9 +108,8 @@ pub(crate) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> R
         A::RecoveryCodeForm => return recovery_code_form::challenge(cx, prompt, notice),
         A::TrustDevice => return trust_device::challenge(cx, prompt, notice),
         A::WebAuthn | A::WebAuthnPasswordless => return webauthn::challenge(cx, prompt, notice),
-        A::ConditionalOtpForm => return conditional_otp_form::challenge(cx, prompt, notice),
         A::ChooseUser => choose_user::challenge,
-        A::OtpForm => otp_form::challenge,
+        A::OtpForm | A::ConditionalOtpForm => otp_form::challenge,
         A::PasswordForm => password_form::challenge,
         A::UsernameForm => username_form::challenge,
         _ => username_password_form::challenge,
@@ -126,7 +126,7 @@ pub(crate) async fn verify(
     use Authenticator as A;
     match prompt.authenticator {
         A::ChooseUser => Box::pin(choose_user::verify(cx, prompt, form)).await,
-        A::OtpForm => otp_form::verify(cx, prompt, form).await,
+        A::OtpForm | A::ConditionalOtpForm => otp_form::verify(cx, prompt, form).await,
         A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm
             if webauthn::passkey::is_posted(cx, form) =>
         {
@@ -141,7 +141,6 @@ pub(crate) async fn verify(
         A::RecoveryCodeForm => Box::pin(recovery_code_form::verify(cx, prompt, form)).await,
         A::TrustDevice => Box::pin(trust_device::verify(cx, prompt, form)).await,
         A::WebAuthn | A::WebAuthnPasswordless => Box::pin(webauthn::verify(cx, prompt, form)).await,
-        A::ConditionalOtpForm => Box::pin(conditional_otp_form::verify(cx, prompt, form)).await,
         // Only the emailed link passes `ResetEmail`, and the others have no form.
         _ => Ok(None),
     }

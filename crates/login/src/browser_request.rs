@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use keyraft_core::{ClientView, RealmView};
+use keyraft_core::{ClientView, RealmView, auth::conditional_otp::HeaderLines};
 use keyraft_web::{CookieJar, Fields, RequestOrigin, extract::Locales};
 
 use crate::{
@@ -33,6 +33,7 @@ impl BrowserRequest {
             cookies: self.cookies(),
             origin: self.origin.clone(),
             locales: Locales::read(&self.headers, &self.query),
+            headers: HeaderLines::read(&self.realm, &self.headers),
         }
     }
 

@@ -4,6 +4,7 @@ mod client_scope;
 mod credential;
 pub(crate) mod level;
 mod sub_flow_executed;
+mod trusted_device;
 mod user_attribute;
 mod user_configured;
 mod user_role;
@@ -24,6 +25,7 @@ pub(crate) fn holds(
         Condition::Credential => credential::holds(config, context),
         Condition::Level => level::holds(config, context),
         Condition::SubFlowExecuted => sub_flow_executed::holds(config, context),
+        Condition::TrustedDevice => trusted_device::holds(node, context),
         Condition::UserAttribute => user_attribute::holds(config, context)?,
         Condition::UserConfigured => user_configured::holds(node, context),
         Condition::UserRole => user_role::holds(config, context),

@@ -15,6 +15,7 @@ mod facts;
 mod interpreter;
 pub mod levels;
 pub mod review;
+mod second_factors;
 mod selection;
 pub(crate) mod tree;
 
@@ -24,12 +25,12 @@ use keyraft_core::{
     admin::flows::providers::Authenticator,
     auth::{client_access::NotAdmitted, eligibility::Ineligible},
 };
-use keyraft_model::FlowId;
+use keyraft_model::{FlowId, credential_type};
 
 pub(crate) use self::interpreter::{Context, Outcome, Status};
 pub use self::{
     completion::Completion,
-    facts::{Facts, Session},
+    facts::{Device, Facts, Session},
     tree::Flows,
 };
 
@@ -117,6 +118,12 @@ impl FlowFailure {
 /// The [`FlowFailure`] that ends the login.
 pub fn next(alias: &str, progress: &Progress, facts: &Facts<'_>) -> Result<Step, FlowFailure> {
     let tree = tree::Tree::build(Flows::of(facts.realm), alias)?;
+    let spent = credential_type::RECOVERY_CODES;
+    if !facts.credentials.contains(&spent) && progress.passed.values().any(|kind| kind == spent) {
+        // The last recovery code removes its set, and the step that it answered must stay passed.
+        let credentials = [facts.credentials, &[spent]].concat();
+        return interpreter::run(&tree, progress, &Facts { credentials: &credentials, ..*facts });
+    }
     interpreter::run(&tree, progress, facts)
 }
 

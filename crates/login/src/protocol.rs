@@ -81,6 +81,8 @@ pub struct Browser {
     pub origin: RequestOrigin,
     /// The requested languages.
     pub locales: Locales,
+    /// The headers, for the rules of `auth-conditional-otp-form`.
+    pub headers: keyraft_core::auth::conditional_otp::HeaderLines,
 }
 
 /// The result of a successful login, before its session is started.

@@ -99,3 +99,22 @@ async fn is_above(
     usual.extend([realm.browser_flow.clone(), realm.direct_grant_flow.clone()]);
     Ok(higher.iter().any(|flow| usual.contains(&flow.alias) || bound.iter().any(|id| id == flow.id.as_str())))
 }
+
+/// Whether this login must step up before it adds a credential of type `kind`. The credentials must be loaded.
+///
+/// The first credential of a type is guarded by those of the other types: otherwise a password would be enough to
+/// generate recovery codes and enter one in place of the user's OTP.
+pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
+    let (progress, session) = (cx.auth_session.progress(), cx.continued().map(|identity| &*identity.session));
+    let is_held = |kind: &str| cx.credentials.iter().flatten().any(|held| held.kind == kind);
+    let mut unproven = Vec::new();
+    for guarded in GUARDED {
+        if (guarded == kind || is_held(guarded))
+            && !is_verified(&progress, guarded)
+            && needs_step_up(cx.core(), &cx.browser.realm, session, guarded, cx.now).await?
+        {
+            unproven.push(guarded);
+        }
+    }
+    Ok(unproven.contains(&kind) && unproven.into_iter().any(is_held))
+}

@@ -149,6 +149,7 @@ pub(crate) fn browser(
     Browser {
         cookies: CookieJar::read(&req.headers, &req.origin, &req.realm.settings),
         locales: locales(&req.headers, query, ui_locales),
+        headers: keyraft_core::auth::conditional_otp::HeaderLines::read(&req.realm, &req.headers),
         realm: req.realm,
         client,
         origin: req.origin,

@@ -32,7 +32,7 @@ async fn flow_refusals_end_the_login_with_their_own_page() -> Result<()> {
 }
 
 #[tokio::test]
-async fn flow_does_not_let_a_password_replace_a_passkey() -> Result<()> {
+async fn flow_does_not_let_a_password_replace_a_step_that_is_not_built() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R up, R { A passkeys-authenticator, A otp, A { R otp } }";
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;

@@ -9,6 +9,7 @@ use crate::{
         actor::{Actor, Permission, Resource},
         merge::invalid,
     },
+    auth::trusted_devices,
 };
 
 /// The `field` of the [`Error::Invalid`] that refuses an empty label, and Keycloak's error code for it.
@@ -21,7 +22,7 @@ pub fn is_removable_by_owner(kind: &str) -> bool {
 }
 
 impl Core {
-    /// Adds a credential to a user's existing ones.
+    /// Adds a credential to a user's existing ones, and revokes their trusted devices.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -32,7 +33,11 @@ impl Core {
         credential: &Credential,
     ) -> Result<(), Error> {
         let of = &realm.id;
-        self.write(async |tx| credentials::insert(&tx, of, user, credential).await).await?;
+        self.write(async |tx| {
+            trusted_devices::revoke_all(&tx, of, user).await?;
+            credentials::insert(&tx, of, user, credential).await
+        })
+        .await?;
         Ok(())
     }
 
@@ -83,8 +88,9 @@ impl Core {
                 audit = audit.detail("credential_user_label", label);
             }
         }
-        let was_there =
-            self.write_audited(&audit, async |tx| credentials::delete(&tx, of, user, id).await).await?;
+        let was_there = self
+            .write_audited(&audit, async |tx| trusted_devices::delete_and_revoke(&tx, of, user, id).await)
+            .await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("credential")) }
     }
 

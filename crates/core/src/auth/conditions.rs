@@ -6,11 +6,12 @@ use keyraft_model::RoleId;
 
 use crate::{
     Core, Error, RealmView, UserRecord,
+    auth::conditional_otp,
     realm::{authz, pattern::Pattern, user_profile},
 };
 
-/// The setting of `conditional-user-role` that names the role.
-const ROLE: &str = "condUserRole";
+/// The settings of `conditional-user-role` and `auth-conditional-otp-form` that name a role.
+const ROLE_KEYS: [&str; 3] = ["condUserRole", conditional_otp::SKIP_ROLE, conditional_otp::FORCE_ROLE];
 /// The most prefixes of a role name that are tried as a client id, as in Keycloak.
 const MAX_CLIENTS: usize = 25;
 
@@ -35,7 +36,13 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn roles_of_conditions(&self, realm: &RealmView) -> Result<NamedRoles, Error> {
         let mut found = HashMap::new();
-        for name in realm.configs.iter().filter_map(|config| config.config.get(ROLE)) {
+        let names: Vec<&String> = realm
+            .configs
+            .iter()
+            .flat_map(|config| ROLE_KEYS.map(|key| config.config.get(key)))
+            .flatten()
+            .collect();
+        for name in names {
             if !found.contains_key(name)
                 && let Some(role) = self.role_named(realm, name).await?
             {

@@ -351,7 +351,7 @@ impl Core {
         }
     }
 
-    async fn act_on(
+    pub(crate) async fn act_on(
         &self,
         realm: &RealmView,
         user: &UserId,

@@ -178,6 +178,7 @@ pub(crate) async fn replace(
     policy: &PasswordPolicy,
     now: UnixMs,
 ) -> Result<(), keyraft_store::Error> {
+    super::trusted_devices::revoke_all(tx, realm, user).await?;
     let rows = credentials::list(tx, realm, user).await?;
     let stored: Vec<_> = rows.iter().map(|row| row.value.clone()).collect();
     let kept: Vec<_> = history_to_check(policy, &stored, now).map(|kept| &kept.id).collect();

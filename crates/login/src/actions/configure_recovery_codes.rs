@@ -1,33 +1,156 @@
-//! A required action that is declared and refuses.
+//! `CONFIGURE_RECOVERY_AUTHN_CODES`: shows a new set of recovery codes, and stores it once the user has saved it.
+//!
+//! The codes are derived from the server's key and a random nonce in the authentication session. A reload therefore
+//! shows the same ones, and the form cannot choose them. Storing a set uses up its nonce in the whole cluster.
 
-use axum::response::Response;
-use http::StatusCode;
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
-use keyraft_web::Fields;
+use axum::response::{IntoResponse as _, Response};
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_core::{
+    Error, RealmView, UserRecord, admin::flows::providers::Authenticator, auth::recovery_codes,
+    realm::required_actions::Action,
+};
+use keyraft_crypto::{digest, random};
+use keyraft_model::{CredentialId, DurationMs, EventType, action_id, credential_type::RECOVERY_CODES};
+use keyraft_web::{Fields, Page, layout};
 
-use super::{ActionOutcome, Prepared};
+use super::{ActionOutcome, Prepared, end_others, is_cancellable};
 use crate::{
     auth_context::AuthContext,
+    flow::{Flows, tree::Tree},
+    pages::ConfigureRecoveryCodesPage,
     view::{self, Notice},
 };
 
+/// The note of the authentication session that holds the nonce.
+const NONCE: &str = "recovery-codes";
+
+/// The time for which a nonce is remembered, so that replaying its form cannot restore used codes.
+const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
+
+/// The maximum length of the set's label.
+const MAX_LABEL: usize = 255;
+
+/// The details of its event.
+const EVENT_DETAILS: [(&str, &str); 2] =
+    [("credential_type", RECOVERY_CODES), ("custom_required_action", action_id::CONFIGURE_RECOVERY_CODES)];
+
+/// Returns the text that identifies the set which this login offers.
+fn offer(cx: &AuthContext, user: &UserRecord) -> String {
+    let nonce = cx.auth_session.notes.get(NONCE).map_or("", String::as_str);
+    format!("recovery-codes|{}|{}|{nonce}", cx.login_id(), user.user.id)
+}
+
+fn codes(cx: &AuthContext, user: &UserRecord) -> Vec<String> {
+    let keys = cx.core().keys.derive("recovery-codes", cx.browser.realm.id.as_str());
+    recovery_codes::generate(&keys.current().keyed_hash(offer(cx, user).as_bytes()))
+}
+
+fn once_key(cx: &AuthContext, user: &UserRecord) -> OnceKey {
+    OnceKey {
+        kind: OnceKind::CredentialAction,
+        realm: cx.browser.realm.id.clone(),
+        owner: user.user.id.to_string(),
+        id: digest::sha256(offer(cx, user).as_bytes()),
+    }
+}
+
+fn renew_nonce(cx: &mut AuthContext) {
+    cx.auth_session.notes.insert(NONCE.to_owned(), random::base64url(16));
+}
+
+/// Shows the page again with other codes.
+fn start_over(cx: &mut AuthContext) -> ActionOutcome {
+    renew_nonce(cx);
+    ActionOutcome::Retry(Notice::Problem("recoveryCodesOutdated"))
+}
+
 pub(super) async fn prepare(
-    _cx: &mut AuthContext,
+    cx: &mut AuthContext,
     _action: Action,
-    _user: &UserRecord,
+    user: &UserRecord,
 ) -> Result<Prepared, Error> {
+    // An older cookie must not show the codes that were stored since.
+    if !cx.auth_session.notes.contains_key(NONCE)
+        || cx.core().sessions.view().await?.is_taken(&once_key(cx, user))
+    {
+        renew_nonce(cx);
+    }
     Ok(Prepared::Show)
 }
 
-pub(super) fn page(cx: &AuthContext, _action: Action, _user: &UserRecord, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+pub(super) fn page(cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+    let t = view::texts(cx);
+    let client = view::client_name(&cx.browser, &t);
+    let banner = match notice {
+        Notice::Problem(key) => layout::Notice::new(layout::Tone::Error, t.get(key)),
+        _ => layout::Notice::new(layout::Tone::Warning, t.get("recovery-code-config-warning-title")),
+    };
+    let page = ConfigureRecoveryCodesPage {
+        t: &t,
+        frame: &view::frame(cx, &t, &client),
+        action: &cx.url("required-action", Some(action.alias()), true),
+        notice: Some(banner),
+        codes: &codes(cx, user),
+        generated_at: cx.now.0,
+        may_cancel: is_cancellable(cx, action, user),
+    };
+    Page::new(&page, &t).into_response()
 }
 
 pub(super) async fn submit(
-    _cx: &mut AuthContext,
+    cx: &mut AuthContext,
     _action: Action,
-    _user: &UserRecord,
-    _form: &Fields,
+    user: &UserRecord,
+    form: &Fields,
 ) -> Result<ActionOutcome, Error> {
-    Ok(ActionOutcome::Retry(Notice::None))
+    let codes = codes(cx, user);
+    let shown = form.get("generatedRecoveryAuthnCodes").unwrap_or_default();
+    // The user saved the codes in the form, so storing any others would lock them out.
+    if !cx.auth_session.notes.contains_key(NONCE)
+        || !digest::constant_time_eq(shown.as_bytes(), codes.join(",").as_bytes())
+    {
+        return Ok(start_over(cx));
+    }
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
+    }
+    let id = CredentialId::from(digest::name_uuid(offer(cx, user).as_bytes()));
+    if cx.core().sessions.take_once(once_key(cx, user), REPLAY_WINDOW).await? {
+        let label: String =
+            form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
+        let set =
+            recovery_codes::credential(id, &codes, Some(label).filter(|label| !label.is_empty()), cx.now);
+        cx.core().replace_recovery_codes(&cx.browser.realm, &user.user.id, &set).await?;
+        cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
+        if form.has("logout-sessions") {
+            end_others(cx, user).await?;
+        }
+    } else if !cx.credentials.iter().flatten().any(|held| held.id == id) {
+        return Ok(start_over(cx));
+    }
+    cx.auth_session.notes.remove(NONCE);
+    Ok(ActionOutcome::Completed)
+}
+
+/// Requires recovery codes from a user who has just set up an OTP device, if the realm says so.
+pub(super) async fn require_after_otp(cx: &AuthContext, user: &UserRecord) -> Result<(), Error> {
+    if !follows_otp(&cx.browser.realm)
+        || cx.credentials.iter().flatten().any(|held| held.kind == RECOVERY_CODES)
+    {
+        return Ok(());
+    }
+    cx.core().change_user(&cx.browser.realm, &user.user.id, recovery_codes::require_new_set).await
+}
+
+/// Whether `add-recovery-codes` is on. As in Keycloak, the action must be enabled and some flow must accept the codes.
+fn follows_otp(realm: &RealmView) -> bool {
+    let enabled =
+        |alias: &str| realm.required_actions.iter().find(|action| action.enabled && action.alias == alias);
+    let setting =
+        enabled(action_id::CONFIGURE_TOTP).and_then(|action| action.config.get("add-recovery-codes"));
+    let top_level = realm.flows.iter().filter(|flow| flow.top_level);
+    let mut trees = top_level.filter_map(|flow| Tree::build(Flows::of(realm), &flow.alias).ok());
+    setting.is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        && enabled(action_id::CONFIGURE_RECOVERY_CODES).is_some()
+        && trees.any(|tree| tree.steps_of(Authenticator::RecoveryCodeForm).next().is_some())
 }

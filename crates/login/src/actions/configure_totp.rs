@@ -107,6 +107,7 @@ pub(super) async fn submit(
         cx.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
     }
     cx.credential_event(EventType::UpdateTotp, None, &EVENT_DETAILS);
+    super::configure_recovery_codes::require_after_otp(cx, user).await?;
     if form.has("logout-sessions") {
         end_others(cx, user).await?;
     }

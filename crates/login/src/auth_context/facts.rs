@@ -41,6 +41,8 @@ impl AuthContext {
             level: self.request.level.max(self.level_of_action(credentials)),
             session: session.as_ref(),
             idp_hint: self.request.idp_hint.as_deref(),
+            headers: Some(&self.browser.headers),
+            device: self.device,
             is_interactive: true,
         };
         flow::next(&self.flow_alias(), &self.auth_session.progress(), &facts)

@@ -13,11 +13,12 @@ use crate::{
 };
 
 /// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
-const ASSUMED: [&[&str]; 4] = [
+const ASSUMED: [&[&str]; 5] = [
     &[credential_type::PASSWORD],
     &[credential_type::PASSWORD, credential_type::OTP],
     &[credential_type::PASSWORD, credential_type::WEBAUTHN],
     &[credential_type::PASSWORD, credential_type::WEBAUTHN_PASSWORDLESS],
+    &[credential_type::PASSWORD, credential_type::RECOVERY_CODES],
 ];
 
 impl AuthContext {
@@ -27,6 +28,7 @@ impl AuthContext {
             return Ok(Err(FlowFailure::NoAlternativeSucceeded));
         }
         self.load_credentials().await?;
+        self.device = authenticators::trust_device::device(self).await?;
         let is_link = self.auth_session.binding == FlowBinding::Link;
         match if is_link { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
             Ok(Step::Ask(prompt))

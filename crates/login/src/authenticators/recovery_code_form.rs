@@ -1,28 +1,91 @@
-//! An authenticator that is declared and refuses.
+//! `auth-recovery-authn-code-form`: checks the user's next recovery code.
 
-use axum::response::Response;
-use http::StatusCode;
-use keyraft_core::Error;
-use keyraft_web::Fields;
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{
+    Error,
+    admin::flows::providers::Authenticator,
+    auth::{credential_check::CredentialCheck, recovery_codes},
+};
+use keyraft_model::{EventType, credential_type::RECOVERY_CODES};
+use keyraft_web::{Fields, Page, layout};
 
 use crate::{
     auth_context::AuthContext,
-    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    flow::Prompt,
+    pages::RecoveryCodePage,
     view::{self, Notice},
 };
 
-pub(super) fn authenticate(_node: NodeId, _context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-    Ok(Outcome::Challenge)
+/// Loads the state of the user's codes, if `prompt` is this step.
+pub(crate) async fn prepare(cx: &mut AuthContext, prompt: &Prompt) -> Result<(), Error> {
+    // Prevents user enumeration: the number of the next code would show that the typed username exists.
+    if prompt.authenticator == Authenticator::RecoveryCodeForm
+        && !cx.is_unauthenticated()
+        && let Some(user) = &cx.user
+    {
+        cx.recovery_codes =
+            Box::pin(cx.core().remaining_recovery_codes(&cx.browser.realm, &user.user.id)).await?;
+    }
+    Ok(())
 }
 
-pub(super) fn challenge(cx: &AuthContext, _prompt: &Prompt, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
+    view::step(cx, prompt, notice, |cx, form| {
+        let t = form.t;
+        let few = cx
+            .recovery_codes
+            .filter(|left| left.count < recovery_codes::warning_threshold(&cx.browser.realm));
+        let warning = few.map(|left| {
+            layout::Notice::new(
+                layout::Tone::Warning,
+                t.with("recoveryCodesLeft", &[&left.count.to_string()]),
+            )
+        });
+        let label = match cx.recovery_codes {
+            Some(left) => t.with("auth-recovery-code-prompt", &[&left.next.to_string()]),
+            None => t.get("recovery-authn-codes-display-name"),
+        };
+        let page = RecoveryCodePage {
+            t,
+            frame: form.frame,
+            action: form.action,
+            username: view::name_of(cx),
+            restart: Some(form.restart),
+            notice: form.notice.map(|notice| notice.id("input-error")).or(warning),
+            label: &label,
+            has_other_way: form.has_other_way,
+        };
+        Page::new(&page, t).into_response()
+    })
 }
 
 pub(super) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,
-    _form: &Fields,
+    form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    cx.page(prompt, Notice::None).await.map(Some)
+    let code = form.get("recoveryCodeInput").unwrap_or_default();
+    let (realm, ip) = (Arc::clone(&cx.browser.realm), cx.browser.origin.client_ip.to_string());
+    let Some(user) = cx.user.clone() else {
+        cx.core().reject_otp_of_unknown_user(&realm, code, &ip).await?;
+        return reject(cx, prompt, "user_not_found").await;
+    };
+    let before = std::mem::take(&mut cx.attempt);
+    match cx.core().check_recovery_code(&realm, &user, code, &ip, before).await? {
+        CredentialCheck::Valid(attempt) => cx.attempt = attempt,
+        CredentialCheck::Invalid => return reject(cx, prompt, "invalid_user_credentials").await,
+        CredentialCheck::Locked => return reject(cx, prompt, "user_temporarily_disabled").await,
+    }
+    // The last code removes the set and adds a required action.
+    let user = cx.core().user(&realm, &user.user.id).await?.ok_or(Error::NotFound("user"))?;
+    cx.credentials = None;
+    cx.record_success(&prompt.execution, Some(&user), RECOVERY_CODES).await?;
+    Ok(None)
+}
+
+async fn reject(cx: &mut AuthContext, prompt: &Prompt, error: &str) -> Result<Option<Response>, Error> {
+    cx.event(EventType::LoginError, Some(error), &[("credential_type", RECOVERY_CODES)]);
+    cx.page(prompt, Notice::Problem("recovery-codes-error-invalid")).await.map(Some)
 }

@@ -1,28 +1,131 @@
-//! An authenticator that is declared and refuses.
+//! `keyraft-trust-device`: after a second factor, asks whether this browser may skip it for a number of days.
+//!
+//! Each user of a browser has a cookie of their own with a new secret, so one user cannot plant a secret for another.
 
-use axum::response::Response;
-use http::StatusCode;
-use keyraft_core::Error;
-use keyraft_web::Fields;
+use axum::response::{IntoResponse as _, Response};
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_core::{Error, admin::flows::providers::Config, auth::trusted_devices::NewDevice};
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::{DurationMs, EventType, User, credential_type::TRUSTED_DEVICE};
+use keyraft_web::{
+    Fields, Page,
+    cookies::{Cookie, Lifetime, SameSite},
+};
 
 use crate::{
     auth_context::AuthContext,
-    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    auth_session::FlowBinding,
+    flow::{Context, Device, FlowFailure, Flows, Outcome, Prompt, tree::NodeId},
+    pages::TrustDevicePage,
     view::{self, Notice},
 };
 
-pub(super) fn authenticate(_node: NodeId, _context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-    Ok(Outcome::Challenge)
+/// The family of cookies with the browser's secrets, one for each user.
+const TRUST: Cookie =
+    Cookie { name: "keyraft-trust", scripts: false, same_site: SameSite::Lax, keycloak: false };
+
+/// The maximum number of users per browser and realm. Another one replaces the oldest cookie.
+const MAX_USERS: usize = 10;
+const DEFAULT_DAYS: i64 = 30;
+/// Browsers keep a cookie for at most 400 days.
+const MAX_DAYS: i64 = 365;
+const DAY_SECS: i64 = 86_400;
+
+/// The time for which a login is remembered, so that replaying its form cannot restore a revoked device.
+const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
+
+/// The configured number of days; `None` if it is out of range.
+fn days(config: Config<'_>) -> Option<i64> {
+    let days = config.filled("days").map_or(Some(DEFAULT_DAYS), |text| text.trim().parse().ok());
+    days.filter(|days| (1..=MAX_DAYS).contains(days))
 }
 
-pub(super) fn challenge(cx: &AuthContext, _prompt: &Prompt, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
+fn days_of(cx: &AuthContext, prompt: &Prompt) -> i64 {
+    let realm = &cx.browser.realm;
+    let execution =
+        realm.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id == prompt.execution);
+    // The interpreter has refused a value that is out of range.
+    execution.and_then(|execution| days(Flows::of(realm).config(execution))).unwrap_or(1)
+}
+
+fn cookie_part(user: &User) -> String {
+    encoding::hex(&digest::sha256(user.id.as_str().as_bytes())[..8])
+}
+
+/// Returns the trust that the login's user has in this browser. The credentials must be loaded.
+pub(crate) async fn device(cx: &AuthContext) -> Result<Device, Error> {
+    // Otherwise a mailbox and a trusted browser would be enough to reset the password.
+    if cx.auth_session.binding != FlowBinding::SignIn {
+        return Ok(Device::Ineligible);
+    }
+    let has_devices = cx.credentials.iter().flatten().any(|held| held.kind == TRUSTED_DEVICE);
+    let Some(user) = cx.user.as_ref().filter(|_| has_devices) else { return Ok(Device::Untrusted) };
+    let Some(secret) = cx.browser.cookies.get_part(TRUST, &cookie_part(&user.user)) else {
+        return Ok(Device::Untrusted);
+    };
+    match Box::pin(cx.core().is_trusted_device(&cx.browser.realm, &user.user, secret, cx.now)).await {
+        Ok(true) => Ok(Device::Trusted),
+        // Single sign-on does not need the trust, and must go on while the database is unavailable.
+        Ok(false) | Err(Error::Unavailable(_)) => Ok(Device::Untrusted),
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) fn authenticate(node: NodeId, context: &Context<'_>) -> Result<Outcome, FlowFailure> {
+    let step = &context.tree.nodes[node];
+    days(step.config).ok_or_else(|| FlowFailure::Broken(step.name.to_owned()))?;
+    // The step checks nothing, so it must not stand in for a sibling that does.
+    if context.would_pass_alternative_alone(node) {
+        return Ok(Outcome::Attempted);
+    }
+    let asks = context.facts.device == Device::Untrusted && context.has_verified_second_factor();
+    Ok(if asks { Outcome::Challenge } else { Outcome::Success })
+}
+
+pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
+    view::step(cx, prompt, notice, |cx, form| {
+        let days = days_of(cx, prompt).to_string();
+        let page = TrustDevicePage { t: form.t, frame: form.frame, action: form.action, days: &days };
+        Page::new(&page, form.t).into_response()
+    })
 }
 
 pub(super) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,
-    _form: &Fields,
+    form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    cx.page(prompt, Notice::None).await.map(Some)
+    let user = cx.user.clone().ok_or(Error::NotFound("user"))?;
+    if form.get("trustDevice") == Some("yes") {
+        let lifespan = DurationMs::from_secs(days_of(cx, prompt) * DAY_SECS);
+        trust(cx, &user.user, lifespan).await?;
+    } else {
+        cx.core().remove_expired_devices(&cx.browser.realm, &user.user, cx.now).await?;
+    }
+    cx.record_success(&prompt.execution, Some(&user), "").await?;
+    Ok(None)
+}
+
+async fn trust(cx: &mut AuthContext, user: &User, lifespan: DurationMs) -> Result<(), Error> {
+    let key = OnceKey {
+        kind: OnceKind::CredentialAction,
+        realm: cx.browser.realm.id.clone(),
+        owner: user.id.to_string(),
+        id: digest::sha256(format!("trust-device|{}", cx.login_id()).as_bytes()),
+    };
+    if !cx.core().sessions.take_once(key, REPLAY_WINDOW).await? {
+        return Ok(());
+    }
+    let label = keyraft_web::device::name(cx.browser.origin.user_agent.as_ref());
+    let device =
+        NewDevice { label: Some(label).filter(|label| !label.is_empty()), expires: cx.now.plus(lifespan) };
+    let secret = cx.core().trust_device(&cx.browser.realm, user, &device, cx.now).await?;
+    let (cookies, part) = (&mut cx.browser.cookies, cookie_part(user));
+    let others: Vec<_> = cookies.parts(TRUST).into_iter().filter(|other| *other != part).collect();
+    for old in others.iter().take((others.len() + 1).saturating_sub(MAX_USERS)) {
+        cookies.clear_part(TRUST, old);
+    }
+    cookies.set_part(TRUST, &part, &secret, Lifetime::For(lifespan));
+    cx.event(EventType::UpdateCredential, None, &[("credential_type", TRUSTED_DEVICE)]);
+    Ok(())
 }

@@ -28,6 +28,7 @@ impl AuthContext {
     pub(crate) async fn page(&mut self, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
         self.load_credentials().await?;
         authenticators::webauthn::load_keys(self, prompt).await?;
+        authenticators::recovery_code_form::prepare(self, prompt).await?;
         self.save_auth_session();
         let response = authenticators::challenge(self, prompt, &notice);
         Ok(self.with_cookies(response))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_core::{RealmView, UserRecord};
+use keyraft_core::{RealmView, UserRecord, auth::conditional_otp::HeaderLines};
 
 /// The realm, the user and the request. The caller loads them, so the interpreter needs no I/O.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +24,10 @@ pub struct Facts<'a> {
     pub session: Option<&'a Session>,
     /// `kc_idp_hint`.
     pub idp_hint: Option<&'a str>,
+    /// The request's headers; `None` outside a browser's request.
+    pub headers: Option<&'a HeaderLines>,
+    /// The trust that the user has in this browser.
+    pub device: Device,
     /// Whether the user can pick another way. False in the direct grant.
     pub is_interactive: bool,
 }
@@ -40,6 +44,8 @@ impl<'a> Facts<'a> {
             level: None,
             session: None,
             idp_hint: None,
+            headers: None,
+            device: Device::Ineligible,
             is_interactive: true,
         }
     }
@@ -47,6 +53,17 @@ impl<'a> Facts<'a> {
     pub(crate) fn is_action_enabled(&self, alias: &str) -> bool {
         self.realm.required_actions.iter().any(|action| action.enabled && action.alias == alias)
     }
+}
+
+/// The trust in the device of a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Device {
+    /// Trust is neither granted nor honoured, because this is not the browser flow.
+    Ineligible,
+    /// The user may trust it after a second factor.
+    Untrusted,
+    /// The user has trusted it.
+    Trusted,
 }
 
 /// A single sign-on session, as the flow sees it.

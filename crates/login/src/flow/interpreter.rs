@@ -5,7 +5,7 @@
 //! continues, then the flows around it.
 
 use keyraft_core::{
-    admin::flows::providers::{Authenticator, Config, Configured, Provider},
+    admin::flows::providers::{Authenticator, Config, Configured, EMAIL, NEW_ACCOUNT, Provider},
     realm::required_actions::Action,
 };
 use keyraft_model::{Requirement, credential_type};
@@ -69,7 +69,7 @@ pub(super) struct Unavailable {
 pub(crate) struct Context<'a> {
     pub(crate) tree: &'a Tree<'a>,
     pub(crate) facts: &'a Facts<'a>,
-    progress: &'a Progress,
+    pub(super) progress: &'a Progress,
     pub(crate) status: Vec<Status>,
     /// Whether a step has identified the user.
     pub(crate) is_user_known: bool,
@@ -161,7 +161,7 @@ impl<'a> Context<'a> {
         matches!(self.status[node], Status::Success | Status::Attempted | Status::SetupRequired)
     }
 
-    fn is_passed(&self, node: NodeId) -> bool {
+    pub(super) fn is_passed(&self, node: NodeId) -> bool {
         matches!(self.status[node], Status::Success | Status::SetupRequired)
     }
 
@@ -261,6 +261,12 @@ impl<'a> Context<'a> {
                 return Ok(self.enrol(step, provider)?);
             }
         }
+        // A step that can identify the user, such as a passkey, is of no use to a known user who lacks its credential.
+        if self.is_user_known
+            && node.provider.is_some_and(|row| row.credential.is_some() && !self.is_configured(row))
+        {
+            return Err(FlowFailure::NotConfigured(node.name.to_owned()).into());
+        }
         let Some(authenticator) = node.authenticator() else { return Err(Stop::Challenge(step, Vec::new())) };
         self.status[step] = match authenticators::authenticate(authenticator, step, self)? {
             Outcome::Success => Status::Success,
@@ -293,7 +299,9 @@ impl<'a> Context<'a> {
             return Err(tree.nodes[held.step].not_built());
         }
         let action = node.authenticator().and(Action::parse(alias)).ok_or_else(|| node.not_built())?;
-        self.completion.enrolments.push(action);
+        let is_waived = node.authenticator() == Some(Authenticator::ConditionalOtpForm)
+            && !authenticators::conditional_otp_form::decide(step, self)?.enrols;
+        self.completion.enrolments.extend((!is_waived).then_some(action));
         self.status[step] = Status::SetupRequired;
         Ok(())
     }
@@ -319,15 +327,12 @@ impl<'a> Context<'a> {
         self.status[step] = Status::Success;
         self.is_user_known = true;
         let node = &self.tree.nodes[step];
-        // Keycloak's `conditional-credential` takes the username form for a use of the password.
-        self.used.extend(
-            (node.authenticator() == Some(Authenticator::UsernameForm)).then_some(credential_type::PASSWORD),
-        );
-        if let Some(kind) = node.provider.and_then(|provider| provider.verifies) {
+        if let Some(kind) = self.verified_by(step) {
             self.verified.push(step);
-            if matches!(kind, credential_type::PASSWORD | credential_type::OTP) {
-                self.used.push(kind);
-            }
+            self.used.extend((kind != EMAIL && kind != NEW_ACCOUNT).then_some(kind));
+        } else if node.authenticator() == Some(Authenticator::UsernameForm) {
+            // Keycloak's `conditional-credential` takes the username form for a use of the password.
+            self.used.push(credential_type::PASSWORD);
         }
     }
 

@@ -132,6 +132,11 @@ fn enclosing(tree: &Tree<'_>, flow: NodeId) -> Option<i64> {
     own.or_else(|| (flow != ROOT).then(|| enclosing(tree, node.parent))?)
 }
 
+/// The highest level among the sub-flows around a node.
+pub(crate) fn highest_around(tree: &Tree<'_>, node: NodeId) -> Option<i64> {
+    tree.around(node).flat_map(|flow| of_flow(tree, &tree.nodes[flow])).map(|level| level.number).max()
+}
+
 fn of_flow(tree: &Tree<'_>, flow: &Node<'_>) -> impl Iterator<Item = Level> {
     let conditions = flow.conditions.iter().filter(|(_, condition)| *condition == Condition::Level);
     conditions.map(|(id, _)| Level::of(tree.nodes[*id].config))

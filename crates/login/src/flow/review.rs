@@ -7,11 +7,11 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Execution, Flow, FlowId, Requirement,
-    credential_type::{OTP, PASSWORD},
+    credential_type::{OTP, PASSWORD, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 
 use super::{
-    Facts, FlowFailure, Flows, Progress, Prompt, Step, interpreter,
+    Device, Facts, FlowFailure, Flows, Progress, Prompt, Step, interpreter,
     tree::{Node, ROOT, Tree},
 };
 use crate::{
@@ -20,7 +20,8 @@ use crate::{
 };
 
 /// The credentials of the sample users. The first one's failure explains a flow that admits nobody.
-const CREDENTIALS: [&[&str]; 3] = [&[PASSWORD, OTP], &[PASSWORD], &[]];
+const CREDENTIALS: [&[&str]; 3] =
+    [&[PASSWORD, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES], &[PASSWORD], &[]];
 
 /// The maximum number of roles, scopes, attributes and levels whose combinations are tried.
 const MAX_TRAITS: usize = 6;
@@ -66,6 +67,12 @@ pub enum Warning {
     NoCondition(String),
     /// The alternatives in the flow with this alias never run, because it also has a required or conditional step.
     IgnoredAlternatives(String),
+    /// No user reaches the question of `keyraft-trust-device`, which needs a second factor before it.
+    TrustNeverOffered,
+    /// The flow lets users trust a device, and has no condition that reads the trust.
+    TrustNeverChecked,
+    /// A sub-flow checks a credential only on trusted devices, because its condition is not negated.
+    TrustSkipsWrongDevices,
     /// The client flow does not run `client-secret`, which also identifies public clients.
     RefusesPublicClients,
 }
@@ -134,7 +141,26 @@ fn structure(tree: &Tree<'_>) -> Vec<Warning> {
             warnings.push(Warning::IgnoredAlternatives(node.name.into()));
         }
     }
+    warnings.extend(trust_conditions(tree));
     warnings
+}
+
+/// The warning about a flow's `keyraft-conditional-trusted-device` conditions.
+fn trust_conditions(tree: &Tree<'_>) -> Option<Warning> {
+    let conditions = tree.nodes.iter().flat_map(|node| &node.conditions);
+    let mut conditions = conditions
+        .filter(|(_, kind)| *kind == Condition::TrustedDevice)
+        .map(|(id, _)| &tree.nodes[*id])
+        .peekable();
+    if conditions.peek().is_none() {
+        return tree.steps_of(Authenticator::TrustDevice).next().map(|_| Warning::TrustNeverChecked);
+    }
+    let checks_second_factor = |flow| {
+        let inside = tree.nodes.iter().enumerate().filter(|(id, _)| tree.contains(flow, *id));
+        inside.filter_map(|(_, node)| node.provider?.verifies).any(|kind| kind != PASSWORD)
+    };
+    let is_inverted = conditions.any(|node| !node.config.flag("negate") && checks_second_factor(node.parent));
+    is_inverted.then_some(Warning::TrustSkipsWrongDevices)
 }
 
 /// A property of a user or request that a condition asks about.
@@ -144,6 +170,7 @@ enum Trait<'a> {
     Scope(&'a str),
     Attribute(&'a str, &'a str),
     Level(i64),
+    TrustedDevice,
 }
 
 /// Returns the traits that a flow's conditions name, and whether they can make each condition hold and fail.
@@ -162,12 +189,15 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
                 let pair = name.zip(config.get("attribute_expected_value"));
                 pair.map(|(name, value)| Trait::Attribute(name, value))
             }
+            Condition::TrustedDevice => Some(Trait::TrustedDevice),
             Condition::Credential | Condition::SubFlowExecuted | Condition::UserConfigured => None,
         };
         if let Some(found) = found.filter(|found| !traits.contains(found)) {
             traits.push(found);
         }
     }
+    // The rules of a conditional OTP form can let a user pass whom no sample user stands for.
+    is_complete &= tree.steps_of(Authenticator::ConditionalOtpForm).all(|step| step.config.0.is_none());
     is_complete &= traits.len() <= MAX_TRAITS;
     traits.truncate(MAX_TRAITS);
     (traits, is_complete)
@@ -181,6 +211,8 @@ struct Trial<'a> {
     /// Whether every path was tried.
     is_complete: bool,
     is_offered: bool,
+    /// Whether the flow has `keyraft-trust-device` and no path has reached its question yet.
+    lacks_trust_prompt: bool,
     /// For each path that passes, the things that it verified.
     passes: Vec<Vec<&'static str>>,
     failures: Vec<FlowFailure>,
@@ -199,15 +231,26 @@ impl<'a> Trial<'a> {
             matches!(step, Ok(Step::Ask(prompt)) if prompt.authenticator == first)
         });
         let runs_left = MAX_WORK / tree.nodes.len();
-        let mut trial =
-            Self { tree, purpose, runs_left, is_complete, is_offered, passes: vec![], failures: vec![] };
+        let lacks_trust_prompt = tree.steps_of(Authenticator::TrustDevice).next().is_some();
+        let mut trial = Self {
+            tree,
+            purpose,
+            runs_left,
+            is_complete,
+            is_offered,
+            lacks_trust_prompt,
+            passes: vec![],
+            failures: vec![],
+        };
         for combination in 0..1_usize << traits.len() {
             let (mut user, mut roles, mut scopes, mut level) = (UserRecord::default(), vec![], vec![], None);
+            let mut device = Device::Untrusted;
             for (_, held) in traits.iter().enumerate().filter(|(bit, _)| (combination >> bit) & 1 == 1) {
                 match *held {
                     Trait::Role(name) => roles.push(name),
                     Trait::Scope(name) => scopes.push(name),
                     Trait::Level(number) => level = level.max(Some(number)),
+                    Trait::TrustedDevice => device = Device::Trusted,
                     Trait::Attribute(name, value) => {
                         user.user.attributes.entry(name.to_owned()).or_default().push(value.to_owned());
                     }
@@ -220,6 +263,7 @@ impl<'a> Trial<'a> {
                     roles: &roles,
                     scopes: &scopes,
                     level,
+                    device: if purpose == Purpose::Browser { device } else { Device::Ineligible },
                     is_interactive: purpose != Purpose::DirectGrant,
                     ..Facts::anonymous(realm)
                 });
@@ -244,6 +288,7 @@ impl<'a> Trial<'a> {
                 }
                 Ok(Step::Redirect(_)) => self.fail(not_built(Authenticator::IdentityProviderRedirector)),
                 Ok(Step::Ask(prompt)) => {
+                    self.lacks_trust_prompt &= prompt.authenticator != Authenticator::TrustDevice;
                     let may_choose = facts.is_interactive && !progress.chosen.contains_key(&prompt.origin);
                     let others = prompt.alternatives.iter().filter(|(id, _)| *id != prompt.execution);
                     for (other, _) in others.filter(|_| may_choose) {
@@ -309,6 +354,8 @@ impl<'a> Trial<'a> {
             warnings.push(Warning::SkipsEmail);
         }
         warnings.extend((!self.is_offered).then_some(Warning::NotOffered));
+        warnings
+            .extend((self.lacks_trust_prompt && self.runs_left > 0).then_some(Warning::TrustNeverOffered));
         warnings.extend(self.failures.into_iter().filter_map(|failure| match failure {
             FlowFailure::NoCredential => Some(Warning::SkipsCredentials),
             FlowFailure::NotBuilt(name) => Some(Warning::NotRun(name)),

@@ -21,7 +21,8 @@ impl Context<'_> {
         if let Some(form) = found.iter().find(|id| is_form(id) && nodes[**id].is_alternative()) {
             return Err(FlowFailure::Broken(nodes[*form].name.to_owned()));
         }
-        found.retain(|id| !is_form(id));
+        // Trusting a device is not a way to sign in.
+        found.retain(|id| !is_form(id) && nodes[*id].authenticator() != Some(Authenticator::TrustDevice));
 
         let credential = |id: NodeId| nodes[id].provider.and_then(|provider| provider.credential);
         // Of several steps for one credential type, Keycloak offers the last.

@@ -5,6 +5,7 @@ mod cases;
 mod notation;
 mod properties;
 mod recorded;
+mod second_factors;
 mod warnings;
 
 use keyraft_core::{RealmView, UserRecord};
@@ -54,6 +55,7 @@ struct Login<'a> {
     level: Option<i64>,
     has_scope: bool,
     session: Option<Session>,
+    device: Device,
     is_interactive: bool,
     progress: Progress,
 }
@@ -61,7 +63,16 @@ struct Login<'a> {
 impl<'a> Login<'a> {
     fn new(realm: &'a RealmView, user: &'a str) -> Self {
         let progress = Progress::default();
-        Self { realm, user, level: None, has_scope: false, session: None, is_interactive: true, progress }
+        Self {
+            realm,
+            user,
+            level: None,
+            has_scope: false,
+            session: None,
+            device: Device::Untrusted,
+            is_interactive: true,
+            progress,
+        }
     }
 
     fn credentials(&self) -> &'static [&'static str] {
@@ -71,6 +82,13 @@ impl<'a> Login<'a> {
             "otp-first" => &["otp", "password"],
             "passkey" => &["password", "webauthn"],
             "passkey-otp" => &["password", "webauthn", "otp"],
+            "codes" => &["password", "recovery-authn-codes"],
+            "otp-codes" => &["password", "otp", "recovery-authn-codes"],
+            "passwordless" => &["password", "webauthn-passwordless"],
+            "passwordless-otp" => &["password", "webauthn-passwordless", "otp"],
+            "all" => &["recovery-authn-codes", "webauthn-passwordless", "webauthn", "otp", "password"],
+            "device-otp" => &["keyraft-trusted-device", "password", "otp"],
+            "device" => &["keyraft-trusted-device", "password"],
             "nopw" | "unknown" => &[],
             other => panic!("no user {other}"),
         }
@@ -87,6 +105,7 @@ impl<'a> Login<'a> {
             scopes: if self.has_scope { &["phone"] } else { &[] },
             level: self.level,
             session: self.session.as_ref(),
+            device: self.device,
             is_interactive: self.is_interactive,
             ..Facts::anonymous(self.realm)
         };

@@ -189,6 +189,11 @@ impl<'a> Tree<'a> {
         node == flow
     }
 
+    /// A node and the flows around it, from the inside out.
+    pub(crate) fn around(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
+        std::iter::successors(Some(node), |id| (*id != ROOT).then(|| self.nodes[*id].parent))
+    }
+
     /// The steps that run this authenticator.
     pub(crate) fn steps_of(&self, authenticator: Authenticator) -> impl Iterator<Item = &Node<'a>> {
         self.nodes.iter().filter(move |node| node.authenticator() == Some(authenticator))

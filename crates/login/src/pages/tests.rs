@@ -248,6 +248,25 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         recaptcha: None,
         back: &reset,
     };
+    let recovery_code = RecoveryCodePage {
+        t,
+        frame: &frame,
+        action: &action,
+        username: "alice",
+        restart: Some(&reset),
+        notice: notice("recovery-codes-error-invalid"),
+        label: &t.get("recovery-authn-codes-display-name"),
+        has_other_way: false,
+    };
+    let recovery_codes = ConfigureRecoveryCodesPage {
+        t,
+        frame: &frame,
+        action: &action,
+        notice: notice("recovery-code-config-warning-title"),
+        codes: &vec!["123456789123".to_owned(); 12],
+        generated_at: 1_700_000_000_000,
+        may_cancel: true,
+    };
     let render = |page: Result<String, askama::Error>| page.unwrap();
     vec![
         ("sign-in", render(sign_in("", false).render())),
@@ -261,6 +280,9 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("update-profile", render(update_profile.render())),
         ("consent", render(consent.render())),
         ("terms", render(TermsPage { t, frame: &frame, action: &action }.render())),
+        ("recovery-code", render(recovery_code.render())),
+        ("recovery-codes", render(recovery_codes.render())),
+        ("trust-device", render(TrustDevicePage { t, frame: &frame, action: &action, days: "30" }.render())),
         ("sign-out", render(sign_out.render())),
         ("signing-out", render(signing_out.render())),
         ("signed-out", render(signed_out.render())),
@@ -288,11 +310,11 @@ fn login_pages_stay_within_their_size_budget() {
     for (name, html) in samples(&Messages::of_tag("en")) {
         // The length of URLs depends on the request, not the page, so each counts as 60 bytes.
         let long = html.matches("client_data=").count() * (action_url("authenticate").len() - 60);
-        // The QR code has its own budget, and the registration form is longer than the others.
+        // The QR code has its own budget, and the registration form and the list of codes are longer.
         let picture =
             html.split("<svg").nth(1).and_then(|rest| rest.split("</svg>").next()).map_or(0, str::len);
         assert!(picture <= 12_288, "{name} has a picture of {picture} bytes");
-        let most = if name == "registration" { 4096 } else { 2560 };
+        let most = if matches!(name, "registration" | "recovery-codes") { 4096 } else { 2560 };
         let own = html.len() - long - picture;
         assert!(own <= most, "{name} has {own} bytes");
         assert!(

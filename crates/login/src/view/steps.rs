@@ -146,12 +146,11 @@ fn label(authenticator: Authenticator) -> Option<&'static str> {
     use Authenticator as A;
     match authenticator {
         A::AllowAccess => Some("allow-access"),
-        A::OtpForm => Some("otp"),
+        A::OtpForm | A::ConditionalOtpForm => Some("otp"),
         A::PasswordForm => Some("password"),
         A::ResetEmail => Some("reset-credential-email"),
         A::UsernameForm => Some("auth-username-form"),
         A::UsernamePasswordForm => Some("auth-username-password-form"),
-        A::ConditionalOtpForm => Some("otp"),
         A::EmailCode => Some("email-code"),
         A::EmailLink => Some("email-link"),
         A::RecoveryCodeForm => Some("recovery-authn-codes"),

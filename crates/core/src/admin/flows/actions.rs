@@ -216,8 +216,12 @@ fn validated(
 ) -> Result<Attributes, Error> {
     let mut config = entries.map(AttributesInput::to_attributes).unwrap_or_default();
     config.retain(|name, value| keep(name, value));
-    if config.get(MAX_AUTH_AGE).is_some_and(|age| !age.is_empty() && age.parse::<u32>().is_err()) {
-        let (field, message) = (MAX_AUTH_AGE.to_owned(), "error-invalid-value".to_owned());
+    let is_invalid =
+        |key: &&str| config.get(*key).is_some_and(|text| !text.is_empty() && text.parse::<u32>().is_err());
+    if let Some(key) =
+        [MAX_AUTH_AGE, crate::auth::recovery_codes::WARNING_THRESHOLD].into_iter().find(is_invalid)
+    {
+        let (field, message) = (key.to_owned(), "error-invalid-value".to_owned());
         return Err(Error::Profile(vec![Fault { field, message, params: vec![] }]));
     }
     Ok(config)

@@ -59,7 +59,12 @@ pub struct ActionProvider {
 }
 
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
-    serde_json::from_str(include_str!("catalog.json")).expect("the embedded file is validated by a test")
+    let mut catalog: Catalog =
+        serde_json::from_str(include_str!("catalog.json")).expect("the embedded file is validated by a test");
+    let trusted_devices: Vec<Provider> = serde_json::from_str(include_str!("catalog_trusted_devices.json"))
+        .expect("the embedded file is validated by a test");
+    catalog.authenticators.extend(trusted_devices);
+    catalog
 });
 
 /// Providers of every kind, by id.

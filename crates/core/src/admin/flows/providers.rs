@@ -51,6 +51,7 @@ pub enum Condition {
     Credential,
     Level,
     SubFlowExecuted,
+    TrustedDevice,
     UserAttribute,
     UserConfigured,
     UserRole,
@@ -253,11 +254,15 @@ pub static PROVIDERS: &[Provider] = {
 
         step("auth-recovery-authn-code-form", A::RecoveryCodeForm, &[]).checking(credential_type::RECOVERY_CODES)
             .enrolled_by(action_id::CONFIGURE_RECOVERY_CODES),
-        step("auth-conditional-otp-form", A::ConditionalOtpForm, &[]).checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
+        step("auth-conditional-otp-form", A::ConditionalOtpForm,
+            &[("otpControlAttribute", Run), ("skipOtpRole", Run), ("forceOtpRole", Run),
+              ("noOtpRequiredForHeaderPattern", Run), ("forceOtpForHeaderPattern", Run), ("defaultOtpOutcome", Run)])
+            .checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
 
         step("keyraft-email-code", A::EmailCode, &[]).of_user().verifying(EMAIL),
         step("keyraft-email-link", A::EmailLink, &[]).of_user().verifying(EMAIL),
-        step("keyraft-trust-device", A::TrustDevice, &[]).of_user(),
+        step("keyraft-trust-device", A::TrustDevice, &[("days", Run)]).of_user(),
+        condition("keyraft-conditional-trusted-device", C::TrustedDevice, &[("negate", Run)]),
 
         not_built("direct-grant-auth-x509-username"),
         not_built("docker-http-basic-authenticator"),

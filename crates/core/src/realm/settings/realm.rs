@@ -2,7 +2,11 @@
 
 use keyraft_model::realm_attribute;
 
-use super::{IF_SET, Reported::{IfTrue, Never, Unless}, Settings};
+use super::{
+    IF_SET,
+    Reported::{IfTrue, Never, Unless},
+    Settings,
+};
 
 const DISPLAY_NAME_HTML: &str = "pages show displayName as plain text";
 const ADMIN_PERMISSIONS: &str = "administrators have only the permissions that their roles give them";

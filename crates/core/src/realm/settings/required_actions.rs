@@ -5,26 +5,20 @@
 
 use keyraft_model::action_id;
 
-use crate::realm::support::{Keys, Support::{Harmless, Run}};
 use super::Provider;
+use crate::realm::support::{Keys, Support::Run};
 
 const MAX_AGE: Keys = &[("max_auth_age", Run)];
 
 /// The required actions.
 pub const ACTIONS: &[Provider] = &[
-    Provider::run(
-        action_id::CONFIGURE_TOTP,
-        &[
-            MAX_AGE,
-            &[("add-recovery-codes", Harmless("users get no recovery codes, so only their OTP works"))],
-        ],
-    ),
+    Provider::run(action_id::CONFIGURE_TOTP, &[MAX_AGE, &[("add-recovery-codes", Run)]]),
     Provider::run(action_id::TERMS_AND_CONDITIONS, &[MAX_AGE]),
     Provider::run(action_id::UPDATE_PASSWORD, &[MAX_AGE]),
     Provider::run(action_id::UPDATE_PROFILE, &[MAX_AGE]),
     Provider::run(action_id::VERIFY_EMAIL, &[MAX_AGE, &[("emailResendCooldownSeconds", Run)]]),
     Provider::run(action_id::VERIFY_PROFILE, &[MAX_AGE]),
-    Provider::refuses(action_id::CONFIGURE_RECOVERY_CODES),
+    Provider::run(action_id::CONFIGURE_RECOVERY_CODES, &[&[("warning_threshold", Run)], MAX_AGE]),
     Provider::run(
         action_id::UPDATE_EMAIL,
         &[MAX_AGE, &[("verifyEmail", Run), ("emailResendCooldownSeconds", Run)]],

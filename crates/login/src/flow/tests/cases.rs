@@ -3,7 +3,7 @@
 use super::*;
 
 /// Returns the executions that prompt a user who always answers correctly, and the flow's result.
-fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
+pub(super) fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
     let mut prompted = Vec::new();
     let end = loop {
         match login.step() {
@@ -23,15 +23,27 @@ fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
 fn flow_failures_name_their_cause() {
     let not_built = |name: &str| Some(FlowFailure::NotBuilt(name.to_owned()));
     let broken = |name: &str| Some(FlowFailure::Broken(name.to_owned()));
-    let any_factor = "R up, R { A webauthn, A otp, A { R otp } }";
+    let old = || not_built("passkeys-authenticator");
+    let any_factor = "R up, R { A passkeys-authenticator, A otp, A { R otp } }";
     let cases = [
-        (any_factor, "passkey", "0", not_built("webauthn-authenticator")),
-        (any_factor, "passkey-otp", "0 5", None),
+        (any_factor, "passwordless", "0", old()),
+        (any_factor, "passwordless-otp", "0 5", None),
         (any_factor, "plain", "0", None),
-        ("R up, R { A webauthn, A { R allow } }", "passkey", "0", not_built("webauthn-authenticator")),
-        ("R up, R { A webauthn, A { R pw, R otp } }", "passkey", "0 4", not_built("webauthn-authenticator")),
-        ("R up, R { A webauthn, A allow }, R pw", "passkey", "0 4", not_built("webauthn-authenticator")),
-        ("R up, R webauthn", "plain", "0", not_built("webauthn-authenticator")),
+        ("R up, R { A passkeys-authenticator, A { R allow } }", "passwordless", "0", old()),
+        ("R up, R { A passkeys-authenticator, A { R pw, R otp } }", "passwordless", "0 4", old()),
+        ("R up, R { A passkeys-authenticator, A allow }, R pw", "passwordless", "0 4", old()),
+        ("R up, R passkeys-authenticator", "passwordless", "0", old()),
+        ("R up, R { A webauthn, A otp, A { R otp } }", "passkey", "0 2", None),
+        (
+            "R up, R passwordless",
+            "plain",
+            "0",
+            Some(FlowFailure::NotConfigured("webauthn-authenticator-passwordless".into())),
+        ),
+        ("R up, R cotp(forceOtpForHeaderPattern=[)", "otp", "0", broken("auth-conditional-otp-form")),
+        ("R user, R cotp", "staff-otp", "0", Some(FlowFailure::NoCredential)),
+        ("R up, R otp, R trust(days=366)", "otp", "0 1", broken("keyraft-trust-device")),
+        ("R up, R otp, R trust(days=0)", "otp", "0 1", broken("keyraft-trust-device")),
         ("R up, R acme", "plain", "0", not_built("acme")),
         ("R up, R { A allow, A acme }", "plain", "0", not_built("acme")),
         ("R up, R { A { R otp }, A acme }", "plain", "0", not_built("acme")),

@@ -21,6 +21,10 @@ fn review_accepts_sound_browser_flows() {
         "A cookie, D spnego, A redirector, A { R up, C { R configured, A otp, D webauthn } }",
         "R user, R { A pw, A otp, A webauthn }",
         "R up, R otp",
+        "R passwordless",
+        "R up, R { A webauthn, A recovery }",
+        "R up, R cotp",
+        "A cookie, A { R up, C { R configured, R !trusted, A otp, A webauthn, A recovery }, R trust }",
         "R up, C { R !role, R deny }",
         "R up, C { R !attr, R deny }, C { R role, R deny }, C { R !scope, R deny }",
         "R up, C { R !attr(regex=true;attribute_expected_value=g.+), R deny }",
@@ -63,7 +67,10 @@ fn review_finds_browser_paths_without_a_credential_and_dead_steps() {
             ("A up, A { R user, R allow }", &[W::SkipsCredentials]),
             ("R up, C { R otp }", &[W::NoCondition("flow-1".into())]),
             ("A cookie, R up", &[W::IgnoredAlternatives("top".into())]),
-            ("R up, C { R configured, R webauthn }", &[W::NotRun("webauthn-authenticator".into())]),
+            (
+                "R up, C { R configured, R passkeys-authenticator }",
+                &[W::NotRun("passkeys-authenticator".into())],
+            ),
             ("R up, C { R role, R user-session-limits }", &[W::Misconfigured("user-session-limits".into())]),
         ],
     );
@@ -103,5 +110,23 @@ fn review_depends_on_the_purpose() {
                 &[W::RefusesPublicClients, W::IgnoredAlternatives("top".into())],
             ),
         ],
+    );
+}
+
+#[test]
+fn review_finds_misplaced_trusted_device_providers() {
+    check(
+        Purpose::Browser,
+        &[
+            ("R up, R trust, C { R !trusted, R otp }", &[W::TrustNeverOffered]),
+            ("R up, C { R !trusted, A otp, A trust }", &[W::TrustNeverOffered]),
+            ("R up, R otp, R trust", &[W::TrustNeverChecked]),
+            ("R up, C { R trusted, R otp }, R trust", &[W::TrustNeverOffered, W::TrustSkipsWrongDevices]),
+            ("R user, C { R !trusted, R pw, R otp }, R trust", &[W::SkipsCredentials]),
+        ],
+    );
+    check(
+        Purpose::ResetCredentials,
+        &[("R choose, R mail, C { R !trusted, R otp }, R trust", &[W::TrustNeverOffered])],
     );
 }

@@ -124,6 +124,15 @@ fn sentence(warning: &Warning, purpose: Purpose) -> String {
         Warning::IgnoredAlternatives(alias) => {
             format!("The alternatives in {alias} never run, because it also has a required or conditional step.")
         }
+        Warning::TrustNeverOffered => "Trust this device is never offered. It must be a required step of a browser \
+            flow, after a first and a second factor."
+            .to_owned(),
+        Warning::TrustNeverChecked => "Trusted devices skip nothing in this flow. Add Condition - trusted device, \
+            negated, to the subflow of the second factor."
+            .to_owned(),
+        Warning::TrustSkipsWrongDevices => "Condition - trusted device is not negated, so its second factor is asked \
+            only on trusted devices, and skipped on all others."
+            .to_owned(),
         Warning::RefusesPublicClients => format!(
             "This flow refuses public clients and client secrets, because {} does not run.",
             provider_name("client-secret")

@@ -4,7 +4,7 @@ use keyraft_core::{UserRecord, admin::users::NewPassword};
 use keyraft_crypto::Secret;
 use keyraft_model::{
     Credential, UnixMs, User,
-    credential_type::{OTP, PASSWORD, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+    credential_type::{OTP, PASSWORD, RECOVERY_CODES, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 
 use super::{emails, frame, lockout, question, user_path};
@@ -51,6 +51,7 @@ fn kind(credential: &Credential) -> &str {
         WEBAUTHN => "Security key",
         WEBAUTHN_PASSWORDLESS => "Passkey",
         RECOVERY_CODES => "Recovery codes",
+        TRUSTED_DEVICE => "Trusted device",
         other => other,
     }
 }

@@ -1,0 +1,159 @@
+//! Evaluates the rules by which `auth-conditional-otp-form` skips or demands the OTP.
+
+use std::fmt;
+
+use keyraft_model::User;
+
+use crate::{RealmView, admin::flows::providers::Config, realm::pattern::Pattern};
+
+const ATTRIBUTE: &str = "otpControlAttribute";
+/// The setting that names the role whose holders skip the OTP.
+pub const SKIP_ROLE: &str = "skipOtpRole";
+/// The setting that names the role whose holders must enter an OTP.
+pub const FORCE_ROLE: &str = "forceOtpRole";
+const SKIP_HEADER: &str = "noOtpRequiredForHeaderPattern";
+const FORCE_HEADER: &str = "forceOtpForHeaderPattern";
+const DEFAULT: &str = "defaultOtpOutcome";
+
+/// A request's headers as `name: value`. Empty unless a rule of the realm reads them.
+#[derive(Clone, Default)]
+pub struct HeaderLines(Vec<String>);
+
+impl HeaderLines {
+    /// Keeps the headers of a request to this realm.
+    pub fn read(
+        realm: &RealmView,
+        headers: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
+    ) -> Self {
+        let has_rule =
+            |config| [SKIP_HEADER, FORCE_HEADER].iter().any(|key| Config(Some(config)).filled(key).is_some());
+        if !realm.configs.iter().any(has_rule) {
+            return Self::default();
+        }
+        let lines = headers.into_iter().map(|(name, value)| {
+            format!("{}: {}", name.as_ref(), String::from_utf8_lossy(value.as_ref()).trim())
+        });
+        Self(lines.collect())
+    }
+}
+
+impl fmt::Debug for HeaderLines {
+    /// Hides the lines, which include cookies.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("HeaderLines")
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Vote {
+    Skip,
+    Force,
+}
+
+impl Vote {
+    fn parse(text: &str) -> Option<Self> {
+        match text {
+            "skip" => Some(Self::Skip),
+            "force" => Some(Self::Force),
+            _ => None,
+        }
+    }
+
+    /// The vote of a pair of rules, of which the one that skips comes first.
+    fn of_pair(skips: bool, forces: bool) -> Option<Self> {
+        skips.then_some(Self::Skip).or(forces.then_some(Self::Force))
+    }
+}
+
+/// The result of the rules for one login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Decision {
+    /// Whether a user who has an OTP device must enter an OTP. The first rule that applies decides.
+    pub asks: bool,
+    /// Whether a user who has none must set one up. As in Keycloak, a later rule that forces counts here too.
+    pub enrols: bool,
+}
+
+/// Applies the attribute, role and header rules, and then the default.
+///
+/// Without `headers`, a header rule that forces applies and one that skips does not. Returns `None` if a pattern is
+/// invalid or not supported.
+pub fn decide(
+    config: Config<'_>,
+    user: Option<&User>,
+    roles: &[&str],
+    headers: Option<&HeaderLines>,
+) -> Option<Decision> {
+    let value = user.zip(config.get(ATTRIBUTE)).and_then(|(user, name)| user.attribute(name));
+    let has_role = |key| config.get(key).is_some_and(|name| roles.contains(&name));
+    let has_header = |key| {
+        let Some(text) = config.filled(key) else { return Some(false) };
+        let pattern = Pattern::one_of(2, &format!("(?is){text}"))?;
+        Some(headers.map_or(key == FORCE_HEADER, |lines| lines.0.iter().any(|line| pattern.matches(line))))
+    };
+    let votes = [
+        value.and_then(|value| Vote::parse(value.trim())),
+        Vote::of_pair(has_role(SKIP_ROLE), has_role(FORCE_ROLE)),
+        Vote::of_pair(has_header(SKIP_HEADER)?, has_header(FORCE_HEADER)?),
+    ];
+    let first = votes.into_iter().flatten().next().or_else(|| Vote::parse(config.get(DEFAULT)?));
+    let asks = first != Some(Vote::Skip);
+    Some(Decision { asks, enrols: asks || votes.contains(&Some(Vote::Force)) })
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::AuthenticatorConfig;
+
+    use super::*;
+
+    /// Decides for a user with the role `staff` and the attributes `yes=force` and `no=skip`.
+    fn decided(rules: &[(&str, &str)], header: Option<&str>) -> Option<(bool, bool)> {
+        let config = rules.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        let config = AuthenticatorConfig { config, ..AuthenticatorConfig::default() };
+        let attributes = [("yes", "force"), ("no", " skip ")];
+        let attributes =
+            attributes.into_iter().map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
+        let user = User { attributes: attributes.collect(), ..User::default() };
+        let headers = header.map(|line| HeaderLines(vec![line.to_owned()]));
+        let decision = decide(Config(Some(&config)), Some(&user), &["staff"], headers.as_ref())?;
+        Some((decision.asks, decision.enrols))
+    }
+
+    const ASKS: Option<(bool, bool)> = Some((true, true));
+    const SKIPS: Option<(bool, bool)> = Some((false, false));
+
+    #[test]
+    fn conditional_otp_follows_the_first_rule_that_applies() {
+        let header = Some("x-zone: office");
+
+        assert_eq!(decided(&[], header), ASKS);
+        assert_eq!(decided(&[(DEFAULT, "skip")], header), SKIPS);
+        assert_eq!(decided(&[(DEFAULT, "Skip"), (ATTRIBUTE, "other"), (SKIP_ROLE, "other")], header), ASKS);
+        assert_eq!(decided(&[(ATTRIBUTE, "yes"), (SKIP_ROLE, "staff")], header), ASKS);
+        assert_eq!(decided(&[(ATTRIBUTE, "no"), (FORCE_ROLE, "staff")], header), Some((false, true)));
+        assert_eq!(decided(&[(SKIP_ROLE, "staff"), (FORCE_ROLE, "staff")], header), SKIPS);
+        assert_eq!(decided(&[(FORCE_ROLE, "staff"), (SKIP_HEADER, ".*")], header), ASKS);
+        assert_eq!(decided(&[(SKIP_HEADER, ".*"), (FORCE_HEADER, ".*")], header), SKIPS);
+        assert_eq!(decided(&[(FORCE_HEADER, ".*"), (DEFAULT, "skip")], header), ASKS);
+    }
+
+    #[test]
+    fn conditional_otp_header_rules_match_whole_lines_and_fail_closed() {
+        let skip = [(SKIP_HEADER, "X-Zone: (office|vpn)")];
+
+        assert_eq!(decided(&skip, Some("x-zone: VPN")), SKIPS);
+        assert_eq!(decided(&skip, Some("x-zone: office2")), ASKS);
+        assert_eq!(decided(&skip, Some("referer: x-zone: office")), ASKS);
+        assert_eq!(decided(&skip, None), ASKS);
+        assert_eq!(decided(&[(FORCE_HEADER, "X-Zone: .*"), (DEFAULT, "skip")], None), ASKS);
+        assert_eq!(decided(&[(FORCE_HEADER, ""), (DEFAULT, "skip")], None), SKIPS);
+        for pattern in ["[", "(.{1000}){1000}"] {
+            assert_eq!(
+                decided(&[(FORCE_HEADER, pattern), (DEFAULT, "skip")], Some("a: b")),
+                None,
+                "{pattern}"
+            );
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! The pages that ask for a recovery code and that show a new set.
+
+use askama::Template;
+use keyraft_web::{Frame, Messages, Notice, extract::query_value};
+
+/// Prompts for the next recovery code (`auth-recovery-authn-code-form`).
+#[derive(Debug, Template)]
+#[template(path = "login/recovery_code.html")]
+pub struct RecoveryCodePage<'a> {
+    /// The localized messages.
+    pub t: &'a Messages,
+    /// The page layout.
+    pub frame: &'a Frame<'a>,
+    /// The URL that the form is posted to.
+    pub action: &'a str,
+    /// The username.
+    pub username: &'a str,
+    /// The URL that restarts the login as another user.
+    pub restart: Option<&'a str>,
+    /// The message at the top of the page.
+    pub notice: Option<Notice<'a>>,
+    /// The field's label, with the number of the code if it may be shown.
+    pub label: &'a str,
+    /// Whether "try another way" is offered.
+    pub has_other_way: bool,
+}
+
+impl RecoveryCodePage<'_> {
+    fn failed(&self) -> bool {
+        self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+/// Shows a new set of recovery codes (`CONFIGURE_RECOVERY_AUTHN_CODES`).
+#[derive(Debug, Template)]
+#[template(path = "login/configure_recovery_codes.html")]
+pub struct ConfigureRecoveryCodesPage<'a> {
+    /// The localized messages.
+    pub t: &'a Messages,
+    /// The page layout.
+    pub frame: &'a Frame<'a>,
+    /// The URL that the form is posted to.
+    pub action: &'a str,
+    /// The message at the top of the page.
+    pub notice: Option<Notice<'a>>,
+    /// The codes, without dashes.
+    pub codes: &'a [String],
+    /// The time in Unix milliseconds. The form includes it for scripts that expect it there.
+    pub generated_at: i64,
+    /// Whether the client requested the action, so that the user may cancel it.
+    pub may_cancel: bool,
+}
+
+impl ConfigureRecoveryCodesPage<'_> {
+    fn failed(&self) -> bool {
+        self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+
+    /// Each code with its number, in groups of four.
+    fn lines(&self) -> Vec<String> {
+        let line = |(number, code): (u32, &String)| {
+            let letters: Vec<char> = code.chars().collect();
+            let groups: Vec<String> = letters.chunks(4).map(String::from_iter).collect();
+            format!("{number:02}: {}", groups.join("-"))
+        };
+        (1..).zip(self.codes).map(line).collect()
+    }
+
+    /// The codes as a text file, escaped for a `data:` URL, which needs no script and no further request.
+    fn file(&self) -> String {
+        query_value(&self.lines().join("\r\n"))
+    }
+}
