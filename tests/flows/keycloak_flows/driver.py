@@ -6,20 +6,35 @@ import secrets
 from typing import Literal, Protocol
 from urllib.parse import urlencode
 
-from . import users
+from . import users, webauthn
 from .browser import Browser, Page, parameter
 from .client import Response, ServerError
 from .realm import BoundTree, Realm
 from .recording import Outcome, Request
 from .representation import REDIRECT_URI
+from .templates import SECOND_FACTORS
 from .tree import MAIL_STEPS
 
 MAX_PAGES = 12
 MAX_ERROR_LENGTH = 60
-ENTRY_POINTS = {"browser": "auth", "reset": "forgot-credentials", "registration": "registrations"}
+ENTRY_POINTS = {
+    "browser": "auth",
+    "reset": "forgot-credentials",
+    "registration": "registrations",
+    SECOND_FACTORS: "auth",
+}
 ANSWERABLE = ("up", "user", "pw", "otp", "choose", "form")
+WEBAUTHN_TYPES = {"webauthn": "webauthn", "passwordless": "webauthn-passwordless"}
 
 Move = Literal["right", "wrong", "switch", "unanswerable", "give up"]
+
+
+def answerable(binding: str, user: str) -> tuple[str, ...]:
+    """Returns the authenticators whose pages a user answers."""
+    if binding != SECOND_FACTORS:
+        return ANSWERABLE
+    held = users.of_binding(binding).get(user, [])
+    return (*ANSWERABLE, "cotp", "recovery", *(name for name, kind in WEBAUTHN_TYPES.items() if kind in held))
 
 
 class Strategy(Protocol):
@@ -125,9 +140,12 @@ class Login:
             return self.ended("stopped")
         if move == "switch":
             return self.switch(page, number)
-        if move == "unanswerable" or name not in ANSWERABLE:
+        if move == "unanswerable" or name not in answerable(self.realm.binding, self.username):
             return self.unanswerable(number)
         self.steps.append(f"{number} {move}")
+        if name in WEBAUTHN_TYPES:
+            user_id = users.user_id(self.realm.name, self.username)
+            return self.browser.open(page.action, webauthn.assertion(page.action, page.response.text, user_id))
         return self.browser.open(page.action, self.answer(name, move == "right"))
 
     def unanswerable(self, number: int) -> Outcome:
@@ -156,8 +174,10 @@ class Login:
                 return {"username": self.username, "password": password}
             case "pw":
                 return {"password": password}
-            case "otp":
+            case "otp" | "cotp":
                 return {"otp": users.otp(right)}
+            case "recovery":
+                return {"recoveryCodeInput": users.RECOVERY_CODE if right else users.RECOVERY_CODE[::-1]}
             case "form":
                 passwords = {"password": users.PASSWORD, "password-confirm": password}
                 return users.profile(self.realm.name, self.username) | passwords

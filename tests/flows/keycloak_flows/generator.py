@@ -120,7 +120,7 @@ def mutate(random: Random, binding: Binding, flow: Flow) -> None:
         case "insert":
             added = fragment(random, binding)
             siblings.insert(index + 1, as_alternative(random, added) if target.requirement == "A" else added)
-        case "replace" if target.name in CONDITIONS or "ran" in target.name:
+        case "replace" if target.name in CONDITIONS or "ran" in target.name or "used" in target.name:
             target.name = random.choice(CONDITIONS)
         case "replace" if target.name in MAIL_STEPS:
             target.name = random.choice(MAIL_STEPS)

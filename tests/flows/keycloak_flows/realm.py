@@ -75,5 +75,5 @@ class Realm:
             credentials = self.admin.call("GET", f"/{self.name}/users/{user['id']}/credentials")
             types = [credential["type"] for credential in credentials]
             actions = user.get("requiredActions")
-            if actions or types != users.CREDENTIAL_TYPES[user["username"]]:
+            if actions or types != users.of_binding(self.binding)[user["username"]]:
                 raise ServerError(f"user {user['username']} now has credentials {types} and actions {actions}")

@@ -6,11 +6,11 @@ from random import Random
 
 from .browser import Browser
 from .client import ServerError
-from .driver import ANSWERABLE, Login, Move, direct_grant
+from .driver import WEBAUTHN_TYPES, Login, Move, answerable, direct_grant
 from .realm import BoundTree, Realm
 from .recording import RecordedTree, Request, Run, Session
-from .templates import BINDINGS
-from .users import CREDENTIAL_TYPES
+from .templates import BINDINGS, SECOND_FACTORS
+from .users import CREDENTIAL_TYPES, of_binding
 
 RUNS_PER_TREE = 5
 RUNS_PER_TEMPLATE = 18
@@ -20,14 +20,15 @@ MAX_SWITCHES = 3
 class RandomUser:
     """Answers correctly, apart from at most one mistake, and switches to other alternatives at random."""
 
-    def __init__(self, random: Random, mistake_chance: float, switch_chance: float) -> None:
+    def __init__(self, random: Random, names: tuple[str, ...], mistake_chance: float, switch_chance: float) -> None:
+        self.answerable = names
         self.random, self.mistake_chance, self.switch_chance = random, mistake_chance, switch_chance
 
     def move(self, number: int, name: str, steps: list[str], can_switch: bool) -> Move:
         if steps[-1:] == [f"{number} wrong"] and self.random.random() < 0.25:
             return "give up"
         # A page that comes back after the user's best attempt cannot be answered.
-        stuck = name not in ANSWERABLE or steps[-1:] == [f"{number} right"]
+        stuck = name not in self.answerable or steps[-1:] == [f"{number} right"]
         switches = sum("switch" in step for step in steps)
         chance = self.switch_chance * (1.5 if stuck else 1 / (1 + 3 * switches))
         if can_switch and switches < MAX_SWITCHES and self.random.random() < chance:
@@ -35,7 +36,7 @@ class RandomUser:
         if stuck:
             return "unanswerable"
         # The reset form accepts any name; the user `unknown` covers that case.
-        if name != "choose" and self.random.random() < self.mistake_chance:
+        if name != "choose" and name not in WEBAUTHN_TYPES and self.random.random() < self.mistake_chance:
             self.mistake_chance = 0
             return "wrong"
         return "right"
@@ -80,16 +81,22 @@ class Recorder:
         """Yields the users whom the tree tells apart, then one or two others, and repeats."""
         while self.realm.binding == "registration":
             yield "new"
-        has_otp = bool(self.kinds & {"otp", "dg-otp", "reset-otp"})
+        has_otp = bool(self.kinds & {"otp", "cotp", "dg-otp", "reset-otp"})
         relevant = ["plain"]
         if has_otp:
             relevant.append("otp-first" if self.kinds & {"pw", "dg-pw"} and self.chance(0.5) else "otp")
-        if self.kinds & {"role", "attr"}:
+        if self.kinds & {"role", "attr", "cotp"}:
             relevant += ["staff", "staff-otp"] if has_otp else ["staff"]
         if "webauthn" in self.kinds:
             relevant += ["passkey", "passkey-otp"] if has_otp else ["passkey"]
+        if self.realm.binding == SECOND_FACTORS:
+            relevant += ["all", "all"]
+            if "recovery" in self.kinds:
+                relevant.append("otp-codes" if has_otp else "codes")
+            if "passwordless" in self.kinds:
+                relevant.append("passwordless")
         if everyone:
-            relevant = [*CREDENTIAL_TYPES, "unknown"]
+            relevant = [*of_binding(self.realm.binding), "unknown"]
         while True:
             yield from self.random.sample(relevant, len(relevant))
             if not everyone and self.chance(0.7):
@@ -122,7 +129,8 @@ class Recorder:
             if self.chance(0.35):
                 request["essential"] = True
         browser = Browser(self.realm.admin.client)
-        if attempt and self.realm.binding == "browser" and self.chance(0.45 if "cookie" in self.kinds else 0.06):
+        is_browser = self.realm.binding in ("browser", SECOND_FACTORS)
+        if attempt and is_browser and self.chance(0.45 if "cookie" in self.kinds else 0.06):
             if session := self.earlier_session(user, browser):
                 if self.chance(0.3):
                     request["login"] = True
@@ -132,7 +140,8 @@ class Recorder:
         if self.realm.binding == "reset" and self.chance(0.3):
             request["elsewhere"] = True
         can_err = attempt > 0 and user not in ("unknown", "nopw") and self.chance(0.45)
-        strategy = RandomUser(self.random, mistake_chance=0.55 if can_err else 0, switch_chance=0.45)
+        names = answerable(self.realm.binding, user)
+        strategy = RandomUser(self.random, names, mistake_chance=0.55 if can_err else 0, switch_chance=0.45)
         outcome = Login(self.realm, self.tree, request, strategy, browser).run()
         if not any(step.endswith("link") for step in outcome["steps"]):
             request.pop("elsewhere", None)
@@ -145,7 +154,7 @@ class Recorder:
         request: Request = {"user": user}
         if self.levels and self.chance(0.6):
             request["level"] = self.random.choice(self.levels)
-        strategy = RandomUser(self.random, mistake_chance=0, switch_chance=0.2)
+        strategy = RandomUser(self.random, answerable(self.realm.binding, user), mistake_chance=0, switch_chance=0.2)
         outcome = Login(self.realm, self.tree, request, strategy, browser).run()
         if outcome["end"] != "tokens":
             return None

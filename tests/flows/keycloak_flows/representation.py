@@ -4,6 +4,7 @@ import uuid
 from collections.abc import Mapping
 
 from . import users
+from .templates import SECOND_FACTORS
 from .tree import Flow, walk
 
 Json = dict[str, object]
@@ -12,7 +13,14 @@ REDIRECT_URI = "http://127.0.0.1/callback"
 """Recognized in `Location` headers and never requested."""
 
 REQUIREMENTS = {"R": "REQUIRED", "A": "ALTERNATIVE", "C": "CONDITIONAL", "D": "DISABLED"}
-CLIENT_OVERRIDES = {"browser": "browser", "direct-grant": "direct_grant"}
+CLIENT_OVERRIDES = {"browser": "browser", "direct-grant": "direct_grant", SECOND_FACTORS: "browser"}
+USED_CREDENTIALS = {
+    "used-otp": "otp",
+    "used-pw": "password",
+    "used-webauthn": "webauthn",
+    "used-passwordless": "webauthn-passwordless",
+    "used-recovery": "recovery-authn-codes",
+}
 
 PROVIDERS_WITHOUT_CONFIG = {
     "cookie": "auth-cookie",
@@ -21,6 +29,7 @@ PROVIDERS_WITHOUT_CONFIG = {
     "pw": "auth-password-form",
     "otp": "auth-otp-form",
     "webauthn": "webauthn-authenticator",
+    "passwordless": "webauthn-authenticator-passwordless",
     "recovery": "auth-recovery-authn-code-form",
     "spnego": "auth-spnego",
     "redirector": "identity-provider-redirector",
@@ -52,8 +61,11 @@ def provider(name: str, alias: str) -> tuple[str, dict[str, str]]:
             return "conditional-user-attribute", attribute | {"not": negate}
         case "scope":
             return "conditional-client-scope", {"client_scope": "phone", "negate": negate}
-        case "used-otp" | "used-pw":
-            credential = "otp" if kind == "used-otp" else "password"
+        case "cotp":
+            # Keycloak decides on enrolment by every such configuration in the realm, so all trees have the same one.
+            return "auth-conditional-otp-form", {"skipOtpRole": "staff"}
+        case _ if kind in USED_CREDENTIALS:
+            credential = USED_CREDENTIALS[kind]
             return "conditional-credential", {"credentials": credential, "included": str(not negated).lower()}
         case "ran":
             result = "not-executed" if negated else "executed"
@@ -156,7 +168,7 @@ def realm(name: str, binding: str, trees: Mapping[str, Flow], smtp_port: int) ->
             ]
         },
         "roles": {"realm": [{"name": "staff"}]},
-        "users": [users.representation(name, username) for username in users.CREDENTIAL_TYPES],
+        "users": [users.representation(name, username) for username in users.of_binding(binding)],
         "clientScopes": [
             {"name": "acr", "protocol": "openid-connect", "protocolMappers": [acr_mapper]},
             {"name": "phone", "protocol": "openid-connect"},

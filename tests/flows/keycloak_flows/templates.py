@@ -119,4 +119,32 @@ REGISTRATION = Binding(
     ],
 )
 
-BINDINGS = {"browser": BROWSER, "direct-grant": DIRECT_GRANT, "reset": RESET, "registration": REGISTRATION}
+SECOND_FACTORS = "second-factors"
+"""Browser flows whose users also answer WebAuthn, recovery code and conditional OTP steps."""
+
+FACTORS = Binding(
+    tree_count=300,
+    first_steps=["up"] * 6 + ["user"] * 3 + ["passwordless"] * 3 + ["cookie"] * 2,
+    later_steps=["recovery", "cotp", "webauthn"] * 4 + ["otp", "passwordless", "pw"] * 2 + ["allow", "deny"],
+    starts=["R up", "R up", "R user", "R { A passwordless, A up }"],
+    templates=[
+        "A cookie, A { R up, C { R configured, R !used-passwordless, A otp, A webauthn, A recovery } }",
+        "A cookie, A { R up, R cotp }",
+        "A cookie, A { R up, C { R configured, A cotp, A recovery } }",
+        "A cookie, A { R user, R { A pw, A passwordless, A recovery } }",
+        "A cookie, A passwordless, A { R up, C { R configured, A webauthn, A recovery } }",
+        "R { A up, A passwordless }, C { R !used-passwordless, R webauthn }",
+        "R up, R { A otp, A webauthn, A recovery }, C { R used-recovery, R pw }",
+        "R up, R { A cotp, A webauthn }, C { R !used-otp, R !used-webauthn, R recovery }",
+        "A cookie, A { C { R loa1, R up }, C { R loa2, A webauthn, A recovery }, C { R loa3, R cotp } }",
+        "R user, R { A passwordless, A { R pw, R recovery } }",
+    ],
+)
+
+BINDINGS = {
+    "browser": BROWSER,
+    "direct-grant": DIRECT_GRANT,
+    "reset": RESET,
+    "registration": REGISTRATION,
+    SECOND_FACTORS: FACTORS,
+}

@@ -1,13 +1,22 @@
 """The users of every generated realm, and their credentials."""
 
+import base64
+import hashlib
 import hmac
 import json
 import time
+import uuid
+
+from . import webauthn
+from .templates import SECOND_FACTORS
 
 PASSWORD = "correct-password"
 WRONG_PASSWORD = "wrong-password"
 OTP_SECRET = "flow-recorder-secret"
 OTP_PERIOD_SECONDS = 30
+RECOVERY_CODE = "ABCD1234EFGH"
+RECOVERY_HASH = base64.b64encode(hashlib.sha512(RECOVERY_CODE.encode()).digest()).decode()
+RECOVERY_CODE_COUNT = 200
 
 CREDENTIAL_TYPES = {
     "plain": ["password"],
@@ -20,6 +29,13 @@ CREDENTIAL_TYPES = {
     "nopw": [],
 }
 
+FACTOR_CREDENTIAL_TYPES = {
+    "codes": ["password", "recovery-authn-codes"],
+    "otp-codes": ["password", "otp", "recovery-authn-codes"],
+    "passwordless": ["password", "webauthn-passwordless"],
+    "all": ["recovery-authn-codes", "webauthn-passwordless", "webauthn", "otp", "password"],
+}
+
 CREDENTIALS = {
     "password": {"value": PASSWORD},
     "otp": {
@@ -28,21 +44,28 @@ CREDENTIALS = {
             {"subType": "totp", "digits": 6, "counter": 0, "period": OTP_PERIOD_SECONDS, "algorithm": "HmacSHA1"}
         ),
     },
-    # Enough for the server to ask for the passkey. No assertion is ever made with it.
-    "webauthn": {
-        "userLabel": "passkey",
-        "secretData": "{}",
+    "webauthn": webauthn.credential(),
+    "webauthn-passwordless": webauthn.credential(),
+    # Every code of the set is the same, so that a run does not depend on how many were used before it.
+    "recovery-authn-codes": {
+        "secretData": json.dumps(
+            {"codes": [{"number": n + 1, "encodedHashedValue": RECOVERY_HASH} for n in range(RECOVERY_CODE_COUNT)]}
+        ),
         "credentialData": json.dumps(
-            {
-                "aaguid": "00000000-0000-0000-0000-000000000000",
-                "credentialId": "AAECAwQFBgcICQoLDA0ODw==",
-                "counter": 0,
-                "credentialPublicKey": "AA",
-                "attestationStatementFormat": "none",
-            }
+            {"algorithm": "SHA-512", "remainingCodes": RECOVERY_CODE_COUNT, "totalCodes": RECOVERY_CODE_COUNT}
         ),
     },
 }
+
+
+def of_binding(binding: str) -> dict[str, list[str]]:
+    """Returns the credential types of each user in the realms of a binding."""
+    return CREDENTIAL_TYPES | (FACTOR_CREDENTIAL_TYPES if binding == SECOND_FACTORS else {})
+
+
+def user_id(realm: str, username: str) -> str:
+    """Returns an id that no user of another realm has. It is also the WebAuthn user handle."""
+    return str(uuid.uuid5(uuid.NAMESPACE_DNS, email_address(realm, username)))
 
 
 def email_address(realm: str, username: str) -> str:
@@ -57,9 +80,10 @@ def profile(realm: str, username: str) -> dict[str, str]:
 
 def representation(realm: str, username: str) -> dict[str, object]:
     """Returns a user for the realm import."""
-    credentials = [{"type": kind, **CREDENTIALS[kind]} for kind in CREDENTIAL_TYPES[username]]
+    credentials = [{"type": kind, **CREDENTIALS[kind]} for kind in of_binding(SECOND_FACTORS)[username]]
     staff = {"realmRoles": ["staff"], "attributes": {"tier": ["gold"]}} if username.startswith("staff") else {}
-    return {**profile(realm, username), "enabled": True, "emailVerified": True, "credentials": credentials, **staff}
+    account = {"id": user_id(realm, username), "enabled": True, "emailVerified": True}
+    return {**profile(realm, username), **account, "credentials": credentials, **staff}
 
 
 def otp(right: bool) -> str:

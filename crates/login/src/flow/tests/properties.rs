@@ -1,19 +1,23 @@
 //! Checks the interpreter's guarantees on every path through every recorded tree.
 
-use keyraft_core::admin::flows::providers;
+use keyraft_core::{admin::flows::providers, realm::required_actions::Action};
 
 use super::{
     recorded::{BINDINGS, after, provider_of, read},
     *,
 };
 
-const USERS: [&str; 5] = ["plain", "staff-otp", "otp-first", "passkey", "passkey-otp"];
+const USERS: [&str; 6] = ["plain", "staff-otp", "otp-first", "passkey", "passkey-otp", "all"];
 
 /// The steps that check something, by provider id.
-const CHECKS: [&str; 7] = [
+const CHECKS: [&str; 11] = [
     "auth-username-password-form",
     "auth-password-form",
     "auth-otp-form",
+    "auth-conditional-otp-form",
+    "auth-recovery-authn-code-form",
+    "webauthn-authenticator",
+    "webauthn-authenticator-passwordless",
     "direct-grant-validate-password",
     "direct-grant-validate-otp",
     "reset-credential-email",
@@ -123,7 +127,7 @@ fn flow_level_never_exceeds_the_verified_level() {
     assert!(count > 10_000, "{count}");
 }
 
-/// Starts wherever Keycloak asked a user for their passkey. A third-party step in its place must be as safe.
+/// Starts wherever Keycloak asked a user for their security key, with a third-party step in its place.
 #[test]
 fn flow_step_that_is_not_built_is_neither_skipped_nor_replaced_by_enrolment() {
     let mut count = 0;
@@ -139,26 +143,19 @@ fn flow_step_that_is_not_built_is_neither_skipped_nor_replaced_by_enrolment() {
             let Some(before) = after(&real, run, at) else { continue };
             let parent =
                 real.flows.iter().find(|flow| flow.executions.iter().any(|one| one.id.as_str() == number));
-            let otp_steps =
-                |flow| providers_in(&real, flow).iter().filter(|id| **id == "auth-otp-form").count();
-            let has_otp_elsewhere =
-                otp_steps(Flows::of(&real).find_by_alias("top").unwrap()) > otp_steps(parent.unwrap());
+            let steps_for = |flow, action: Action| {
+                let rows = providers_in(&real, flow).into_iter().filter_map(providers::find);
+                rows.filter(|row| row.enrolment == Some(action.alias())).count()
+            };
+            let top = Flows::of(&real).find_by_alias("top").unwrap();
+            let is_elsewhere =
+                |action: &Action| steps_for(top, *action) > steps_for(parent.unwrap(), *action);
             count += 1;
 
-            for realm in [&real, &third_party] {
-                for (login, completion) in successes(&Login { realm, ..before.clone() }) {
-                    let tree = &recorded.tree;
-                    assert!(
-                        checked(&login).count() > checked(&before).count(),
-                        "{tree}: {:?}",
-                        login.progress
-                    );
-                    assert!(
-                        completion.enrolments.is_empty() || has_otp_elsewhere,
-                        "{tree}: {:?}",
-                        login.progress
-                    );
-                }
+            for (login, completion) in successes(&Login { realm: &third_party, ..before.clone() }) {
+                let tree = &recorded.tree;
+                assert!(checked(&login).count() > checked(&before).count(), "{tree}: {:?}", login.progress);
+                assert!(completion.enrolments.iter().all(is_elsewhere), "{tree}: {:?}", login.progress);
             }
         }
     }

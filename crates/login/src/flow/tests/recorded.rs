@@ -32,7 +32,7 @@ pub(super) struct Run {
     acr: Option<String>,
 }
 
-pub(super) const BINDINGS: [&str; 4] = ["browser", "direct-grant", "reset", "registration"];
+pub(super) const BINDINGS: [&str; 5] = ["browser", "direct-grant", "reset", "registration", "second-factors"];
 
 #[expect(clippy::disallowed_methods, reason = "tests may block their threads")]
 pub(super) fn read(binding: &str) -> Vec<Recorded> {
@@ -46,9 +46,6 @@ pub(super) fn read(binding: &str) -> Vec<Recorded> {
 enum Verdict {
     /// The same steps in the same order, the same alternatives, the same end and the same `acr`.
     Same,
-    /// The login depends on WebAuthn, recovery codes or Kerberos, or would let a user who holds such a credential skip
-    /// it or enrol another.
-    NotBuilt,
     /// Keycloak lets the user in, or lets them set a credential, without verifying any.
     NoCredential,
     /// Keycloak grants a level whose sub-flow verified nothing, or issues tokens below an essential `acr`.
@@ -59,11 +56,10 @@ enum Verdict {
 }
 
 /// The number of runs with each verdict. A change that makes the interpreter stricter or more lenient shows here.
-const EXPECTED: [(Verdict, usize); 5] = [
-    (Verdict::Same, 9923),
-    (Verdict::NotBuilt, 616),
-    (Verdict::NoCredential, 406),
-    (Verdict::LevelNotProven, 84),
+const EXPECTED: [(Verdict, usize); 4] = [
+    (Verdict::Same, 11_981),
+    (Verdict::NoCredential, 470),
+    (Verdict::LevelNotProven, 96),
     (Verdict::WaitsForLink, 61),
 ];
 
@@ -81,10 +77,6 @@ enum End {
 pub(super) fn provider_of<'a>(realm: &'a RealmView, number: &str) -> &'a str {
     let mut executions = realm.flows.iter().flat_map(|flow| &flow.executions);
     executions.find(|one| one.id.as_str() == number).and_then(|one| one.authenticator.as_deref()).unwrap()
-}
-
-fn is_built(realm: &RealmView, number: &str) -> bool {
-    !["webauthn-authenticator", "auth-recovery-authn-code-form"].contains(&provider_of(realm, number))
 }
 
 /// Answers the interpreter as the recorded user answered Keycloak. An error describes a step that differs.
@@ -110,28 +102,16 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
             return Ok(End::Stricter(Verdict::WaitsForLink));
         }
         let Some(step) = steps.next() else { return Ok(End::Asks(prompt)) };
-        // In place of a step that is not built, Keyraft shows the first other option.
-        let shown = if is_built(login.realm, step[0]) { &prompt.execution } else { &prompt.origin };
-        if shown.as_str() != step[0] && !is_built(login.realm, step[0]) {
-            // That option had no page, so the flow has already moved on.
-            if step[1] != "switch" {
-                return Ok(End::Stricter(Verdict::NotBuilt));
-            }
-            login.progress.chosen.insert(step[0].into(), step[2].into());
-            continue;
-        }
+        let shown = &prompt.execution;
         if shown.as_str() != step[0] {
             return Err(format!("asks {shown} instead of {}", step[0]));
         }
         match step[1] {
             "switch" => {
-                let mut listed = step[4].split(',').filter(|number| is_built(login.realm, number));
+                let mut listed = step[4].split(',');
                 let mut offered = prompt.alternatives.iter().map(|(id, _)| id.as_str());
                 if !listed.all(|number| offered.any(|id| id == number)) {
                     return Err(format!("offers {:?} instead of {}", prompt.alternatives, step[4]));
-                }
-                if !is_built(login.realm, step[2]) {
-                    return Ok(End::Stricter(Verdict::NotBuilt));
                 }
                 login.choose(&prompt, step[2]);
             }
@@ -233,7 +213,6 @@ fn replay(realm: &RealmView, binding: &str, run: &Run) -> Result<Verdict, String
 
 fn stricter(failure: &FlowFailure) -> Option<Verdict> {
     match failure {
-        FlowFailure::NotBuilt(_) => Some(Verdict::NotBuilt),
         FlowFailure::NoCredential => Some(Verdict::NoCredential),
         _ => None,
     }
@@ -310,5 +289,5 @@ fn flow_decisions_match_keycloak_or_are_stricter_for_a_listed_reason() {
         differences.len(),
         differences.join("\n")
     );
-    assert_eq!((trees, verdicts), (2_400, BTreeMap::from(EXPECTED)));
+    assert_eq!((trees, verdicts), (2_700, BTreeMap::from(EXPECTED)));
 }
