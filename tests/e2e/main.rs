@@ -90,6 +90,7 @@ mod settings;
 mod shop;
 mod sign_out;
 mod smtp;
+mod smtp_oauth;
 mod stale;
 mod starting;
 mod startup_options;

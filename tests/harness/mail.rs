@@ -1,6 +1,6 @@
 //! An SMTP server that keeps what it is sent (RFC 5321, as far as a client needs it).
 //!
-//! It listens on a free port, accepts and records any password, and returns messages decoded.
+//! It listens on a free port, accepts and records any credential that does not contain `revoked`, and returns messages decoded.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -73,6 +73,16 @@ impl Mail {
             _ => body.as_bytes().to_vec(),
         };
         Ok(String::from_utf8(bytes)?)
+    }
+
+    /// The sign-in code: the first line of the text that is a number.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn code(&self) -> Result<String> {
+        let text = self.body("text/plain")?;
+        let code = text.lines().map(str::trim).find(|line| line.parse::<u64>().is_ok());
+        code.map(str::to_owned).with_context(|| format!("no code in {text}"))
     }
 
     /// The first link of the text.
@@ -233,7 +243,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> SmtpSession<'a, S> {
             }
             let answer = match verb.as_str() {
                 "EHLO" if offers_tls => "250-mailbox\r\n250-8BITMIME\r\n250 STARTTLS",
-                "EHLO" => "250-mailbox\r\n250-8BITMIME\r\n250 AUTH PLAIN",
+                "EHLO" => "250-mailbox\r\n250-8BITMIME\r\n250 AUTH PLAIN XOAUTH2",
                 "STARTTLS" if offers_tls => {
                     self.say("220 go on").await?;
                     return Ok(true);
@@ -242,7 +252,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> SmtpSession<'a, S> {
                     let given = line.rsplit(' ').next().unwrap_or_default();
                     let login = String::from_utf8_lossy(&STANDARD.decode(given)?).replace('\0', " ");
                     login.trim().clone_into(&mut self.mail.login);
-                    "235 fine"
+                    if login.contains("revoked") { "535 refused" } else { "235 fine" }
                 }
                 "MAIL" => {
                     self.mail.from = address(&line);

@@ -108,7 +108,7 @@ impl Core {
             hasher,
             keys,
             events,
-            mail: Mailer::new(outbound.guard().clone(), outbound.egress().clone()),
+            mail: Mailer::new(&outbound),
             outbound,
             caches,
             images: storage::images::ImageCache::new(),

@@ -2,7 +2,7 @@
 //!
 //! These operations return a failed delivery as their inner error, because each has its own response for it.
 
-use keyraft_model::{Attributes, Client, DurationMs, Operation, Organization, User, action_id};
+use keyraft_model::{Attributes, Client, DurationMs, Operation, Organization, Realm, User, action_id};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -202,13 +202,15 @@ pub(crate) fn action_url(issuer: &str, token: &str) -> String {
     format!("{issuer}/login-actions/action-token?key={token}")
 }
 
-/// Replaces a masked password with the stored one if the SMTP server and user are unchanged.
+/// Replaces masked secrets with the stored ones if the SMTP server and user are unchanged.
 ///
 /// Otherwise an administrator could have the stored password sent to another server (like CVE-2024-5967 for LDAP).
 fn unmasked(mut settings: Attributes, stored: &Attributes) -> Attributes {
-    if settings.get("password").is_some_and(|password| password == MASKED) {
-        let kept = stored.get("password").filter(|_| mail::is_same_server(&settings, stored)).cloned();
-        settings.insert("password".to_owned(), kept.unwrap_or_default());
+    for name in Realm::SMTP_SECRETS {
+        if settings.get(name).is_some_and(|secret| secret == MASKED) {
+            let kept = stored.get(name).filter(|_| mail::is_same_server(&settings, stored)).cloned();
+            settings.insert(name.to_owned(), kept.unwrap_or_default());
+        }
     }
     settings
 }

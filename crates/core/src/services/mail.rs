@@ -6,6 +6,7 @@
 mod connect;
 mod permits;
 mod smtp;
+mod token;
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -19,12 +20,12 @@ use lettre::{
 pub use smtp::Smtp;
 use tracing::Instrument as _;
 
-use self::{connect::Connector, permits::Permits};
-use crate::{
-    Core, RealmView,
-    error::chain,
-    services::outbound::{Egress, Guard},
+use self::{
+    connect::Connector,
+    permits::Permits,
+    token::{TokenError, Tokens},
 };
+use crate::{Core, RealmView, error::chain, services::outbound::Outbound};
 
 /// The timeout of the whole SMTP conversation for one message.
 pub const DEADLINE: Duration = Duration::from_secs(20);
@@ -42,6 +43,15 @@ pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
         of.get(name).filter(|text| !text.is_empty() && *text != "false").cloned().unwrap_or_default()
     };
     SECRET_DESTINATION.iter().all(|name| setting(one, name) == setting(other, name))
+}
+
+/// The name of the secret that `smtpServer` settings authenticate with.
+pub fn secret_in_use(settings: &Attributes) -> &'static str {
+    if settings.get("authType").is_some_and(|kind| kind == "token") {
+        "authTokenClientSecret"
+    } else {
+        "password"
+    }
 }
 
 /// An email with a plain text and an HTML body.
@@ -90,6 +100,11 @@ pub enum MailError {
     /// Too many messages are in flight.
     #[error("Too many messages are on their way.")]
     Busy,
+    /// The token endpoint gave no access token. The reason is only logged.
+    #[error(
+        "No access token was obtained for the mail server. More information is available in the server log."
+    )]
+    Token,
     /// The server is unreachable, has a forbidden IP address, rejects the message or takes too long.
     #[error(
         "Error when attempting to send the email to the server. More information is available in the server log."
@@ -116,12 +131,14 @@ type Cause = Box<dyn std::error::Error + Send + Sync>;
 pub struct Mailer {
     connector: Connector,
     permits: Arc<Permits>,
+    tokens: Arc<Tokens>,
 }
 
 impl Mailer {
-    /// A mailer that connects only to the addresses that `guard` allows.
-    pub fn new(guard: Guard, egress: Egress) -> Self {
-        Self { connector: Connector { guard, egress }, permits: Arc::default() }
+    /// A mailer that connects only to the addresses that the guard of `outbound` allows.
+    pub fn new(outbound: &Outbound) -> Self {
+        let connector = Connector { guard: outbound.guard().clone(), egress: outbound.egress().clone() };
+        Self { connector, permits: Arc::default(), tokens: Arc::new(Tokens::new(outbound.clone())) }
     }
 
     /// Sends a realm's message through a server. `public_url` is the realm's base URL, whose host goes into `EHLO`.
@@ -146,7 +163,7 @@ impl Mailer {
                 server.address = smtp.host(),
                 server.port = i64::from(smtp.port()),
             );
-            let delivery = smtp.deliver(&self.connector, &hello, &envelope, &formatted);
+            let delivery = smtp.deliver(self, realm, &hello, &envelope, &formatted);
             let sent = tokio::time::timeout(DEADLINE, delivery).instrument(span.clone()).await;
             let error = match sent {
                 Ok(Ok(())) => return Ok(()),
@@ -156,7 +173,8 @@ impl Mailer {
             span.record("otel.status_code", "error");
             let reason = error.as_deref().map_or_else(|| "timed out".to_owned(), |error| chain(error));
             tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "failed to send email");
-            Err(MailError::Transport(error))
+            let lacks_token = error.as_ref().is_some_and(|error| error.is::<TokenError>());
+            Err(if lacks_token { MailError::Token } else { MailError::Transport(error) })
         })
     }
 }

@@ -146,6 +146,10 @@ fn unmasked(mut representation: Attributes, stored: &Attributes) -> Result<Attri
         representation.shift_remove(name);
         if let Some(secret) = stored.get(name) {
             if !mail::is_same_server(&representation, stored) {
+                // The secret of the other authentication type is dropped.
+                if name != mail::secret_in_use(&representation) {
+                    continue;
+                }
                 let rule = format!("The {name} must be given again when the mail server or its user changes");
                 return Err(invalid(&format!("smtpServer.{name}"), rule));
             }

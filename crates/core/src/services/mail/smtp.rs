@@ -3,18 +3,19 @@
 use std::{fmt, str::FromStr as _};
 
 use keyraft_crypto::Secret;
-use keyraft_model::Attributes;
+use keyraft_model::{Attributes, RealmId};
 use lettre::{
     Address,
     address::Envelope,
     message::Mailbox,
     transport::smtp::{
-        authentication::{Credentials, DEFAULT_MECHANISMS},
+        authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism},
+        client::AsyncSmtpConnection,
         extension::ClientId,
     },
 };
 
-use super::{Cause, Connector, MailError, header};
+use super::{Cause, Connector, MailError, Mailer, header, token::TokenClient};
 
 /// An SMTP server with the sender and credentials to use.
 #[derive(Clone)]
@@ -25,8 +26,15 @@ pub struct Smtp {
     reply_to: Option<Mailbox>,
     envelope_from: Address,
     security: Security,
-    login: Option<(String, Secret)>,
+    login: Option<(String, Authentication)>,
     allows_utf8: bool,
+}
+
+/// The credential of the SMTP user (`authType`).
+#[derive(Clone)]
+enum Authentication {
+    Password(Secret),
+    Token(TokenClient),
 }
 
 /// The connection's encryption.
@@ -54,7 +62,7 @@ impl Smtp {
     /// Parses the settings, with Keycloak's defaults: `localhost` and port 25 (465 with `ssl`).
     ///
     /// # Errors
-    /// [`MailError`] for a missing sender, an invalid header value or token authentication.
+    /// [`MailError`] for a missing sender, an invalid header value or incomplete authentication settings.
     pub fn of(settings: &Attributes) -> Result<Self, MailError> {
         let text = |name: &str| settings.get(name).map(String::as_str).filter(|text| !text.trim().is_empty());
         let is_on = |name: &str| text(name) == Some("true");
@@ -108,24 +116,55 @@ impl Smtp {
     /// Sends one message. The server's certificate is verified against the configured host name.
     pub(super) async fn deliver(
         &self,
-        connector: &Connector,
+        mailer: &Mailer,
+        realm: &RealmId,
         hello: &ClientId,
         envelope: &Envelope,
         message: &[u8],
     ) -> Result<(), Cause> {
+        let mut connection = self.open(mailer, realm, hello).await?;
+        connection.send(envelope, message).await?;
+        // Sends QUIT and ignores errors: the server has accepted the message.
+        connection.abort().await;
+        Ok(())
+    }
+
+    /// Connects and authenticates. A refused token may have been revoked, so it is replaced once.
+    async fn open(
+        &self,
+        mailer: &Mailer,
+        realm: &RealmId,
+        hello: &ClientId,
+    ) -> Result<AsyncSmtpConnection, Cause> {
+        let Some((user, authentication)) = &self.login else {
+            return self.connect(&mailer.connector, hello).await;
+        };
+        let mut may_retry = true;
+        loop {
+            let (mechanisms, secret) = match authentication {
+                Authentication::Password(password) => (DEFAULT_MECHANISMS, password.clone()),
+                Authentication::Token(client) => {
+                    (&[Mechanism::Xoauth2][..], mailer.tokens.get(realm, client).await?)
+                }
+            };
+            let mut connection = self.connect(&mailer.connector, hello).await?;
+            let credentials = Credentials::new(user.clone(), secret.expose().to_owned());
+            let Err(refusal) = connection.auth(mechanisms, &credentials).await else { return Ok(connection) };
+            let Authentication::Token(client) = authentication else { return Err(refusal.into()) };
+            mailer.tokens.forget(realm, client);
+            if !std::mem::take(&mut may_retry) {
+                return Err(refusal.into());
+            }
+        }
+    }
+
+    async fn connect(&self, connector: &Connector, hello: &ClientId) -> Result<AsyncSmtpConnection, Cause> {
         let mut connection =
             connector.connect(&self.host, self.port, hello, self.security == Security::Tls).await?;
         if self.security == Security::StartTls {
             connection.starttls(connector.tls(&self.host)?, hello).await?;
         }
-        if let Some((user, password)) = &self.login {
-            let credentials = Credentials::new(user.clone(), password.expose().to_owned());
-            connection.auth(DEFAULT_MECHANISMS, &credentials).await?;
-        }
-        connection.send(envelope, message).await?;
-        // Sends QUIT and ignores errors: the server has accepted the message.
-        connection.abort().await;
-        Ok(())
+        Ok(connection)
     }
 
     /// Returns the server's host.
@@ -155,16 +194,22 @@ impl Smtp {
     }
 }
 
-fn login<'a>(text: &impl Fn(&'a str) -> Option<&'a str>) -> Result<(String, Secret), MailError> {
-    match text("authType") {
-        None | Some("basic") => {}
+fn login<'a>(text: &impl Fn(&'a str) -> Option<&'a str>) -> Result<(String, Authentication), MailError> {
+    let required = |name: &'static str| text(name).map(str::to_owned).ok_or(MailError::Setting(name));
+    let authentication = match text("authType") {
+        None | Some("basic") => Authentication::Password(Secret::new(text("password").unwrap_or_default())),
+        Some("token") => Authentication::Token(TokenClient {
+            url: required("authTokenUrl")?,
+            scope: text("authTokenScope").map(str::to_owned),
+            id: required("authTokenClientId")?,
+            secret: Secret::new(required("authTokenClientSecret")?),
+        }),
         Some(kind) => {
             let kind: String = kind.chars().filter(|letter| !letter.is_control()).take(40).collect();
             return Err(MailError::NotBuilt(format!("SMTP authentication of type '{kind}'")));
         }
-    }
-    let user = text("user").ok_or(MailError::Setting("user"))?;
-    Ok((user.to_owned(), Secret::new(text("password").unwrap_or_default())))
+    };
+    Ok((required("user")?, authentication))
 }
 
 /// Parses an email address for SMTP. The domain is converted to ASCII (IDNA); the local part must be ASCII unless UTF-8

@@ -66,13 +66,24 @@ fn missing_sender_is_reported_with_keycloak_message() {
 }
 
 #[test]
-fn token_authentication_is_refused_by_name() {
-    let refused = Smtp::of(&settings(&[("auth", "true"), ("authType", "token")]));
+fn unknown_authentication_type_is_refused_by_name() {
+    let refused = Smtp::of(&settings(&[("auth", "true"), ("authType", "kerberos")]));
 
     assert_eq!(
         refused.expect_err("refused").to_string(),
-        "SMTP authentication of type 'token' is not part of this release."
+        "SMTP authentication of type 'kerberos' is not part of this release."
     );
+}
+
+#[test]
+fn token_authentication_names_its_missing_setting() {
+    let needed = ["authTokenUrl", "authTokenClientId", "authTokenClientSecret", "user"];
+    for missing in needed {
+        let mut pairs = vec![("auth", "true"), ("authType", "token")];
+        pairs.extend(needed.into_iter().filter(|name| *name != missing).map(|name| (name, "x")));
+
+        assert!(matches!(Smtp::of(&settings(&pairs)), Err(MailError::Setting(name)) if name == missing));
+    }
 }
 
 #[test]
@@ -98,7 +109,7 @@ fn mail_domain_is_converted_to_ascii_and_a_utf8_local_part_needs_the_setting() {
 async fn unreachable_smtp_server_fails_without_hanging() {
     let smtp = Smtp::of(&settings(&[("port", "1")])).expect("settings");
 
-    let sent = Mailer::new(Guard::new(|_| false), Egress::default())
+    let sent = Mailer::new(&Outbound::new(false).expect("is made"))
         .send(&"shop".into(), "https://id.example", &smtp, &message("hello"))
         .await;
 

@@ -26,22 +26,40 @@ pub(super) fn fields() -> Groups {
     ];
     let authentication = vec![
         Field::toggle("smtpServer/auth", "Authenticate to the mail server")
-            .hint("Turning it off removes the stored username and password."),
-        Field::select("smtpServer/authType", "Authentication type", [("basic", "Username and password")])
-            .hint("Keyraft does not support OAuth tokens (XOAUTH2).")
-            .default("basic"),
+            .hint("Turning it off removes the stored username, password and token settings."),
+        Field::select(
+            "smtpServer/authType",
+            "Authentication type",
+            [("basic", "Username and password"), ("token", "OAuth token (XOAUTH2)")],
+        )
+        .default("basic"),
         Field::text("smtpServer/user", "SMTP username"),
         Field::text("smtpServer/password", "SMTP password")
             .hint("Leave it empty to keep the stored one. Type it again when the server or username changes.")
             .secret(),
     ];
-    vec![("Sender", sender), ("Connection", connection), ("Authentication", authentication)]
+    let token = vec![
+        Field::text("smtpServer/authTokenUrl", "Token URL").hint("The endpoint for the client credentials grant."),
+        Field::text("smtpServer/authTokenScope", "Token scope"),
+        Field::text("smtpServer/authTokenClientId", "Token client ID"),
+        Field::text("smtpServer/authTokenClientSecret", "Token client secret")
+            .hint("Leave it empty to keep the stored one. Type it again when the URL, server or username changes.")
+            .secret(),
+    ];
+    vec![
+        ("Sender", sender),
+        ("Connection", connection),
+        ("Authentication", authentication),
+        ("OAuth token", token),
+    ]
 }
 
 fn check(cx: &Context, changes: &mut Value) -> Result<(), Error> {
-    if changes["auth"] == "false" && changes.get("password").is_none() {
-        // Otherwise `core` would ask for the password again if the server changes too, only to drop it.
-        changes["password"] = Value::Null;
+    for secret in keyraft_model::Realm::SMTP_SECRETS {
+        if changes["auth"] == "false" && changes.get(secret).is_none() {
+            // Otherwise `core` would ask for the secret again if the server changes too, only to drop it.
+            changes[secret] = Value::Null;
+        }
     }
     if changes["port"].as_str().is_some_and(|port| !port.parse::<u16>().is_ok_and(|port| port > 0)) {
         return Err(invalid("smtpServer/port", "Write a port from 1 to 65535."));
@@ -53,7 +71,14 @@ fn check(cx: &Context, changes: &mut Value) -> Result<(), Error> {
     if after("from").is_none() {
         return Err(invalid("smtpServer/from", "Fill in this field."));
     }
-    let has_new_credentials = changes["user"].is_string() || changes["password"].is_string();
+    if after("auth") == Some("true") && after("authType") == Some("token") {
+        let needed = ["authTokenUrl", "authTokenClientId", "authTokenClientSecret"];
+        if let Some(missing) = needed.into_iter().find(|name| after(name).is_none()) {
+            return Err(invalid(&format!("smtpServer/{missing}"), "Fill in this field."));
+        }
+    }
+    let has_new_credentials =
+        ["user", "password", "authTokenClientSecret"].into_iter().any(|name| changes[name].is_string());
     match after("auth") {
         Some("true") if after("user").is_none() => Err(invalid("smtpServer/user", "Fill in this field.")),
         Some("true") => Ok(()),
