@@ -13,6 +13,7 @@ mod account;
 mod branding;
 mod client_access;
 mod console;
+mod email_sign_in;
 mod enrolment;
 mod every_page;
 mod no_dead_ends;

@@ -2,7 +2,10 @@
 
 mod browser;
 mod conditional_otp;
+mod email_code;
+mod email_link;
 mod limits;
+mod mailpit;
 #[path = "../fixtures/flow_notation.rs"]
 mod notation;
 mod recaptcha;

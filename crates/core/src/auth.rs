@@ -10,6 +10,7 @@ pub mod consent_screen;
 pub mod credential_check;
 pub(crate) mod devices;
 pub mod eligibility;
+pub mod email_challenge;
 pub(crate) mod hotp_counters;
 pub mod logout;
 pub mod passwords;

@@ -8,7 +8,8 @@ pub(crate) mod conditional_otp_form;
 mod cookie;
 mod deny_access;
 mod email_code;
-mod email_link;
+pub(crate) mod email_link;
+pub(crate) mod email_step;
 pub mod organization;
 mod otp_form;
 mod password_form;
@@ -86,7 +87,6 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
         | A::EmailLink
         | A::RecoveryCodeForm
         | A::TrustDevice
-        | A::RecoveryCodeForm
         | A::WebAuthn
         | A::WebAuthnPasswordless
         | A::ConditionalOtpForm => true,

@@ -136,14 +136,23 @@ impl BrowserRequest {
     /// A browser that lost its cookies cannot continue. It restarts the same request if `client_data` still identifies
     /// one.
     async fn resume(&self, login: &Login) -> Result<AuthContext, Box<Response>> {
+        match self.try_resume(login).await? {
+            Some(cx) => Ok(cx),
+            None => Err(Box::new(view::cookies_missing(self, login).await)),
+        }
+    }
+
+    /// Restores the login in progress; `None` if the URL names none or the browser has no cookie.
+    pub(crate) async fn try_resume(&self, login: &Login) -> Result<Option<AuthContext>, Box<Response>> {
         let restored = self.login_request(login).await?;
         let browser_id = self.cookies().get(BROWSER).map(str::to_owned);
         let tab_id = self.query.filled("tab_id").filter(|id| is_tab_id(id));
         let (Some((client, request)), Some(browser_id), Some(tab_id)) = (restored, browser_id, tab_id) else {
-            return Err(Box::new(view::cookies_missing(self, login).await));
+            return Ok(None);
         };
         AuthContext::new(login.clone(), self.browser(client), request, browser_id, tab_id.to_owned())
             .await
+            .map(Some)
             .map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))
     }
 }

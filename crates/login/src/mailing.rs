@@ -47,7 +47,7 @@ pub(crate) async fn link_url(
     Ok(with_key(&cx.url("action-token", execution, false), &key))
 }
 
-fn with_key(url: &str, key: &str) -> String {
+pub(crate) fn with_key(url: &str, key: &str) -> String {
     url.replacen('?', &format!("?key={}&", query_value(key)), 1)
 }
 
@@ -100,7 +100,7 @@ pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, 
     });
 }
 
-fn message(to: String, rendered: RenderedEmail) -> Message {
+pub(crate) fn message(to: String, rendered: RenderedEmail) -> Message {
     Message { to, subject: rendered.subject, text: rendered.text, html: rendered.html }
 }
 

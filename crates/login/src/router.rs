@@ -10,8 +10,9 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_web::{failure, page::NO_STORE};
 
 use crate::{
-    action_link, auth_context::AuthContext, authenticate, browser_request::BrowserRequest, consent,
-    login::Login, registration, required_action, reset_credentials, switch_user, view,
+    action_link, auth_context::AuthContext, authenticate, authenticators::email_link,
+    browser_request::BrowserRequest, consent, login::Login, registration, required_action, reset_credentials,
+    switch_user, view,
 };
 
 /// Returns the routes below `/realms/{realm}/login-actions`.
@@ -25,6 +26,7 @@ pub fn router(login: Login) -> Router {
         ("reset-credentials", get(reset_credentials::show).post(reset_credentials::submit)),
         ("registration", get(registration::show).post(registration::submit)),
         ("action-token", get(action_link::follow)),
+        (email_link::ENDPOINT, get(email_link::follow)),
     ];
     let router = routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         router.route(&format!("/realms/{{realm}}/login-actions/{path}"), methods.options(allowed))

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Core, Error, RealmView, realm::client_policies};
+use keyraft_core::{Core, Error, RealmView, admin::flows::providers::EMAIL_FACTOR, realm::client_policies};
 use keyraft_model::{Flow, UnixMs, credential_type};
 
 use crate::{
@@ -13,11 +13,12 @@ use crate::{
 };
 
 /// The credential types that a password alone must not be enough to change.
-pub const GUARDED: [&str; 4] = [
+pub const GUARDED: [&str; 5] = [
     credential_type::OTP,
     credential_type::WEBAUTHN,
     credential_type::WEBAUTHN_PASSWORDLESS,
     credential_type::RECOVERY_CODES,
+    EMAIL_FACTOR,
 ];
 
 /// The note of a session in which a credential of this type was verified. A flow without levels leaves no other record

@@ -39,6 +39,7 @@ struct HtmlBody<'a> {
     lead: &'a str,
     actions: &'a [String],
     link: Option<Link<'a>>,
+    code: Option<&'a str>,
     expires: &'a str,
     ignore: &'a str,
 }
@@ -49,6 +50,7 @@ struct TextBody<'a> {
     lead: &'a str,
     actions: &'a [String],
     link: Option<Link<'a>>,
+    code: Option<&'a str>,
     expires: &'a str,
     ignore: &'a str,
 }
@@ -107,6 +109,28 @@ impl RenderedEmail {
         Self::write(t, &keys, organization, &[], Some(link))
     }
 
+    /// Renders the email with a link that signs in to `realm`.
+    pub fn sign_in_link(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
+        let keys = MessageKeys {
+            subject: "mailSignInSubject",
+            lead: "mailSignInLinkLead",
+            link: "doLogIn",
+            ignore: "mailSignInIgnore",
+        };
+        Self::write(t, &keys, realm, &[], Some(link))
+    }
+
+    /// Renders the email with a code that signs in to `realm`. The subject omits it, because lock screens show subjects.
+    pub fn sign_in_code(t: &Messages, realm: &str, code: &str, lifespan: DurationMs) -> Self {
+        let keys = MessageKeys {
+            subject: "mailSignInSubject",
+            lead: "mailSignInCodeLead",
+            link: "",
+            ignore: "mailSignInIgnore",
+        };
+        Self::write_with_code(t, &keys, realm, &[], None, Some((code, lifespan)))
+    }
+
     /// Renders the test email for the SMTP settings.
     pub fn test(t: &Messages) -> Self {
         let keys = MessageKeys { subject: "emailTestSubject", lead: "emailTestBody", link: "", ignore: "" };
@@ -121,14 +145,28 @@ impl RenderedEmail {
         actions: &[String],
         mailed: Option<MailedLink<'_>>,
     ) -> Self {
+        Self::write_with_code(t, keys, sender, actions, mailed, None)
+    }
+
+    /// Renders an email that may have a code and its lifespan in place of a link.
+    fn write_with_code(
+        t: &Messages,
+        keys: &MessageKeys,
+        sender: &str,
+        actions: &[String],
+        mailed: Option<MailedLink<'_>>,
+        code: Option<(&str, DurationMs)>,
+    ) -> Self {
         let subject = t.with(keys.subject, &[sender]).into_owned();
         let (lead, text, ignore) = (t.with(keys.lead, &[sender]), t.get(keys.link), t.get(keys.ignore));
         let expires = mailed.map(|mailed| t.with("mailExpires", &[&span(t, mailed.lifespan)]).into_owned());
-        let expires = expires.unwrap_or_default();
+        let of_code =
+            code.map(|(_, lifespan)| t.with("mailSignInCodeExpires", &[&span(t, lifespan)]).into_owned());
+        let (expires, code) = (expires.or(of_code).unwrap_or_default(), code.map(|(code, _)| code));
         let link = mailed.map(|mailed| Link { text: &text, href: mailed.href });
         let (lead, ignore, expires) = (&*lead, &*ignore, expires.as_str());
-        let html = HtmlBody { t, subject: &subject, lead, actions, link, expires, ignore }.render();
-        let body = TextBody { lead, actions, link, expires, ignore }.render();
+        let html = HtmlBody { t, subject: &subject, lead, actions, link, code, expires, ignore }.render();
+        let body = TextBody { lead, actions, link, code, expires, ignore }.render();
         // Writing to a string cannot fail, and an empty body would be harmless.
         Self { text: body.unwrap_or_default(), html: html.unwrap_or_default(), subject }.with_custom_bodies(
             t,

@@ -121,6 +121,7 @@ pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, 
         (
             "accountDisabledMessage"
             | "cookieNotFoundMessage"
+            | "emailLinkElsewhere"
             | "emailSendErrorMessage"
             | "invalidCodeMessage"
             | "tooManyTries"

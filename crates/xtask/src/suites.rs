@@ -175,7 +175,12 @@ fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
         Suite::Clients => clients(&mut outcome, full)?,
         Suite::E2e => {
             let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
-            slow_tests(&mut outcome, &mut command, full, "creating a realm with each field null in turn");
+            slow_tests(
+                &mut outcome,
+                &mut command,
+                full,
+                "creating a realm with each field null in turn, Mailpit, and the expiry of emailed codes",
+            );
             count(&mut outcome, &mut command)?;
             on_servers(&mut outcome, full)?;
         }

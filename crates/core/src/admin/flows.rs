@@ -6,6 +6,7 @@
 mod actions;
 pub mod catalog;
 mod configs;
+pub mod email_options;
 mod executions;
 mod input;
 mod order;

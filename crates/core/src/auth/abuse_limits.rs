@@ -4,6 +4,7 @@
 //! inside [`Core::check_password`] and [`Core::check_otp`] (`logins`). The operator's view is in `docs/abuse-limits.md`.
 
 mod counters;
+mod email_sign_in;
 mod logins;
 mod network;
 mod settings;
@@ -26,6 +27,7 @@ enum Action {
     Registration,
     ResetMail,
     VerificationMail,
+    SignInMail,
 }
 
 impl Action {
@@ -35,8 +37,13 @@ impl Action {
             Self::Login => EventType::LoginError,
             Self::Registration => EventType::RegisterError,
             Self::ResetMail => EventType::SendResetPasswordError,
-            Self::VerificationMail => EventType::SendVerifyEmailError,
+            Self::VerificationMail | Self::SignInMail => EventType::SendVerifyEmailError,
         }
+    }
+
+    /// The first part of its counters' names, which all nodes must agree on.
+    fn counter_prefix(self) -> String {
+        if self == Self::SignInMail { "SIGN_IN_MAIL".to_owned() } else { self.event().to_string() }
     }
 }
 

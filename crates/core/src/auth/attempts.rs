@@ -215,7 +215,7 @@ pub(crate) async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&Us
 }
 
 /// Runs a command and records its duration.
-async fn timed(sessions: &Sessions, command: Command) -> Result<Outcome, Error> {
+pub(super) async fn timed(sessions: &Sessions, command: Command) -> Result<Outcome, Error> {
     let begun = Instant::now();
     let outcome = sessions.write(command).await?;
     sessions.timing.note(begun.elapsed());
@@ -223,7 +223,7 @@ async fn timed(sessions: &Sessions, command: Command) -> Result<Outcome, Error> 
 }
 
 /// Waits as long as a command takes, without counting an attempt.
-async fn simulate_command(sessions: &Sessions) -> Result<(), Error> {
+pub(super) async fn simulate_command(sessions: &Sessions) -> Result<(), Error> {
     let no_op = Command::ClearFailures { realm: RealmId::default(), user: Some(UserId::default()) };
     sessions.timing.spend(async { timed(sessions, no_op).await.map(|_| ()) }).await
 }

@@ -11,7 +11,7 @@ use keyraft_model::{EventType, MultiAttributes, User, action_id, user_attribute}
 use keyraft_web::Fields;
 
 use super::{Action, ActionOutcome, Prepared};
-use crate::{auth_context::AuthContext, profile_form, view::Notice};
+use crate::{auth_context::AuthContext, authenticators::email_step, profile_form, view::Notice};
 
 /// Returns the validation errors of a user's profile, from the user's point of view.
 pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
@@ -59,6 +59,10 @@ pub(super) async fn submit(
     let shown = apply_form(&user_profile::values_of(&user.user));
     if let Err(faults) = check(cx, user, &shown) {
         return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
+    }
+    let changes_address = shown.get("email").and_then(|values| values.first()) != user.user.email.as_ref();
+    if changes_address && email_step::address_needs_step_up(cx).await? {
+        return Ok(ActionOutcome::Retry(Notice::Profile(shown, vec![taken("email", "acrNotFulfilled")])));
     }
     if !cx.take_link().await? {
         return Ok(ActionOutcome::Stale);

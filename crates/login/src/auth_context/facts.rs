@@ -1,6 +1,10 @@
 //! Gathers the facts about the user, the session and the request for the flow interpreter.
 
-use keyraft_core::realm::{policies::password::PasswordPolicy, required_actions::Action};
+use keyraft_core::{
+    admin::flows::providers::EMAIL_FACTOR,
+    auth::email_challenge::Recipient,
+    realm::{policies::password::PasswordPolicy, required_actions::Action},
+};
 use keyraft_model::UnixMs;
 
 use super::AuthContext;
@@ -60,7 +64,10 @@ impl AuthContext {
         if !counts {
             return None;
         }
-        levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), kind, credentials)
+        // A verified address is a second factor that the user holds, although it is no stored credential.
+        let email = Recipient::of(&self.browser.realm, self.user.as_deref()).ok().map(|_| EMAIL_FACTOR);
+        let held: Vec<&str> = credentials.iter().copied().chain(email).collect();
+        levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), kind, &held)
     }
 
     /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.

@@ -58,6 +58,9 @@ impl AuthContext {
             authenticators::webauthn::passkey::replaces_password(self).then_some(credential_type::PASSWORD),
         );
         let step = self.interpret(&held);
+        if let Some(usual) = self.in_place_of_email_step(&step) {
+            return Ok(usual);
+        }
         let would_reveal = self.user.is_none()
             || matches!(
                 step,
@@ -71,6 +74,18 @@ impl AuthContext {
         }
         let mut assumed = ASSUMED.into_iter().map(|credentials| self.interpret(credentials));
         assumed.find(|step| matches!(step, Ok(Step::Ask(_)))).unwrap_or(step)
+    }
+
+    /// Prevents user enumeration where an email step is an alternative to the password: a user without a password is
+    /// offered the same steps as an unknown username.
+    fn in_place_of_email_step(&self, step: &Result<Step, FlowFailure>) -> Option<Step> {
+        let Ok(Step::Ask(own)) = step else { return None };
+        let is_first_choice = authenticators::email_step::is_email_step(own) && own.origin == own.execution;
+        if !is_first_choice || !self.is_unauthenticated() {
+            return None;
+        }
+        let Ok(Step::Ask(usual)) = self.interpret(&[credential_type::PASSWORD]) else { return None };
+        usual.alternatives.iter().any(|(id, _)| *id == own.execution).then_some(Step::Ask(usual))
     }
 
     /// Whether the browser has neither a session nor passed a step that checks a credential.

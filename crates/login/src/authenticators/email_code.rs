@@ -1,28 +1,30 @@
-//! An authenticator that is declared and refuses.
+//! `keyraft-email-code`: checks a code that was emailed for this login. [`super::email_step`] sends it.
+
+use std::sync::Arc;
 
 use axum::response::Response;
-use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_web::Fields;
 
-use crate::{
-    auth_context::AuthContext,
-    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
-    view::{self, Notice},
-};
-
-pub(super) fn authenticate(_node: NodeId, _context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-    Ok(Outcome::Challenge)
-}
-
-pub(super) fn challenge(cx: &AuthContext, _prompt: &Prompt, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
-}
+use super::email_step::{self, EmailStep};
+pub(super) use super::email_step::{authenticate, challenge};
+use crate::{auth_context::AuthContext, flow::Prompt, view::Notice};
 
 pub(super) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,
-    _form: &Fields,
+    form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    cx.page(prompt, Notice::None).await.map(Some)
+    if form.has("send") {
+        return email_step::resend(cx, prompt).await.map(Some);
+    }
+    let (step, wrong) = (EmailStep::of(cx, prompt)?, Notice::Problem("emailCodeInvalid"));
+    let (Some(sent_at), Some(code)) = (step.sent_at, form.filled("code")) else {
+        return cx.page(prompt, wrong).await.map(Some);
+    };
+    let (realm, user) = (Arc::clone(&cx.browser.realm), cx.user.clone());
+    let challenge = step.challenge(&realm, user.as_deref(), sent_at);
+    let (ip, is_second_factor) = (cx.browser.origin.client_ip, !cx.is_unauthenticated());
+    let check = cx.core().check_email_code(&challenge, code, ip, is_second_factor).await?;
+    email_step::conclude(cx, prompt, check, wrong).await
 }

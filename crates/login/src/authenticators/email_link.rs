@@ -1,28 +1,74 @@
-//! An authenticator that is declared and refuses.
+//! `keyraft-email-link`: passed by opening an emailed link in the browser that requested it. [`super::email_step`]
+//! sends it.
+//!
+//! The link names a tab, whose progress only that browser has. Anywhere else it changes nothing and offers no way into
+//! the same request, so neither a mail scanner nor a victim's click can approve someone else's login.
 
-use axum::response::Response;
+use std::sync::Arc;
+
+use axum::{extract::State, response::Response};
 use http::StatusCode;
-use keyraft_core::Error;
-use keyraft_web::Fields;
+use keyraft_core::{Error, admin::flows::providers::Authenticator};
+use keyraft_web::{Fields, page::redirect};
 
+use super::email_step::{self, EmailStep};
+pub(super) use super::email_step::{authenticate, challenge};
 use crate::{
     auth_context::AuthContext,
-    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    browser_request::BrowserRequest,
+    flow::{Prompt, Step},
+    login::Login,
     view::{self, Notice},
 };
 
-pub(super) fn authenticate(_node: NodeId, _context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-    Ok(Outcome::Challenge)
-}
+/// The endpoint of the link, below `login-actions`.
+pub(crate) const ENDPOINT: &str = "email-link";
 
-pub(super) fn challenge(cx: &AuthContext, _prompt: &Prompt, _notice: &Notice) -> Response {
-    view::error(cx, StatusCode::NOT_IMPLEMENTED, "internalServerError")
-}
-
+/// Handles the page's only form, which asks for an email.
 pub(super) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,
     _form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    cx.page(prompt, Notice::None).await.map(Some)
+    email_step::resend(cx, prompt).await.map(Some)
+}
+
+/// `GET /login-actions/email-link`.
+pub(crate) async fn follow(State(login): State<Login>, req: BrowserRequest) -> Response {
+    let elsewhere = || view::error_at(&req, StatusCode::BAD_REQUEST, "emailLinkElsewhere");
+    let mut cx = match req.try_resume(&login).await {
+        Ok(Some(cx)) => cx,
+        Ok(None) => return elsewhere(),
+        Err(response) => return *response,
+    };
+    let result = match waiting_step(&mut cx).await {
+        Ok(Some(prompt)) => check(&mut cx, &prompt, req.query.get("key").unwrap_or_default()).await,
+        Ok(None) => return elsewhere(),
+        Err(error) => Err(error),
+    };
+    cx.respond(result).await
+}
+
+/// Returns the step of this tab that waits for a link.
+async fn waiting_step(cx: &mut AuthContext) -> Result<Option<Prompt>, Error> {
+    if cx.is_over().await? {
+        return Ok(None);
+    }
+    let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
+    let is_waiting =
+        prompt.authenticator == Authenticator::EmailLink && email_step::sent_at(cx, &prompt).is_some();
+    Ok(is_waiting.then_some(prompt))
+}
+
+async fn check(cx: &mut AuthContext, prompt: &Prompt, key: &str) -> Result<Option<Response>, Error> {
+    let step = EmailStep::of(cx, prompt)?;
+    let (realm, user) = (Arc::clone(&cx.browser.realm), cx.user.clone());
+    let challenge = step.challenge(&realm, user.as_deref(), step.sent_at.unwrap_or_default());
+    let check = cx.core().check_email_link(&challenge, key).await?;
+    if let Some(page) = email_step::conclude(cx, prompt, check, Notice::Problem("emailLinkInvalid")).await? {
+        return Ok(Some(page));
+    }
+    // The link is spent, so a further step must have a URL that can be reloaded.
+    cx.save_auth_session();
+    Ok(Some(cx.with_cookies(redirect(StatusCode::FOUND, &cx.url("authenticate", None, false)))))
 }

@@ -11,6 +11,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     Error, UserRecord,
+    admin::flows::providers::EMAIL_FACTOR,
     auth::sessions::{self, Started},
 };
 use keyraft_model::{DurationMs, Event, EventType, UnixMs};
@@ -110,6 +111,8 @@ impl AuthContext {
         let known =
             [("code_id", session.sid.clone()), ("consent", consent.to_owned()), ("username", name.clone())];
         let remembered = session.remember_me.then(|| ("remember_me", "true".to_owned()));
+        let is_by_email = second_factor::is_verified(&self.auth_session.progress(), EMAIL_FACTOR);
+        let details = details.chain(is_by_email.then(|| ("credential_type", EMAIL_FACTOR.to_owned())));
         let details = details.chain(known).chain(remembered).map(|(name, text)| (name.to_owned(), text));
         self.core().events.emit(&Event {
             kind: EventType::Login.to_string(),

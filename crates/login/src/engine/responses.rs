@@ -29,6 +29,7 @@ impl AuthContext {
         self.load_credentials().await?;
         authenticators::webauthn::load_keys(self, prompt).await?;
         authenticators::recovery_code_form::prepare(self, prompt).await?;
+        let notice = authenticators::email_step::prepare(self, prompt, notice).await?;
         self.save_auth_session();
         let response = authenticators::challenge(self, prompt, &notice);
         Ok(self.with_cookies(response))

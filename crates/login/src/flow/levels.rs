@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::admin::flows::providers::{Condition, Config};
+use keyraft_core::admin::flows::providers::{Condition, Config, EMAIL_FACTOR};
 use keyraft_model::UnixMs;
 
 use super::{
@@ -120,8 +120,11 @@ fn guarded_by(tree: &Tree<'_>, kind: &str) -> Option<i64> {
 
 /// The levels of the sub-flows that check a credential of type `kind`.
 fn levels_of_credential(tree: &Tree<'_>, kind: &str) -> impl Iterator<Item = i64> {
-    let checks =
-        move |node: &&Node<'_>| node.provider.is_some_and(|provider| provider.credential == Some(kind));
+    let checks = move |node: &&Node<'_>| {
+        node.provider.is_some_and(|row| {
+            row.credential.or(row.verifies.filter(|what| *what == EMAIL_FACTOR)) == Some(kind)
+        })
+    };
     tree.nodes.iter().filter(checks).filter_map(|node| enclosing(tree, node.parent))
 }
 

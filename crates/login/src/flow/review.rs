@@ -2,8 +2,9 @@
 
 use keyraft_core::{
     RealmView, UserRecord,
-    admin::flows::providers::{self, Authenticator, Condition, EMAIL, Kind},
+    admin::flows::providers::{self, Authenticator, Condition, EMAIL, EMAIL_FACTOR, Kind},
     realm::support::Support,
+    services::mail::Smtp,
 };
 use keyraft_model::{
     Execution, Flow, FlowId, Requirement,
@@ -57,6 +58,10 @@ pub enum Warning {
     SkipsCredentials,
     /// A password can be reset without the emailed link.
     SkipsEmail,
+    /// The flow sends codes or links, and the realm has no usable `smtpServer`.
+    NoMailServer,
+    /// A password and an emailed code or link pass, and the password can be reset by email too.
+    EmailIsOnlyFactor,
     /// The flow does not begin with the form of its purpose, so the sign-in page does not link to it.
     NotOffered,
     /// A login that reaches the step with this provider id is refused, because the step cannot run in this flow.
@@ -93,12 +98,27 @@ pub fn review(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<Warning> 
         return vec![Warning::NoEnabledStep];
     }
     let mut warnings = Vec::new();
-    for warning in Trial::run(realm, &tree, purpose).warnings().into_iter().chain(structure(&tree)) {
+    let trial = Trial::run(realm, &tree, purpose);
+    let of_email = email_warning(realm, &trial.passes);
+    for warning in trial.warnings().into_iter().chain(of_email).chain(structure(&tree)) {
         if !warnings.contains(&warning) {
             warnings.push(warning);
         }
     }
     warnings
+}
+
+/// Reviews the paths that pass with an emailed code or link.
+fn email_warning(realm: &RealmView, passes: &[Vec<&str>]) -> Option<Warning> {
+    let mut by_email = passes.iter().filter(|verified| verified.contains(&EMAIL_FACTOR)).peekable();
+    by_email.peek()?;
+    if Smtp::of(&realm.smtp_server).is_err() {
+        return Some(Warning::NoMailServer);
+    }
+    let is_one_factor = |verified: &Vec<&str>| {
+        verified.contains(&PASSWORD) && verified.iter().all(|kind| [PASSWORD, EMAIL_FACTOR].contains(kind))
+    };
+    (realm.reset_password_allowed && by_email.any(is_one_factor)).then_some(Warning::EmailIsOnlyFactor)
 }
 
 /// Reviews a client flow, in which the first required execution runs alone, or else all alternatives.

@@ -1,6 +1,7 @@
 //! Tests the interpreter on flows in the notation of `tests/flows/README.md`.
 
 mod cases;
+mod email;
 #[path = "../../../../tests/fixtures/flow_notation.rs"]
 mod notation;
 mod properties;

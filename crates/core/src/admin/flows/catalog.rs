@@ -61,9 +61,9 @@ pub struct ActionProvider {
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
     let mut catalog: Catalog =
         serde_json::from_str(include_str!("catalog.json")).expect("the embedded file is validated by a test");
-    let trusted_devices: Vec<Provider> = serde_json::from_str(include_str!("catalog_trusted_devices.json"))
+    let own: Vec<Provider> = serde_json::from_str(include_str!("catalog_keyraft.json"))
         .expect("the embedded file is validated by a test");
-    catalog.authenticators.extend(trusted_devices);
+    catalog.authenticators.extend(own);
     catalog
 });
 
@@ -149,7 +149,7 @@ mod tests {
         let all = &*CATALOG;
         let count = all.authenticators.len() + all.client_authenticators.len() + all.form_actions.len();
 
-        assert_eq!((count, BY_ID.len()), (52, 52));
+        assert_eq!((count, BY_ID.len()), (54, 54));
         assert!(BY_ID.values().all(|provider| !provider.choices.is_empty()));
         assert_eq!(required_actions().len(), 14);
     }

@@ -2,7 +2,10 @@
 
 use keyraft_model::{AuthenticatorConfig, FlowId, Operation, ResourceType};
 
-use super::{ConfigInput, FlowError, authorize, catalog, validate_alias};
+use super::{
+    ConfigInput, FlowError, authorize, catalog, email_options::EmailOptions, providers::Config,
+    validate_alias,
+};
 use crate::{
     Core, RealmView,
     admin::{actor::Actor, audit::IdPosition, input::AttributesInput, realms::MASKED},
@@ -97,5 +100,7 @@ fn validated(id: FlowId, input: &ConfigInput) -> Result<AuthenticatorConfig, Flo
     validate_alias(&alias)?;
     let mut config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
     config.retain(|_, value| !value.is_empty());
-    Ok(AuthenticatorConfig { id, alias, config, ..AuthenticatorConfig::default() })
+    let config = AuthenticatorConfig { id, alias, config, ..AuthenticatorConfig::default() };
+    EmailOptions::of(Config(Some(&config))).map_err(FlowError::Rejected)?;
+    Ok(config)
 }

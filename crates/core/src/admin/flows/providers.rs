@@ -5,6 +5,7 @@
 
 use keyraft_model::{AuthenticatorConfig, action_id, credential_type};
 
+use super::email_options::{CODE_LENGTH, LIFESPAN, RESEND_COOLDOWN};
 use crate::realm::support::{
     Keys,
     Support::{self, Harmless, Refuses, Run},
@@ -121,6 +122,8 @@ pub struct Provider {
 
 /// Verified by opening an emailed link.
 pub const EMAIL: &str = "email";
+/// Verified by signing in with an emailed code or link.
+pub const EMAIL_FACTOR: &str = "keyraft-email";
 /// Verified by creating the account.
 pub const NEW_ACCOUNT: &str = "new-account";
 
@@ -259,8 +262,11 @@ pub static PROVIDERS: &[Provider] = {
               ("noOtpRequiredForHeaderPattern", Run), ("forceOtpForHeaderPattern", Run), ("defaultOtpOutcome", Run)])
             .checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
 
-        step("keyraft-email-code", A::EmailCode, &[]).of_user().verifying(EMAIL),
-        step("keyraft-email-link", A::EmailLink, &[]).of_user().verifying(EMAIL),
+        // Set up for every user. Otherwise changing the address, which makes it unverified, would skip a second factor.
+        step("keyraft-email-code", A::EmailCode, &[(LIFESPAN, Run), (CODE_LENGTH, Run), (RESEND_COOLDOWN, Run)])
+            .of_user().verifying(EMAIL_FACTOR),
+        step("keyraft-email-link", A::EmailLink, &[(LIFESPAN, Run), (RESEND_COOLDOWN, Run)])
+            .of_user().verifying(EMAIL_FACTOR),
         step("keyraft-trust-device", A::TrustDevice, &[("days", Run)]).of_user(),
         condition("keyraft-conditional-trusted-device", C::TrustedDevice, &[("negate", Run)]),
 

@@ -19,7 +19,7 @@ use keyraft_cluster::{
     command::{OnceKey, OnceKind},
 };
 use keyraft_crypto::random;
-use keyraft_model::{DurationMs, UnixMs};
+use keyraft_model::{DurationMs, RealmId, UnixMs};
 
 use super::{
     Request, network,
@@ -41,6 +41,8 @@ pub(super) struct Counter {
     rate: Rate,
     /// Identifies the counter in the cluster.
     pub(super) name: String,
+    /// The realm whose share of the replicated state the markers take.
+    charged_to: RealmId,
 }
 
 impl Counter {
@@ -51,8 +53,10 @@ impl Counter {
         let unit = if limit.is_per_address() { network::unit(request.ip).to_string() } else { String::new() };
         let user = request.user.filter(|_| limit.is_per_user()).map_or("", |user| user.as_str());
         // The window is part of the name, so that markers of a longer window stop counting when it is shortened.
-        let (event, secs) = (request.action.event(), rate.window.secs());
-        Some(Self { limit, rate, name: format!("{event}|{secs}|{}|{unit}|{user}", realm.id) })
+        let (prefix, secs) = (request.action.counter_prefix(), rate.window.secs());
+        // A flood elsewhere must not lift the limit on guesses. If the realm's own share is full, no code is checked.
+        let charged_to = if limit == Limit::WrongEmailCodes { realm.id.clone() } else { MARKER_REALM.into() };
+        Some(Self { limit, rate, name: format!("{prefix}|{secs}|{}|{unit}|{user}", realm.id), charged_to })
     }
 
     pub(super) fn window(&self) -> DurationMs {
@@ -69,9 +73,9 @@ impl Counter {
         (start..self.rate.count).chain(0..start).map(|number| {
             let mut id = [0; 32];
             id[..2].copy_from_slice(&number.to_be_bytes());
-            // Any existing kind would do, because the realm id keeps these keys apart from all others.
+            // Any existing kind would do, because the owner keeps these keys apart from all others.
             let kind = OnceKind::CredentialAction;
-            OnceKey { kind, realm: MARKER_REALM.into(), owner: self.name.clone(), id }
+            OnceKey { kind, realm: self.charged_to.clone(), owner: self.name.clone(), id }
         })
     }
 }
@@ -198,7 +202,8 @@ mod tests {
 
         let mut is_counted = true;
         for number in 0..10_000 {
-            let counter = Counter { limit: Limit::FailedLogins, rate, name: number.to_string() };
+            let (name, charged_to) = (number.to_string(), MARKER_REALM.into());
+            let counter = Counter { limit: Limit::FailedLogins, rate, name, charged_to };
             assert!(counters.count(&sessions, &view, &counter).await.expect("is admitted"));
             is_counted = counter.is_full(&view);
             if !is_counted {

@@ -29,15 +29,18 @@ pub(super) enum Limit {
     UserMails,
     /// Lower than [`Limit::UserMails`], so that one caller cannot use up another user's emails.
     UserMailsFromAddress,
+    /// Applies on exempt networks too: it is all that bounds the guesses at emailed codes.
+    WrongEmailCodes,
 }
 
 impl Limit {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::FailedLogins,
         Self::Registrations,
         Self::AddressMails,
         Self::UserMails,
         Self::UserMailsFromAddress,
+        Self::WrongEmailCodes,
     ];
 
     /// Its name in attributes, events and metrics.
@@ -48,6 +51,7 @@ impl Limit {
             Self::AddressMails => "mailsPerAddress",
             Self::UserMails => "mailsPerUser",
             Self::UserMailsFromAddress => "mailsPerUserAndAddress",
+            Self::WrongEmailCodes => "wrongEmailCodesPerUser",
         }
     }
 
@@ -59,18 +63,19 @@ impl Limit {
             Self::AddressMails => (100, 5),
             Self::UserMails => (10, 5),
             Self::UserMailsFromAddress => (5, 5),
+            Self::WrongEmailCodes => (10, 60),
         };
         Rate { count, window: DurationMs::from_secs(minutes * 60) }
     }
 
     /// Whether each client IP address has its own counter.
     pub(super) fn is_per_address(self) -> bool {
-        self != Self::UserMails
+        !matches!(self, Self::UserMails | Self::WrongEmailCodes)
     }
 
     /// Whether each recipient has its own counter.
     pub(super) fn is_per_user(self) -> bool {
-        matches!(self, Self::UserMails | Self::UserMailsFromAddress)
+        matches!(self, Self::UserMails | Self::UserMailsFromAddress | Self::WrongEmailCodes)
     }
 }
 
@@ -102,7 +107,7 @@ pub(super) fn rate(realm: &Realm, limit: Limit, ip: IpAddr) -> Option<Rate> {
         let networks = attribute(realm, name).and_then(parse_networks)?;
         Some(networks.iter().any(|network| network.contains(ip)))
     };
-    if is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback()) {
+    if limit != Limit::WrongEmailCodes && is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback()) {
         return None;
     }
     if limit.is_per_address() && is_in(SHARED).unwrap_or_else(|| network::is_private(ip)) {

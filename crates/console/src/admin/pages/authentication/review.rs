@@ -107,6 +107,10 @@ fn sentence(warning: &Warning, purpose: Purpose) -> String {
             those who skip a conditional subflow or have no OTP yet. Keyraft refuses them; Keycloak would admit them."
             .to_owned(),
         Warning::SkipsEmail => "This flow resets credentials without the emailed link.".to_owned(),
+        Warning::NoMailServer => "This flow sends codes or links by email, but the realm has no mail server.".to_owned(),
+        Warning::EmailIsOnlyFactor => "A password and an emailed code or link are one factor here, because users can \
+            reset the password by email too."
+            .to_owned(),
         Warning::NotOffered => {
             let is_reset = purpose == Purpose::ResetCredentials;
             let first = if is_reset { "Choose User" } else { "a registration form" };

@@ -1,0 +1,248 @@
+//! Derives and checks the codes and links with which users sign in by email.
+//!
+//! Neither is stored. Each is a keyed hash of its [`Challenge`], so it is void in another login, for another user and
+//! after the email address has changed. The browser carries the challenge and can replay it, so guesses and use are
+//! recorded in single-use markers. To prevent account enumeration, a wrong code takes the time of the same number of
+//! commands whether or not there is a recipient.
+
+use std::net::IpAddr;
+
+use keyraft_cluster::command::{AttemptOutcome, Command, OnceKey, OnceKind, Outcome};
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::{DurationMs, UnixMs, UserId};
+use serde_json::json;
+
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    admin::flows::email_options::EmailOptions,
+    auth::{
+        attempts::{self, Admission, SuccessfulAttempt},
+        credential_check::CredentialCheck,
+        eligibility,
+    },
+};
+
+/// The number of guesses at one code.
+pub const MAX_GUESSES: u8 = 5;
+
+/// The lifespan of a marker. It exceeds the longest lifespan of a code, which an administrator may raise at any time.
+const MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(1_860);
+
+/// A user who can sign in by email.
+#[derive(Clone, Copy, Debug)]
+pub struct Recipient<'a> {
+    /// The user's id.
+    pub user: &'a UserId,
+    /// The verified email address.
+    pub address: &'a str,
+}
+
+impl<'a> Recipient<'a> {
+    /// Returns the user as a recipient.
+    ///
+    /// An unverified address does not count. It may be a victim's, entered so that they sign in to the attacker's
+    /// account (pre-hijacking), or a mistyped one, whose owner would get the account.
+    ///
+    /// # Errors
+    /// The `error` of the event that explains why no email is sent.
+    pub fn of(realm: &RealmView, user: Option<&'a UserRecord>) -> Result<Self, &'static str> {
+        let record = user.ok_or("user_not_found")?;
+        eligibility::check_user(realm, record).map_err(|_| "user_disabled")?;
+        let user = &record.user;
+        let address = user.email.as_deref().filter(|address| !address.is_empty() && user.email_verified);
+        Ok(Self { user: &user.id, address: address.ok_or("invalid_email")? })
+    }
+}
+
+/// One email of one login.
+#[derive(Clone, Copy, Debug)]
+pub struct Challenge<'a> {
+    /// The realm.
+    pub realm: &'a RealmView,
+    /// The recipient; `None` if no email was sent, so that every answer is wrong.
+    pub recipient: Option<Recipient<'a>>,
+    /// The id of the login, which is derived from the browser and the tab.
+    pub login: &'a str,
+    /// The id of the execution.
+    pub execution: &'a str,
+    /// The time of sending.
+    pub sent_at: UnixMs,
+    /// The execution's configuration.
+    pub options: EmailOptions,
+}
+
+impl Challenge<'_> {
+    fn identity(&self, purpose: &str) -> Vec<u8> {
+        let recipient = self.recipient.map(|recipient| (recipient.user, recipient.address));
+        json!([purpose, self.login, self.execution, self.sent_at.0, recipient]).to_string().into_bytes()
+    }
+
+    fn marker(&self, user: &UserId, purpose: &str) -> OnceKey {
+        OnceKey {
+            kind: OnceKind::ActionToken,
+            realm: self.realm.id.clone(),
+            owner: user.to_string(),
+            id: digest::sha256(&self.identity(purpose)),
+        }
+    }
+
+    fn is_expired(&self, now: UnixMs) -> bool {
+        now >= self.sent_at.plus(self.options.lifespan)
+    }
+}
+
+impl Core {
+    /// Returns the code of a challenge.
+    pub fn email_code(&self, challenge: &Challenge<'_>) -> String {
+        digits(&self.email_secret(challenge, "email-code"), challenge.options.code_length)
+    }
+
+    /// Returns the secret in the link of a challenge.
+    pub fn email_link_key(&self, challenge: &Challenge<'_>) -> String {
+        encoding::base64url(&self.email_secret(challenge, "email-link"))
+    }
+
+    fn email_secret(&self, challenge: &Challenge<'_>, purpose: &str) -> [u8; 32] {
+        let keys = self.keys.derive("email-challenge", challenge.realm.id.as_str());
+        keys.current().keyed_hash(&challenge.identity(purpose))
+    }
+
+    /// Checks a code and consumes it if it is correct. `secondary` is whether another factor was verified before.
+    ///
+    /// [`CredentialCheck::Locked`] means a brute-force lockout or too many wrong codes for this user.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`]; [`Error::Unavailable`].
+    pub async fn check_email_code(
+        &self,
+        challenge: &Challenge<'_>,
+        code: &str,
+        ip: IpAddr,
+        secondary: bool,
+    ) -> Result<CredentialCheck, Error> {
+        let (realm, address) = (challenge.realm, ip.to_string());
+        let limited = self.begin_limited_login(realm, &address, None).await?;
+        let user = challenge.recipient.map(|recipient| recipient.user);
+        let Admission::Allowed(reservation) = attempts::reserve(&self.sessions, realm, user).await? else {
+            self.simulate_guess().await?;
+            return self.end_limited_login(limited, CredentialCheck::Locked).await;
+        };
+        let result = self.guess(challenge, code, ip).await;
+        let outcome = match result {
+            Ok(Guess::Correct) => {
+                let attempt = SuccessfulAttempt { reservation, step: None };
+                return self.end_limited_login(limited, CredentialCheck::Valid(attempt)).await;
+            }
+            Ok(Guess::Wrong | Guess::Limited) => AttemptOutcome::Failure { secondary },
+            Err(_) => AttemptOutcome::Released,
+        };
+        let lockout = attempts::settle(&self.sessions, reservation, outcome, &address).await?;
+        if let Some(user) = user {
+            self.act_on(realm, user, lockout, &address).await?;
+        }
+        let check =
+            if result? == Guess::Limited { CredentialCheck::Locked } else { CredentialCheck::Invalid };
+        self.end_limited_login(limited, check).await
+    }
+
+    /// Checks the key of a link and consumes it if it is correct. A key cannot be guessed, so a wrong one is not counted.
+    ///
+    /// # Errors
+    /// [`Error::Busy`]; [`Error::Unavailable`].
+    pub async fn check_email_link(
+        &self,
+        challenge: &Challenge<'_>,
+        key: &str,
+    ) -> Result<CredentialCheck, Error> {
+        let now = self.sessions.view().await?.now();
+        let is_correct = digest::constant_time_eq(key.as_bytes(), self.email_link_key(challenge).as_bytes());
+        let Some(recipient) = challenge.recipient.filter(|_| is_correct && !challenge.is_expired(now)) else {
+            return Ok(CredentialCheck::Invalid);
+        };
+        let admission = attempts::reserve(&self.sessions, challenge.realm, Some(recipient.user)).await?;
+        let Admission::Allowed(reservation) = admission else { return Ok(CredentialCheck::Locked) };
+        let consumed = self.consume(challenge, recipient.user).await;
+        if matches!(consumed, Ok(true)) {
+            return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, step: None }));
+        }
+        attempts::settle(&self.sessions, reservation, AttemptOutcome::Released, "").await?;
+        consumed.map(|_| CredentialCheck::Invalid)
+    }
+
+    async fn guess(&self, challenge: &Challenge<'_>, code: &str, ip: IpAddr) -> Result<Guess, Error> {
+        let (realm, view) = (challenge.realm, self.sessions.view().await?);
+        let Some(Recipient { user, .. }) = challenge.recipient.filter(|_| !challenge.is_expired(view.now()))
+        else {
+            return self.simulate_guess().await.map(|()| Guess::Wrong);
+        };
+        if Self::has_too_many_wrong_codes(realm, user, ip, &view) {
+            return self.simulate_guess().await.map(|()| Guess::Limited);
+        }
+        // Taken before the comparison, so that parallel guesses cannot exceed the limit.
+        if !self.take_guess(challenge, user).await? {
+            return self.simulate_guess().await.map(|()| Guess::Wrong);
+        }
+        let code: String = code.chars().filter(|letter| !letter.is_whitespace()).collect();
+        let is_correct = digest::constant_time_eq(code.as_bytes(), self.email_code(challenge).as_bytes());
+        if !self.may_disclose_code_check(realm, user, ip, is_correct).await? {
+            return Ok(Guess::Limited);
+        }
+        Ok(if is_correct && self.consume(challenge, user).await? { Guess::Correct } else { Guess::Wrong })
+    }
+
+    /// Takes one of the guesses at a code. Returns `false` if none is left.
+    async fn take_guess(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
+        let view = self.sessions.view().await?;
+        for number in 0..MAX_GUESSES {
+            let key = challenge.marker(user, &format!("email-guess-{number}"));
+            if view.is_taken(&key) {
+                continue;
+            }
+            let command = Command::TakeOnce { key, lifespan: MARKER_LIFESPAN };
+            if attempts::timed(&self.sessions, command).await? == Outcome::Taken(true) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn consume(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
+        let key = challenge.marker(user, "email-used");
+        self.sessions.take_issued(key, challenge.sent_at, MARKER_LIFESPAN).await
+    }
+
+    /// Waits as long as counting a wrong code takes: once for the code and once for the user.
+    async fn simulate_guess(&self) -> Result<(), Error> {
+        attempts::simulate_command(&self.sessions).await?;
+        attempts::simulate_command(&self.sessions).await
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Guess {
+    Correct,
+    /// The code is wrong, expired, used or has no guesses left.
+    Wrong,
+    /// The user's limit of wrong codes is reached.
+    Limited,
+}
+
+/// Reduces 128 bits to decimal digits, with a bias below 2⁻⁹⁴.
+fn digits(hash: &[u8; 32], count: u8) -> String {
+    let number = u128::from_be_bytes(hash.first_chunk().copied().unwrap_or_default());
+    format!("{:0width$}", number % 10_u128.pow(count.into()), width = usize::from(count))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn email_code_keeps_its_leading_zeros() {
+        let mut hash = [0; 32];
+        hash[15] = 42;
+
+        assert_eq!(digits(&hash, 6), "000042");
+        assert_eq!(digits(&[0xff; 32], 10), "1768211455");
+    }
+}

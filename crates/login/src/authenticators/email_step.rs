@@ -1,0 +1,194 @@
+//! The parts that `keyraft-email-code` and `keyraft-email-link` share: the page, the resend cooldown and the result.
+//!
+//! The only state is a note with the time of sending. To prevent account enumeration, an unauthenticated caller gets the
+//! same note and page whether or not there is a recipient.
+
+mod delivery;
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    admin::flows::{
+        email_options::EmailOptions,
+        providers::{self, Authenticator, EMAIL_FACTOR},
+    },
+    auth::{
+        credential_check::CredentialCheck,
+        email_challenge::{Challenge, Recipient},
+    },
+};
+use keyraft_model::{EventType, UnixMs};
+use keyraft_web::{Page, time};
+
+use crate::{
+    auth_context::AuthContext,
+    flow::{Context, FlowFailure, Flows, Outcome, Prompt, tree::NodeId},
+    pages::{EmailSignInPage, EmailTimes},
+    second_factor,
+    view::{self, Notice},
+};
+
+/// An email step of one login.
+pub(super) struct EmailStep<'a> {
+    prompt: &'a Prompt,
+    login: String,
+    options: EmailOptions,
+    /// The time at which the last email was requested.
+    pub(super) sent_at: Option<UnixMs>,
+}
+
+impl<'a> EmailStep<'a> {
+    /// Reads the step's configuration, which [`authenticate`] has validated.
+    pub(super) fn of(cx: &AuthContext, prompt: &'a Prompt) -> Result<Self, Error> {
+        let realm = &cx.browser.realm;
+        let mut executions = realm.flows.iter().flat_map(|flow| &flow.executions);
+        let execution = executions.find(|execution| execution.id == prompt.execution);
+        let config = Flows::of(realm).config(execution.ok_or(Error::NotFound("execution"))?);
+        let options = EmailOptions::of(config).map_err(Error::Internal)?;
+        Ok(Self { prompt, login: cx.login_id(), options, sent_at: sent_at(cx, prompt) })
+    }
+
+    pub(super) fn challenge<'b>(
+        &'b self,
+        realm: &'b RealmView,
+        user: Option<&'b UserRecord>,
+        sent_at: UnixMs,
+    ) -> Challenge<'b> {
+        Challenge {
+            realm,
+            recipient: Recipient::of(realm, user).ok(),
+            login: &self.login,
+            execution: self.prompt.execution.as_str(),
+            sent_at,
+            options: self.options,
+        }
+    }
+
+    fn has_code(&self) -> bool {
+        self.prompt.authenticator == Authenticator::EmailCode
+    }
+}
+
+/// Whether a step is passed with an emailed code or link.
+pub(crate) fn is_email_step(prompt: &Prompt) -> bool {
+    matches!(prompt.authenticator, Authenticator::EmailCode | Authenticator::EmailLink)
+}
+
+pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
+    match EmailOptions::of(context.config(node)) {
+        Ok(_) => Ok(Outcome::Challenge),
+        Err(_) => Err(FlowFailure::Broken(context.tree.nodes[node].name.to_owned())),
+    }
+}
+
+/// Sends the first email of an email step before its page is shown, and returns the page's notice.
+///
+/// A tab in which no form was answered gets a button instead: each reload of the client's request opens a new tab.
+pub(crate) async fn prepare(cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Notice, Error> {
+    let has_answered = !cx.auth_session.passed.is_empty() || !cx.auth_session.extension.chosen.is_empty();
+    if !is_email_step(prompt) || !has_answered || notice != Notice::None || sent_at(cx, prompt).is_some() {
+        return Ok(notice);
+    }
+    Box::pin(send(cx, prompt)).await
+}
+
+/// Handles the form that asks for an email. The cooldown is a courtesy; the abuse limits bound the number of emails.
+pub(super) async fn resend(cx: &mut AuthContext, prompt: &Prompt) -> Result<Response, Error> {
+    let step = EmailStep::of(cx, prompt)?;
+    let notice = if step.sent_at.is_some_and(|at| cx.now < at.plus(step.options.resend_cooldown)) {
+        Notice::Problem("emailSignInTooSoon")
+    } else {
+        send(cx, prompt).await?
+    };
+    cx.page(prompt, notice).await
+}
+
+async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
+    // The previous step's attempt must not stay reserved while a slow SMTP server answers.
+    cx.attempt.settle(&cx.login.services().core.sessions).await?;
+    let step = EmailStep::of(cx, prompt)?;
+    if let Err(problem) = delivery::send(cx, &step).await? {
+        return Ok(Notice::Problem(problem));
+    }
+    cx.auth_session.notes.insert(note_name(prompt), cx.now.0.to_string());
+    Ok(Notice::None)
+}
+
+fn note_name(prompt: &Prompt) -> String {
+    format!("email.{}", prompt.execution)
+}
+
+pub(super) fn sent_at(cx: &AuthContext, prompt: &Prompt) -> Option<UnixMs> {
+    cx.auth_session.notes.get(&note_name(prompt))?.parse().ok().map(UnixMs)
+}
+
+/// Passes the step after a valid check, or else shows its page with `wrong`, whatever the reason.
+pub(super) async fn conclude(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    check: CredentialCheck,
+    wrong: Notice,
+) -> Result<Option<Response>, Error> {
+    let user = cx.user.clone();
+    let error = match check {
+        CredentialCheck::Valid(attempt) => {
+            cx.attempt = attempt;
+            cx.auth_session.notes.remove(&note_name(prompt));
+            return cx.record_success(&prompt.execution, user.as_ref(), EMAIL_FACTOR).await.map(|()| None);
+        }
+        CredentialCheck::Invalid => {
+            Recipient::of(&cx.browser.realm, user.as_deref()).err().unwrap_or("invalid_user_credentials")
+        }
+        CredentialCheck::Locked => "user_temporarily_disabled",
+    };
+    cx.event(EventType::LoginError, Some(error), &[provider_detail(prompt)]);
+    cx.page(prompt, wrong).await.map(Some)
+}
+
+/// The event detail that names the step.
+fn provider_detail(prompt: &Prompt) -> (&'static str, &'static str) {
+    ("authenticator", providers::id_of(prompt.authenticator))
+}
+
+/// Whether this login may not change its user's email address, because a flow requires the address for a higher level.
+pub(crate) async fn address_needs_step_up(cx: &AuthContext) -> Result<bool, Error> {
+    if second_factor::is_verified(&cx.auth_session.progress(), EMAIL_FACTOR) {
+        return Ok(false);
+    }
+    let session = cx.continued().map(|identity| &*identity.session);
+    second_factor::needs_step_up(cx.core(), &cx.browser.realm, session, EMAIL_FACTOR, cx.now).await
+}
+
+pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
+    let step = match EmailStep::of(cx, prompt) {
+        Ok(step) => step,
+        Err(error) => return view::unavailable(&cx.browser, &error),
+    };
+    let recipient = Recipient::of(&cx.browser.realm, cx.user.as_deref()).ok();
+    let address = recipient.filter(|_| !cx.is_unauthenticated()).map(|to| abbreviated(to.address));
+    let times = step.sent_at.map(|at| EmailTimes {
+        sent: time::readable(at),
+        resend: time::readable(at.plus(step.options.resend_cooldown)),
+    });
+    view::step(cx, prompt, notice, |cx, form| {
+        let page = EmailSignInPage {
+            t: form.t,
+            frame: form.frame,
+            action: form.action,
+            username: view::name_of(cx),
+            restart: Some(form.restart),
+            notice: form.notice,
+            has_code: step.has_code(),
+            address: address.as_deref(),
+            times,
+            has_other_way: form.has_other_way,
+        };
+        Page::new(&page, form.t).into_response()
+    })
+}
+
+/// Hides the local part but for its first character, because the reader may have only the password.
+fn abbreviated(address: &str) -> String {
+    let (local, domain) = address.rsplit_once('@').unwrap_or((address, ""));
+    format!("{}…@{domain}", local.chars().take(1).collect::<String>())
+}

@@ -1,0 +1,131 @@
+//! Sends the email of an email step.
+//!
+//! For an unauthenticated caller it is sent after the response, which must not reveal the account. As a second factor
+//! it is sent before, so that a failure can be reported.
+
+use std::{net::IpAddr, sync::Arc};
+
+use keyraft_core::{
+    Core, Error, RealmView, UserRecord,
+    auth::email_challenge::Recipient,
+    services::{mail::Smtp, spans},
+};
+use keyraft_model::{DurationMs, Event, EventType, UserId};
+use keyraft_web::{
+    Messages,
+    mail::{MailedLink, RenderedEmail},
+};
+
+use super::{EmailStep, provider_detail};
+use crate::{auth_context::AuthContext, authenticators::email_link, mailing, view};
+
+/// The message key of the reason why no email was sent.
+type Problem = &'static str;
+
+/// The `error` of the event after a failed delivery.
+const SEND_FAILED: &str = "email_send_failed";
+
+/// Sends the code or link for the current time.
+pub(super) async fn send(cx: &AuthContext, step: &EmailStep<'_>) -> Result<Result<(), Problem>, Error> {
+    let (realm, provider) = (&cx.browser.realm, provider_detail(step.prompt));
+    if let Err(error) = Smtp::of(&realm.smtp_server) {
+        tracing::warn!(%error, realm = realm.name, "cannot sign in by email: smtpServer is missing or invalid");
+        cx.event(EventType::SendVerifyEmailError, Some(SEND_FAILED), &[provider]);
+        return Ok(Err("emailSignInNoServer"));
+    }
+    if !cx.core().may_request_sign_in_mail(realm, cx.browser.origin.client_ip).await? {
+        return Ok(Err("rateLimitedMessage"));
+    }
+    // Computed with or without a recipient, so that both take equally long.
+    let challenge = step.challenge(realm, cx.user.as_deref(), cx.now);
+    let content = if step.has_code() {
+        Content::Code(cx.core().email_code(&challenge))
+    } else {
+        let url = cx.url(email_link::ENDPOINT, None, false);
+        Content::Link(mailing::with_key(&url, &cx.core().email_link_key(&challenge)))
+    };
+    let found = Recipient::of(realm, cx.user.as_deref());
+    let (Ok(recipient), Some(user)) = (found, cx.user.as_deref()) else {
+        cx.event(EventType::SendVerifyEmailError, found.err(), &[provider]);
+        return Ok(if cx.is_unauthenticated() { Ok(()) } else { Err("emailSignInNoAddress") });
+    };
+    let delivery = Delivery::new(cx, step, user, recipient, content);
+    if !cx.is_unauthenticated() {
+        return delivery.run().await;
+    }
+    spans::spawn(async move {
+        if let Err(error) = delivery.run().await {
+            tracing::warn!(%error, "failed to send email");
+        }
+    });
+    Ok(Ok(()))
+}
+
+enum Content {
+    Code(String),
+    Link(String),
+}
+
+/// An email with everything that sending it needs after the response.
+struct Delivery {
+    core: Core,
+    realm: Arc<RealmView>,
+    base_url: String,
+    ip: IpAddr,
+    user: UserId,
+    address: String,
+    t: Messages,
+    content: Content,
+    lifespan: DurationMs,
+    sent: Event,
+}
+
+impl Delivery {
+    fn new(
+        cx: &AuthContext,
+        step: &EmailStep<'_>,
+        user: &UserRecord,
+        recipient: Recipient<'_>,
+        content: Content,
+    ) -> Self {
+        let (realm, origin) = (&cx.browser.realm, &cx.browser.origin);
+        let details = [provider_detail(step.prompt), ("email", recipient.address)];
+        Self {
+            core: cx.core().clone(),
+            realm: Arc::clone(realm),
+            base_url: origin.realm_base(&realm.settings).to_owned(),
+            ip: origin.client_ip,
+            user: recipient.user.clone(),
+            address: recipient.address.to_owned(),
+            t: view::texts_for(cx, user),
+            content,
+            lifespan: step.options.lifespan,
+            sent: Event {
+                time: cx.now,
+                ..cx.build_event(Some(user), EventType::SendVerifyEmail, None, &details)
+            },
+        }
+    }
+
+    async fn run(self) -> Result<Result<(), Problem>, Error> {
+        let Self { core, realm, t, lifespan, .. } = &self;
+        if !core.may_send_sign_in_mail(realm, &self.user, self.ip).await? {
+            return Ok(Err("rateLimitedMessage"));
+        }
+        let rendered = match &self.content {
+            Content::Code(code) => RenderedEmail::sign_in_code(t, realm.title(), code, *lifespan),
+            Content::Link(href) => {
+                RenderedEmail::sign_in_link(t, realm.title(), MailedLink { href, lifespan: *lifespan })
+            }
+        };
+        let message = mailing::message(self.address.clone(), rendered);
+        let Err(error) = core.send_mail(realm, &self.base_url, &message).await else {
+            core.events.emit(&self.sent);
+            return Ok(Ok(()));
+        };
+        tracing::warn!(%error, realm = realm.name, "failed to send email");
+        let kind = EventType::SendVerifyEmailError.to_string();
+        core.events.emit(&Event { kind, error: Some(SEND_FAILED.to_owned()), ..self.sent.clone() });
+        Ok(Err("emailSendErrorMessage"))
+    }
+}
