@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, PoisonError},
 };
 
 use anyhow::Result;
@@ -41,8 +41,15 @@ impl Issuer {
         }
         let served = issuer.clone();
         let answer = move |Form(form)| {
-            served.requests.lock().unwrap().push(form);
-            std::future::ready(Json(served.answers.lock().unwrap().pop().unwrap_or_else(|| json!({}))))
+            served.requests.lock().unwrap_or_else(PoisonError::into_inner).push(form);
+            std::future::ready(Json(
+                served
+                    .answers
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .pop()
+                    .unwrap_or_else(|| json!({})),
+            ))
         };
         tokio::spawn(axum::serve(listener, Router::new().route("/{path}", post(answer))).into_future());
         Ok((issuer, settings))
@@ -51,11 +58,11 @@ impl Issuer {
     fn prepare(&self, tokens: &[(&str, u32)]) {
         let answers =
             tokens.iter().rev().map(|(token, secs)| json!({ "access_token": token, "expires_in": secs }));
-        *self.answers.lock().unwrap() = answers.collect();
+        *self.answers.lock().unwrap_or_else(PoisonError::into_inner) = answers.collect();
     }
 
     fn requests(&self) -> Vec<HashMap<String, String>> {
-        self.requests.lock().unwrap().clone()
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
