@@ -52,7 +52,7 @@ async fn welcome_page_leads_to_sign_in_account_and_sign_out() -> Result<()> {
     browser.sign_in(&administrator).await?;
     browser.arrive(&format!("{place}realms/master/account")).await?;
     ensure!(browser.text("header .meta").await? == administrator.name, "{}", browser.words().await?);
-    ensure!(browser.text("dl.kv").await?.contains(&administrator.name), "{}", browser.words().await?);
+    ensure!(browser.value("#username").await? == administrator.name, "{}", browser.words().await?);
 
     // My sessions: this one.
     browser.press("nav a[href$='/devices']").await?;

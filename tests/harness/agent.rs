@@ -116,7 +116,9 @@ impl Agent {
     pub async fn sign_in_to(&mut self, url: &str, person: &Person) -> Result<Answer> {
         let mut answer = self.open(url).await?;
         for _ in 0..4 {
-            if answer.status == 0 || !answer.body.contains("<form") {
+            // The forms of an account page are not part of the login.
+            let is_account_page = answer.body.contains("<body class=\"account\"");
+            if answer.status == 0 || is_account_page || !answer.body.contains("<form") {
                 return Ok(answer);
             }
             let mut form = answer.form()?;

@@ -2,30 +2,38 @@
 //!
 //! A user who is not signed in is redirected to sign in to the `account-console` client and then returns. The
 //! authorization code is never redeemed: the identity cookie authenticates the user, and no token ever reaches the
-//! page. Forms carry a CSRF token derived from that cookie. The ids of other sessions are not revealed; a device is
-//! identified by a digest.
+//! page. Forms carry a CSRF token derived from that cookie. Credentials are added and removed by the login's required
+//! actions (`kc_action`). The pages and the REST API both act through [`service`].
 
+mod activity;
+mod applications;
 mod authenticate;
+mod data;
 mod devices;
+mod dispatch;
+mod outcome;
 mod pages;
+mod place;
 mod profile;
+mod referrer;
 mod rest;
+mod security;
+mod service;
+mod signed_in;
 
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::response::Response;
-use axum::routing::{any, get};
-use http::{HeaderMap, Method, StatusCode, Uri, header};
-use keyraft_cluster::session::Kind;
-use keyraft_core::RealmView;
-use keyraft_core::admin::actor::{Actor, RequestInfo};
-use keyraft_model::UserId;
+use axum::routing::{MethodRouter, any, get, post};
+use http::{Method, StatusCode, Uri, header};
 use keyraft_oidc::Oidc;
-use keyraft_web::{Query, RequestOrigin, accept, page};
+use keyraft_web::{Form, accept, page};
 
+use authenticate::PageRequest;
 pub(crate) use authenticate::change_password_url;
-pub use pages::{Device, DevicesPage, FieldStatus, NavBar, NavTab, ProfileField, ProfilePage, WelcomePage};
+pub use pages::{Device, DevicesPage, NavBar, NavTab, WelcomePage};
+use place::Place;
 
 /// The client whose roles define a user's permissions on their own account.
 const ACCOUNT: &str = "account";
@@ -33,63 +41,73 @@ const ACCOUNT: &str = "account";
 /// The error message while that client is disabled.
 const DISABLED_MESSAGE: &str = "account management not enabled";
 
-/// The path of the devices page, relative to the account page.
-const DEVICES: &str = "/devices";
-
-/// The session kinds that count as signed in. Offline sessions are included, and last the longest.
-const ALL_KINDS: &[Kind] = &[Kind::Online, Kind::Offline];
-
 /// Returns the routes below `/realms/{realm}/account`: pages for browsers, and the REST API for JSON requests.
 pub fn router(oidc: Oidc) -> Router {
-    let whole = || get(profile::show).fallback(serve_api_root);
+    let show = |place| get(move |oidc: State<Oidc>, request| dispatch::serve(oidc, request, place, None));
+    let submit = |place| -> MethodRouter<Oidc> {
+        post(move |oidc: State<Oidc>, request, Form(form): Form| {
+            dispatch::serve(oidc, request, place, Some(form))
+        })
+    };
+    let both = |place| submit(place).merge(show(place));
     Router::new()
-        .route("/realms/{realm}/account", whole())
-        .route("/realms/{realm}/account/", whole())
-        .route("/realms/{realm}/account/devices", get(devices::show).post(devices::sign_out))
-        .route("/realms/{realm}/account/{*rest}", any(serve_api))
+        .route("/realms/{realm}/account", any(serve_root))
+        .route("/realms/{realm}/account/", any(serve_root))
+        .route("/realms/{realm}/account/profile", both(Place::Profile))
+        .route("/realms/{realm}/account/security", both(Place::Security))
+        .route("/realms/{realm}/account/devices", both(Place::Devices))
+        .route("/realms/{realm}/account/revoke", submit(Place::Applications))
+        .route("/realms/{realm}/account/activity", show(Place::Activity))
+        .route("/realms/{realm}/account/data", both(Place::Data))
+        .route("/realms/{realm}/account/{*rest}", any(serve_below))
         .with_state(oidc)
 }
 
-/// Handles a request for the root of the account API.
-#[expect(clippy::too_many_arguments, reason = "each is an extractor")]
-async fn serve_api_root(
+/// Serves the profile page, or the root of the account API.
+async fn serve_root(
     oidc: State<Oidc>,
-    Path(realm): Path<String>,
-    target: (Method, Uri),
-    query: Query,
-    origin: RequestOrigin,
-    headers: HeaderMap,
+    request: PageRequest,
+    method: Method,
+    uri: Uri,
     body: Bytes,
 ) -> Response {
-    serve_api(oidc, Path((realm, String::new())), target, query, origin, headers, body).await
-}
-
-/// Handles a request for a sub-resource of the account API.
-#[expect(clippy::too_many_arguments, reason = "each is an extractor")]
-async fn serve_api(
-    State(oidc): State<Oidc>,
-    Path((realm, rest)): Path<(String, String)>,
-    (method, uri): (Method, Uri),
-    Query(query): Query,
-    origin: RequestOrigin,
-    headers: HeaderMap,
-    body: Bytes,
-) -> Response {
-    // Applications link to pages of Keycloak's account console; redirect those to the closest page here.
-    let is_link =
-        method == Method::GET && accept::names_html(&headers) && !headers.contains_key(header::AUTHORIZATION);
-    if is_link && let Ok(Some(realm)) = oidc.core.realm(&realm).await {
-        let here = if rest == "account-security/device-activity" { DEVICES } else { "/" };
-        return page::redirect(
-            StatusCode::FOUND,
-            &format!("{}/account{here}", origin.realm_path(&realm.settings)),
-        );
+    if matches!(method, Method::GET | Method::HEAD) && !accept::prefers_json(&request.headers) {
+        return dispatch::serve(oidc, request, Place::Profile, None).await;
     }
-    rest::serve(&oidc, rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body }).await
+    serve_api(&oidc, request, String::new(), (method, uri), body).await
 }
 
-/// The actor for a user who manages their own account.
-fn self_service(realm: &RealmView, user: &UserId, origin: &RequestOrigin) -> Actor {
-    let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.settings)));
-    Actor::user(&realm.id, user).with_request(RequestInfo { ip, issuer, ..RequestInfo::default() })
+/// Serves a sub-resource of the account API, or a browser that follows a link to Keycloak's account console.
+async fn serve_below(
+    oidc: State<Oidc>,
+    Path((_, rest)): Path<(String, String)>,
+    request: PageRequest,
+    (method, uri): (Method, Uri),
+    body: Bytes,
+) -> Response {
+    let headers = &request.headers;
+    let is_link =
+        method == Method::GET && accept::names_html(headers) && !headers.contains_key(header::AUTHORIZATION);
+    if is_link && rest == "applications" {
+        return dispatch::serve(oidc, request, Place::Applications, None).await;
+    }
+    if is_link && let Ok(Some(realm)) = oidc.core.realm(&request.realm).await {
+        let (realm, path) = (request.origin.realm_path(&realm.settings), Place::closest_to(&rest).path());
+        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let path = if path.is_empty() { "/" } else { path };
+        return page::redirect(StatusCode::FOUND, &format!("{realm}/account{path}{query}"));
+    }
+    serve_api(&oidc, request, rest, (method, uri), body).await
+}
+
+async fn serve_api(
+    oidc: &Oidc,
+    request: PageRequest,
+    rest: String,
+    (method, uri): (Method, Uri),
+    body: Bytes,
+) -> Response {
+    let PageRequest { realm, query, origin, headers, .. } = request;
+    Box::pin(rest::serve(oidc, rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body }))
+        .await
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use http::{HeaderMap, StatusCode};
@@ -30,6 +30,7 @@ pub fn router(core: Core, is_development: bool) -> Router {
     Router::new()
         .route("/", get(show))
         .route("/.well-known/change-password", get(change_password))
+        .route("/realms/{realm}/.well-known/change-password", get(change_password))
         .with_state(Welcome { core, is_development })
 }
 
@@ -62,17 +63,22 @@ async fn show(
     .into_response()
 }
 
-/// Implements <https://w3c.github.io/webappsec-change-password-url/>. Returns 404 if the realm is ambiguous, which
-/// password managers tolerate.
+/// Implements <https://w3c.github.io/webappsec-change-password-url/>. Returns 404 if the path names no realm
+/// and there are several, which password managers tolerate.
 async fn change_password(
     State(welcome): State<Welcome>,
+    name: Option<Path<String>>,
     origin: RequestOrigin,
     id: RequestId,
     headers: HeaderMap,
 ) -> Response {
-    match only_realm(&welcome.core).await {
+    let realm = match name {
+        Some(Path(name)) => welcome.core.realm(&name).await,
+        None => only_realm(&welcome.core).await,
+    };
+    match realm {
         Ok(Some(realm)) => {
-            page::redirect(StatusCode::FOUND, &change_password_url(&origin.issuer(&realm.settings), ""))
+            page::redirect(StatusCode::FOUND, &change_password_url(&origin.issuer(&realm.settings)))
         }
         Ok(None) => failure::no_page(&headers, Some(id), "Realm does not exist"),
         Err(error) => {

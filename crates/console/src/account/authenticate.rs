@@ -1,25 +1,36 @@
 //! Authenticates the user of an account page by the identity cookie, or redirects to the login page.
 
-use std::sync::Arc;
-
-use axum::response::{IntoResponse as _, Response};
-use http::{HeaderMap, StatusCode};
-use keyraft_core::admin::actor::Actor;
-use keyraft_core::auth::eligibility::{self, Ineligible};
-use keyraft_core::realm::user_profile::Editor;
-use keyraft_core::{Core, Error, RealmView, UserRecord, realm::authz};
+use axum::{
+    extract::{FromRequestParts, Path},
+    response::Response,
+};
+use http::{HeaderMap, StatusCode, request::Parts};
+use keyraft_core::{
+    Core, Error,
+    auth::eligibility::{self, Ineligible},
+    realm::authz,
+};
 use keyraft_crypto::random;
-use keyraft_login::identity::{self, Identity};
-use keyraft_model::user_attribute;
-use keyraft_web::extract::{Locales, query_value};
-use keyraft_web::pages::ErrorPage;
-use keyraft_web::{CookieJar, Fields, Frame, Messages, RequestId, RequestOrigin, csrf, failure, page};
+use keyraft_login::identity;
+use keyraft_web::{
+    CookieJar, Fields, Query, RequestId, RequestOrigin,
+    cookies::{self, Lifetime},
+    extract::query_value,
+    failure, page,
+};
+use serde::Deserialize;
 
-use super::pages::{NavBar, NavTab};
-use super::{ACCOUNT, DISABLED_MESSAGE};
+use super::{
+    ACCOUNT, DISABLED_MESSAGE,
+    outcome::Outcome,
+    place::Place,
+    referrer::Referrer,
+    service::Account,
+    signed_in::{SignedInUser, error_page, with_frame},
+};
 
 /// The client that the account pages sign in to.
-const CLIENT: &str = "account-console";
+pub(super) const CLIENT: &str = "account-console";
 
 /// A request for an account page.
 pub(super) struct PageRequest {
@@ -30,176 +41,110 @@ pub(super) struct PageRequest {
     pub(super) headers: HeaderMap,
 }
 
-/// The signed-in user of an account page.
-pub(super) struct SignedInUser {
-    pub(super) realm: Arc<RealmView>,
-    pub(super) identity: Identity,
-    pub(super) user: Arc<UserRecord>,
-    pub(super) actor: Actor,
-    pub(super) t: Messages,
-    pub(super) root: String,
-    home: String,
+#[derive(Deserialize)]
+struct RealmPath {
+    realm: String,
 }
 
-impl SignedInUser {
-    /// Authenticates a request for the page `here` (empty or `/devices`). The user must have one of these roles of the
-    /// `account` client. The error is the response to send.
-    pub(super) async fn authenticate(
-        core: &Core,
-        request: &PageRequest,
-        here: &str,
-        one_of: &[&str],
-    ) -> Result<Self, Box<Response>> {
-        let unavailable = |error: &Error| {
-            tracing::error!(%error, "failed to serve an account page");
-            Box::new(failure::internal(&request.headers, Some(request.id)))
-        };
-        let realm = core.realm(&request.realm).await.map_err(|error| unavailable(&error))?;
-        let Some(realm) = realm else {
-            return Err(Box::new(failure::no_page(
-                &request.headers,
-                Some(request.id),
-                "Realm does not exist",
-            )));
-        };
-        let account = core.client(&realm, ACCOUNT).await.map_err(|error| unavailable(&error))?;
-        let console = core.client(&realm, CLIENT).await.map_err(|error| unavailable(&error))?;
-        let Some((account, console)) = account.filter(|account| account.client.enabled).zip(console) else {
-            return Err(Box::new(failure::no_page(&request.headers, Some(request.id), DISABLED_MESSAGE)));
-        };
-        let t = Messages::for_locale(&realm.settings, &Locales::read(&request.headers, &request.query));
-        let issuer = request.origin.issuer(&realm.settings);
-        let cookies = CookieJar::read(&request.headers, &request.origin, &realm.settings);
-        let found =
-            identity::find(core, &realm, &issuer, &cookies).await.map_err(|error| unavailable(&error))?;
-        let home = format!("{}/account", request.origin.realm_path(&realm.settings));
-        let errors = ErrorPages { request, realm: &realm, t: &t, home: &home };
-        let came_back = request.query.has("code") || request.query.has("error");
-        let Some(identity) = found else {
-            return Err(Box::new(match (came_back, request.query.get("error")) {
-                (false, _) => sign_in(&issuer, here),
-                (true, Some(_)) => errors.page(StatusCode::FORBIDDEN, "accessDenied"),
-                (true, None) => errors.page(StatusCode::BAD_REQUEST, "cookieNotFoundMessage"),
-            }));
-        };
-        if came_back {
-            // Removes the authorization code from the URL; it is never redeemed and expires.
-            return Err(Box::new(page::redirect(StatusCode::FOUND, &format!("{home}{here}"))));
-        }
-        let user = core.user(&realm, &identity.session.user).await.map_err(|error| unavailable(&error))?;
-        let user = user.ok_or_else(|| Box::new(errors.ineligible(Ineligible::UserDisabled)))?;
-        // The cookie may come from a login to any client, so the checks of a login to this one are repeated.
-        eligibility::check(&realm, &console, &user).map_err(|cause| Box::new(errors.ineligible(cause)))?;
-        let may = authz::held_roles(&realm, &user).iter().any(|role| {
-            role.client.as_ref() == Some(&account.client.id) && one_of.contains(&role.name.as_str())
+impl<S: Send + Sync> FromRequestParts<S> for PageRequest {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Response> {
+        let (Path(RealmPath { realm }), Query(query), origin, id, headers) =
+            FromRequestParts::from_request_parts(parts, state).await?;
+        Ok(Self { realm, query, origin, id, headers })
+    }
+}
+
+/// Authenticates a request for a page, and checks the page's roles. The error is the response to send.
+pub(super) async fn authenticate<'a>(
+    core: &Core,
+    request: &'a PageRequest,
+    place: Place,
+) -> Result<SignedInUser<'a>, Box<Response>> {
+    let failed = |error: Error| Box::new(unavailable(request, &error));
+    let absent = |message| Box::new(failure::no_page(&request.headers, Some(request.id), message));
+    let realm =
+        core.realm(&request.realm).await.map_err(failed)?.ok_or_else(|| absent("Realm does not exist"))?;
+    let client = core.client(&realm, ACCOUNT).await.map_err(failed)?.filter(|client| client.client.enabled);
+    let console = core.client(&realm, CLIENT).await.map_err(failed)?;
+    let (client, console) = client.zip(console).ok_or_else(|| absent(DISABLED_MESSAGE))?;
+    let refuse = |status, key| Box::new(error_page(&realm, request, None, status, key));
+
+    let issuer = request.origin.issuer(&realm.settings);
+    let mut cookies = CookieJar::read(&request.headers, &request.origin, &realm.settings);
+    if request.query.has("kc_locale") && realm.internationalization_enabled {
+        // The language stays chosen on the other pages and during a login.
+        with_frame(&realm, request, None, |frame| {
+            cookies.set(cookies::LOCALE, frame.t.lang(), Lifetime::Browser)
         });
-        if !may {
-            return Err(Box::new(errors.page(StatusCode::FORBIDDEN, "accessDenied")));
-        }
-        let root = request.origin.root.clone();
-        let actor = super::self_service(&realm, &user.user.id, &request.origin);
-        Ok(Self { realm, identity, user, actor, t, root, home })
     }
-
-    /// Returns the page layout.
-    pub(super) fn frame(&self) -> Frame<'_> {
-        Frame::new(&self.t, self.realm.title(), &self.root)
+    let referrer = Referrer::read(core, &realm, request).await.map_err(failed)?;
+    let came_back = request.query.has("code") || request.query.has("error");
+    let Some(identity) = identity::find(core, &realm, &issuer, &cookies).await.map_err(failed)? else {
+        return Err(match (came_back, request.query.has("error")) {
+            (false, _) => {
+                let query = referrer.as_ref().map_or("", |referrer| referrer.query.as_str());
+                let mut response = page::redirect(StatusCode::FOUND, &sign_in_url(&issuer, place, query));
+                cookies.apply(response.headers_mut());
+                Box::new(response)
+            }
+            (true, true) => refuse(StatusCode::FORBIDDEN, "accessDenied"),
+            (true, false) => refuse(StatusCode::BAD_REQUEST, "cookieNotFoundMessage"),
+        });
+    };
+    let ineligible = |cause| refuse(StatusCode::FORBIDDEN, message_of(cause));
+    let user = core.user(&realm, &identity.session.user).await.map_err(failed)?;
+    let user = user.ok_or_else(|| ineligible(Ineligible::UserDisabled))?;
+    // The cookie may come from a login to any client, so the checks of a login to this one are repeated.
+    eligibility::check(&realm, &console, &user).map_err(ineligible)?;
+    let account = Account::new(core, realm.clone(), user.clone(), &request.origin)
+        .with_roles(&client.client, authz::held_roles(&realm, &user));
+    let t = with_frame(&realm, request, Some(&user), |frame| frame.t.clone());
+    let outcome = Outcome::take(&mut cookies);
+    let signed_in =
+        SignedInUser { request, place, account, identity, console, t, referrer, cookies, outcome };
+    if came_back {
+        // Removes the authorization code from the URL; it is never redeemed and expires.
+        return Err(Box::new(signed_in.redirect(Outcome::of_response(&request.query))));
     }
-
-    /// Returns the navigation bar with the page `here` selected.
-    pub(super) fn bar(&self, here: &str) -> NavBar {
-        let tab = |key: &str, path: &str| NavTab {
-            text: self.t.get(key).into_owned(),
-            href: format!("{}{path}", self.home),
-            current: path == here,
-        };
-        let realm_path = self.home.trim_end_matches("/account");
-        NavBar {
-            person: self.person().to_owned(),
-            sign_out: format!("{realm_path}/protocol/openid-connect/logout?client_id={CLIENT}"),
-            tabs: vec![tab("tabProfile", ""), tab("tabDevices", super::DEVICES)],
-        }
+    if !signed_in.account.may(place.roles()) {
+        return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied")));
     }
-
-    /// Returns the user's display name.
-    pub(super) fn person(&self) -> &str {
-        let email = self
-            .user
-            .user
-            .email
-            .as_deref()
-            .filter(|email| !email.is_empty() && self.may_view(user_attribute::EMAIL));
-        email.unwrap_or(&self.user.user.username)
-    }
-
-    /// Whether the realm's user profile lets users see this attribute of their own.
-    pub(super) fn may_view(&self, attribute: &str) -> bool {
-        self.realm.profile().may_view(attribute, Editor::User)
-    }
-
-    /// Returns the CSRF token for this session's forms.
-    pub(super) fn token(&self) -> String {
-        csrf::token(&self.identity.state_checker)
-    }
+    Ok(signed_in)
 }
 
-/// Redirects to the login page, returning to the page `here`.
-fn sign_in(issuer: &str, here: &str) -> Response {
-    page::redirect(StatusCode::FOUND, &sign_in_url(issuer, here))
+/// Logs a failure and returns the page for it.
+pub(super) fn unavailable(request: &PageRequest, error: &Error) -> Response {
+    tracing::error!(%error, "failed to serve an account page");
+    failure::internal(&request.headers, Some(request.id))
 }
 
-/// Returns the URL that changes the password and then returns to the page `here`.
-pub(crate) fn change_password_url(issuer: &str, here: &str) -> String {
-    sign_in_url(issuer, here) + "&kc_action=UPDATE_PASSWORD"
+/// Returns the URL that changes the password and then leads to the security page.
+pub(crate) fn change_password_url(issuer: &str) -> String {
+    sign_in_url(issuer, Place::Security, "") + "&kc_action=UPDATE_PASSWORD"
 }
 
-/// Returns the login URL. The PKCE challenge is random and has no verifier, so the code cannot be redeemed.
-fn sign_in_url(issuer: &str, here: &str) -> String {
-    let back = format!("{issuer}/account{}", if here.is_empty() { "/" } else { here });
+/// Returns the URL of a login that ends at a page. The PKCE challenge is random and has no verifier, so the code cannot
+/// be redeemed.
+pub(super) fn sign_in_url(issuer: &str, place: Place, query: &str) -> String {
+    let path = if place.path().is_empty() { "/" } else { place.path() };
     format!(
         "{issuer}/protocol/openid-connect/auth?client_id={CLIENT}&redirect_uri={}&response_type=code&scope=openid\
          &state={}&code_challenge={}&code_challenge_method=S256",
-        query_value(&back),
+        query_value(&format!("{issuer}/account{path}{query}")),
         random::base64url(12),
         random::base64url(32),
     )
 }
 
-struct ErrorPages<'a> {
-    request: &'a PageRequest,
-    realm: &'a RealmView,
-    t: &'a Messages,
-    home: &'a str,
-}
-
-impl ErrorPages<'_> {
-    fn ineligible(&self, cause: Ineligible) -> Response {
-        let key = match cause {
-            Ineligible::RealmDisabled => "realmNotEnabledMessage",
-            Ineligible::ClientDisabled => "clientDisabledMessage",
-            Ineligible::UserDisabled
-            | Ineligible::OrganizationDisabled
-            | Ineligible::ProviderDisabled
-            | Ineligible::ProviderMissing => "accountDisabledMessage",
-        };
-        self.page(StatusCode::FORBIDDEN, key)
-    }
-
-    fn page(&self, status: StatusCode, key: &str) -> Response {
-        let t = self.t;
-        let frame = Frame::new(t, self.realm.title(), &self.request.origin.root);
-        let sentence = t.get(key);
-        let advice = keyraft_web::pages::advice(t, key, "");
-        let page = ErrorPage {
-            t,
-            frame: &frame,
-            sentence: &sentence,
-            advice: advice.as_deref(),
-            id: self.request.id,
-            at: self.request.origin.at,
-            back: None,
-            restart: Some(self.home),
-        };
-        page.respond(&HeaderMap::new(), status).into_response()
+fn message_of(cause: Ineligible) -> &'static str {
+    match cause {
+        Ineligible::RealmDisabled => "realmNotEnabledMessage",
+        Ineligible::ClientDisabled => "clientDisabledMessage",
+        Ineligible::UserDisabled
+        | Ineligible::OrganizationDisabled
+        | Ineligible::ProviderDisabled
+        | Ineligible::ProviderMissing => "accountDisabledMessage",
     }
 }

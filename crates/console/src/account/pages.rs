@@ -1,7 +1,7 @@
 //! The templates of the account pages and their data.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Frame, Html, Messages, Notice};
 
 /// An entry of the navigation bar.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,42 +21,57 @@ pub struct NavBar {
     pub person: String,
     /// The URL of the logout confirmation page.
     pub sign_out: String,
+    /// The link to the application that sent the user here.
+    pub back: Option<NavTab>,
     /// The pages.
     pub tabs: Vec<NavTab>,
 }
 
-/// The verification status of a profile field.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FieldStatus {
-    /// The label.
-    pub text: String,
-    /// Whether it is verified.
-    pub good: bool,
+/// A state with its symbol.
+pub(super) struct Status {
+    pub(super) text: String,
+    /// Whether it needs no attention.
+    pub(super) good: bool,
 }
 
-/// A field of the user's profile.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProfileField {
-    /// The label.
-    pub name: String,
-    /// The value; empty if it is not set.
-    pub value: String,
-    /// The verification status, if the field has one.
-    pub state: Option<FieldStatus>,
+/// A link that looks like a button.
+pub(super) struct Button {
+    pub(super) text: String,
+    /// The accessible name, where the text alone does not name the object.
+    pub(super) label: Option<String>,
+    pub(super) href: String,
+    pub(super) is_quiet: bool,
 }
 
-/// The profile page.
-#[derive(Debug, Template)]
-#[template(path = "account/profile.html")]
-pub struct ProfilePage<'a> {
-    /// The localized messages.
-    pub t: &'a Messages,
-    /// The page layout.
-    pub frame: &'a Frame<'a>,
-    /// The navigation bar.
-    pub bar: &'a NavBar,
-    /// The fields, in the order of the realm's user profile.
-    pub facts: &'a [ProfileField],
+impl Button {
+    pub(super) fn new(t: &Messages, key: &str, href: String) -> Self {
+        Self { text: t.get(key).into_owned(), label: None, href, is_quiet: false }
+    }
+
+    /// Creates a button that is repeated in each row. Its accessible name starts with its text in every language.
+    pub(super) fn quiet(t: &Messages, key: &str, object: &str, href: String) -> Self {
+        Self { label: Some(format!("{}: {object}", t.get(key))), is_quiet: true, ..Self::new(t, key, href) }
+    }
+}
+
+/// The form that replaces a credential's row while its label is edited.
+pub(super) struct Renaming {
+    pub(super) id: String,
+    pub(super) label: String,
+    pub(super) error: Option<String>,
+    /// The URL of the page without the form.
+    pub(super) page: String,
+    pub(super) token: String,
+}
+
+/// A row of a list, rendered by `account/row.html`.
+#[derive(Default)]
+pub(super) struct Row {
+    pub(super) name: String,
+    pub(super) facts: Vec<Html>,
+    pub(super) status: Option<Status>,
+    pub(super) buttons: Vec<Button>,
+    pub(super) renaming: Option<Renaming>,
 }
 
 /// A user session, shown as the device that it runs on.
@@ -92,8 +107,10 @@ pub struct DevicesPage<'a> {
     pub notice: Option<Notice<'a>>,
     /// The devices, this one first.
     pub devices: &'a [Device],
-    /// The URL for changing the password.
-    pub password: &'a str,
+    /// The URL for changing the password, if that is possible.
+    pub password: Option<String>,
+    /// Whether the user may sign devices out.
+    pub may_manage: bool,
     /// The CSRF token.
     pub token: &'a str,
 }

@@ -1,62 +1,190 @@
-//! The profile page.
+//! The page that shows and edits a user's profile.
 
-use axum::body::Bytes;
-use axum::extract::{Path, State};
-use axum::response::{IntoResponse as _, Response};
-use http::{HeaderMap, Method, Uri};
-use keyraft_oidc::Oidc;
-use keyraft_web::headers::ContentPolicy;
-use keyraft_web::{Page, Query, RequestId, RequestOrigin, accept};
+use askama::Template;
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{
+    Error,
+    realm::{
+        required_actions::Action,
+        user_profile::{self, Fault},
+    },
+};
+use keyraft_login::{
+    pages::{Control, FieldOption, ProfileField},
+    profile_form::{self, ProfileForm},
+};
+use keyraft_model::{
+    MultiAttributes,
+    user_attribute::{EMAIL, LOCALE, USERNAME},
+};
+use keyraft_web::{
+    Fields, Frame, Html, Messages, Notice, Page, Tone,
+    cookies::{self, Lifetime},
+    messages::{RealmLocales, autonym},
+};
 
-use super::authenticate::{PageRequest, SignedInUser};
-use super::pages::{FieldStatus, ProfileField, ProfilePage};
-use super::rest::{self, ApiRequest, READS_PROFILE};
+use super::{
+    outcome::Outcome,
+    pages::{Button, NavBar, Row, Status},
+    service::{MANAGES, profile::fault},
+    signed_in::SignedInUser,
+};
 
-/// `GET /realms/{realm}/account`: the profile page, or the account API for JSON requests.
-pub(super) async fn show(
-    State(oidc): State<Oidc>,
-    Path(realm): Path<String>,
-    Query(query): Query,
-    origin: RequestOrigin,
-    id: RequestId,
-    (headers, uri): (HeaderMap, Uri),
-) -> Response {
-    if accept::prefers_json(&headers) {
-        let (rest, body) = (String::new(), Bytes::new());
-        let request = ApiRequest { realm, rest, method: Method::GET, uri, query, origin, headers, body };
-        return rest::serve(&oidc, request).await;
-    }
-    let request = PageRequest { realm, query, origin, id, headers };
-    let signed_in = match SignedInUser::authenticate(&oidc.core, &request, "", READS_PROFILE).await {
-        Ok(signed_in) => signed_in,
-        Err(answer) => return *answer,
-    };
-    let (t, frame, bar) = (&signed_in.t, signed_in.frame(), signed_in.bar(""));
-    let facts = facts(&signed_in);
-    let page = ProfilePage { t, frame: &frame, bar: &bar, facts: &facts };
-    Page::new(&page, t).policy(ContentPolicy::SameOriginForms).into_response()
+#[derive(Template)]
+#[template(path = "account/profile.html")]
+struct ProfilePage<'a> {
+    t: &'a Messages,
+    frame: &'a Frame<'a>,
+    bar: &'a NavBar,
+    notice: Option<Notice<'a>>,
+    fields: &'a [ProfileField],
+    /// The email address, if it is changed by `UPDATE_EMAIL`.
+    email: Option<Row>,
+    /// The URL of the form; `None` if the profile can only be read.
+    action: Option<String>,
+    token: String,
 }
 
-/// The attributes that the user may see. As in the account API, the username is always among them.
-fn facts(signed_in: &SignedInUser) -> Vec<ProfileField> {
-    let (t, user) = (&signed_in.t, &signed_in.user.user);
-    let fact = |key: &str, value: Option<&str>, state| {
-        (key == "username" || signed_in.may_view(key)).then(|| ProfileField {
-            name: t.get(key).into_owned(),
-            value: value.unwrap_or_default().to_owned(),
-            state,
-        })
+impl ProfilePage<'_> {
+    /// Returns a field's values as text, options by their labels.
+    fn text_of(field: &ProfileField) -> String {
+        let values =
+            std::iter::once(&field.value).chain(&field.more_values).filter(|value| !value.is_empty());
+        let labels = values.map(|value| {
+            let option = field.options.iter().find(|option| option.value == *value);
+            option.map_or(value, |option| &option.label).as_str()
+        });
+        labels.collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// `GET /realms/{realm}/account`.
+pub(super) fn show(signed_in: &SignedInUser<'_>) -> Response {
+    render(signed_in, &user_profile::values_of(&signed_in.account.user.user), &[])
+}
+
+/// `POST /realms/{realm}/account/profile`.
+pub(super) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
+    let account = &signed_in.account;
+    account.require(MANAGES)?;
+    let profile = account.realm.profile();
+    let locale = form.get(LOCALE).filter(|_| profile.internationalized);
+    let merge = |stored: &MultiAttributes| {
+        let mut merged = profile_form::read(profile, stored, form);
+        if let Some(locale) = locale.filter(|_| profile.attribute(LOCALE).is_none()) {
+            merged.insert(LOCALE.to_owned(), vec![locale.to_owned()]);
+        }
+        merged
     };
-    let has_email = user.email.as_ref().is_some_and(|email| !email.is_empty());
-    let confirmed = if user.email_verified { "emailConfirmed" } else { "emailNotConfirmed" };
-    let sure = FieldStatus { text: t.get(confirmed).into_owned(), good: user.email_verified };
-    [
-        fact("username", Some(&user.username), None),
-        fact("email", user.email.as_deref(), has_email.then_some(sure)),
-        fact("firstName", user.first_name.as_deref(), None),
-        fact("lastName", user.last_name.as_deref(), None),
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
+    let submitted = merge(&user_profile::values_of(&account.user.user));
+    let new_locale =
+        locale.filter(|locale| *locale != account.user.user.attribute(LOCALE).unwrap_or_default());
+    let supported = RealmLocales::of(&account.realm.settings).supported;
+    if new_locale.is_some_and(|locale| !locale.is_empty() && !supported.contains(&locale)) {
+        return Ok(render(signed_in, &submitted, &[fault(LOCALE, "error-invalid-value")]));
+    }
+    if let Err(rejection) = account.update_profile(&scopes(signed_in), merge).await? {
+        return Ok(render(signed_in, &submitted, &rejection.faults));
+    }
+    let mut response = signed_in.redirect(Some(Outcome::UPDATED));
+    if let Some(locale) = new_locale {
+        // The cookie takes precedence over the profile, so an earlier choice in this browser would hide the new one.
+        let request = signed_in.request;
+        let mut jar = cookies::CookieJar::read(&request.headers, &request.origin, &account.realm.settings);
+        if locale.is_empty() {
+            jar.clear(cookies::LOCALE);
+        } else {
+            jar.set(cookies::LOCALE, locale, Lifetime::Browser);
+        }
+        jar.apply(response.headers_mut());
+    }
+    Ok(response)
+}
+
+/// Returns a row with the email address, and a button that leads to where it is changed.
+pub(super) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
+    let (t, account) = (&signed_in.t, &signed_in.account);
+    let href = if account.has_email_action() {
+        signed_in.action_url(Action::UpdateEmail)
+    } else {
+        (is_editable(signed_in) && !account.realm.profile().guards_email).then(|| signed_in.url(""))
+    };
+    Row {
+        name: t.get(name_key).into_owned(),
+        facts: vec![account.email().map_or_else(|| t.html("notSet", &[]), Html::escaped)],
+        status: email_status(signed_in),
+        buttons: href.map(|href| Button::new(t, "accountChangeEmail", href)).into_iter().collect(),
+        ..Row::default()
+    }
+}
+
+fn email_status(signed_in: &SignedInUser<'_>) -> Option<Status> {
+    let good = signed_in.account.user.user.email_verified;
+    let key = if good { "emailConfirmed" } else { "emailNotConfirmed" };
+    signed_in.account.email().map(|_| Status { text: signed_in.t.get(key).into_owned(), good })
+}
+
+fn is_editable(signed_in: &SignedInUser<'_>) -> bool {
+    signed_in.account.may(MANAGES) && !signed_in.account.is_read_only()
+}
+
+/// The scopes that a token of the pages' client would have, for attributes that depend on scopes.
+fn scopes(signed_in: &SignedInUser<'_>) -> Vec<String> {
+    let scopes = signed_in.account.realm.scopes_of(&signed_in.console.client.default_client_scopes);
+    scopes.map(|scope| scope.name.clone()).collect()
+}
+
+fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Response {
+    let (t, account) = (&signed_in.t, &signed_in.account);
+    let mut fields = fields(signed_in, values, faults);
+    let email =
+        (account.has_email_action() && account.may_view(EMAIL)).then(|| email_row(signed_in, "email"));
+    fields.retain(|field| field.name != EMAIL || email.is_none());
+    let (notice, status) = if faults.is_empty() {
+        (signed_in.notice(), StatusCode::OK)
+    } else {
+        let mut notice = Notice::new(Tone::Error, t.get("accountNotSaved"));
+        let unplaced = faults.iter().find(|fault| fields.iter().all(|field| field.name != fault.field));
+        notice.help = unplaced.map(|fault| {
+            Html::escaped(&format!("{}: {}", t.get(&fault.field), profile_form::error_text(t, fault)))
+        });
+        (Some(notice), StatusCode::BAD_REQUEST)
+    };
+    let (action, token) = (is_editable(signed_in).then(|| signed_in.url("/profile")), signed_in.token());
+    signed_in.respond(|frame, bar| {
+        Page::new(&ProfilePage { t, frame, bar, notice, fields: &fields, email, action, token }, t)
+            .status(status)
+    })
+}
+
+fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Vec<ProfileField> {
+    let (t, realm) = (&signed_in.t, &signed_in.account.realm);
+    let (profile, scopes) = (realm.profile(), scopes(signed_in));
+    let has_username = !realm.registration_email_as_username;
+    let mut fields =
+        profile_form::fields(profile, t, &ProfileForm { values, faults, scopes: &scopes, has_username });
+    let languages = RealmLocales::of(&realm.settings).supported;
+    if !languages.is_empty() && profile.attribute(LOCALE).is_none() {
+        let value = values.get(LOCALE).and_then(|values| values.first()).map_or("", String::as_str);
+        let fault = faults.iter().find(|fault| fault.field == LOCALE);
+        let error = fault.map(|fault| profile_form::error_text(t, fault));
+        fields.push(ProfileField { error, ..ProfileField::text(LOCALE, &t.get(LOCALE), value) });
+    }
+    for field in &mut fields {
+        match field.name.as_str() {
+            USERNAME => field.read_only |= !realm.edit_username_allowed,
+            EMAIL => {
+                field.read_only |= profile.guards_email;
+                field.hint = field.hint.take().or_else(|| Some(email_status(signed_in)?.text));
+            }
+            LOCALE if !languages.is_empty() && !field.read_only && field.control == Control::Input => {
+                let option =
+                    |tag: &&str| FieldOption { value: (*tag).to_owned(), label: autonym(tag).to_owned() };
+                (field.control, field.options) = (Control::Select, languages.iter().map(option).collect());
+            }
+            _ => {}
+        }
+    }
+    fields
 }

@@ -12,26 +12,18 @@ mod sessions;
 use axum::body::Bytes;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use keyraft_core::admin::actor::{Actor, Principal};
-use keyraft_core::{Core, Error};
-use keyraft_model::{Event, EventType};
+use keyraft_core::Error;
+use keyraft_core::admin::actor::Principal;
 use keyraft_oidc::Oidc;
 use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
 use serde_json::{Value, json};
 
+use super::service::{Account, READS_PROFILE};
 use super::{ACCOUNT, DISABLED_MESSAGE};
 
 /// The methods that a CORS preflight response allows.
 const METHODS: &str = "HEAD, DELETE, POST, GET, OPTIONS, PUT";
-
-/// The roles of the `account` client that allow an operation; any one is sufficient.
-pub(super) const READS_PROFILE: &[&str] = &["manage-account", "view-profile"];
-pub(super) const MANAGES: &[&str] = &["manage-account"];
-const READS_APPLICATIONS: &[&str] = &["manage-account", "view-applications"];
-const READS_CONSENT: &[&str] = &["manage-account", "manage-consent", "view-consent"];
-const MANAGES_CONSENT: &[&str] = &["manage-account", "manage-consent"];
-const READS_GROUPS: &[&str] = &["manage-account", "view-groups"];
 
 /// A request for the API.
 pub(super) struct ApiRequest {
@@ -48,11 +40,9 @@ pub(super) struct ApiRequest {
 
 /// An authenticated request.
 struct ApiContext {
-    core: Core,
+    account: Account,
     bearer: Bearer,
     t: Messages,
-    actor: Actor,
-    roles: Vec<String>,
     request: ApiRequest,
 }
 
@@ -76,7 +66,10 @@ enum ApiError {
 
 impl From<Error> for ApiError {
     fn from(error: Error) -> Self {
-        Self::Failure(error)
+        match error {
+            Error::Denied(_) => Self::status(StatusCode::FORBIDDEN),
+            error => Self::Failure(error),
+        }
     }
 }
 
@@ -88,27 +81,6 @@ impl ApiError {
 
     fn not_found() -> Self {
         Self::status(StatusCode::NOT_FOUND)
-    }
-}
-
-impl ApiContext {
-    /// Emits an event for the user's action. The event's client is `account`, as in Keycloak.
-    fn event(&self, kind: EventType, details: &[(&str, &str)]) {
-        self.core.events.emit(&Event {
-            kind: kind.to_string(),
-            realm_id: self.bearer.realm.id.clone(),
-            client_id: Some(ACCOUNT.to_owned()),
-            user_id: Some(self.bearer.user.user.id.to_string()),
-            ip_address: Some(self.request.origin.client_ip.to_string()),
-            details: details.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())).collect(),
-            ..Event::default()
-        });
-    }
-
-    /// Rejects a caller who has none of these roles.
-    fn require(&self, one_of: &[&str]) -> Result<(), ApiError> {
-        let may = self.roles.iter().any(|role| one_of.contains(&role.as_str()));
-        if may { Ok(()) } else { Err(ApiError::status(StatusCode::FORBIDDEN)) }
     }
 }
 
@@ -168,15 +140,14 @@ async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, Ap
     };
     let roles = principal.roles();
     let held = roles.iter().filter_map(|id| realm.roles.find(id));
-    let of_account = held.filter(|role| role.client.as_ref() == Some(&account.client.id));
-    let roles: Vec<String> = of_account.map(|role| role.name.clone()).collect();
+    let account = Account::new(&oidc.core, bearer.realm.clone(), bearer.user.clone(), &request.origin)
+        .with_roles(&account.client, held);
     // A service that received a token for its own audience must not manage the account with it.
-    if roles.is_empty() || !Box::pin(bearer.is_for(oidc, &request.origin, ACCOUNT)).await? {
+    if !account.has_any_role() || !Box::pin(bearer.is_for(oidc, &request.origin, ACCOUNT)).await? {
         return Err(unauthorized());
     }
     let t = Messages::for_locale(&realm.settings, &Locales::read(&request.headers, &request.query));
-    let actor = super::self_service(&realm, &bearer.user.user.id, &request.origin);
-    Ok(ApiContext { core: oidc.core.clone(), bearer, t, actor, roles, request })
+    Ok(ApiContext { account, bearer, t, request })
 }
 
 async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
@@ -201,10 +172,11 @@ async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
         ("DELETE", ["applications", id, "consent"]) => applications::revoke(cx, id).await,
         // Always empty: this release has no login through identity providers.
         ("GET" | "HEAD", ["linked-accounts"]) => {
-            cx.require(READS_PROFILE)?;
+            cx.account.require(READS_PROFILE)?;
             Ok(Reply::UncachedJson(json!([])))
         }
         ("GET" | "HEAD", ["groups"]) => profile::groups(cx).await,
+        ("GET" | "HEAD", ["organizations"]) => profile::organizations(cx),
         ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(cx)),
         ("GET" | "HEAD", ["resources"]) => {
             let message = json!({ "errorMessage": "User-managed access not enabled" });

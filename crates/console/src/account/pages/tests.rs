@@ -8,6 +8,7 @@ fn bar(t: &Messages) -> NavBar {
     NavBar {
         person: "alice@example.com".into(),
         sign_out: "/realms/example/protocol/openid-connect/logout".into(),
+        back: None,
         tabs: vec![tab("tabProfile", "/realms/example/account", false), tab("tabDevices", "/devices", true)],
     }
 }
@@ -27,15 +28,6 @@ fn device(id: &str, name: &str, current: bool) -> Device {
 fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     let frame = Frame::new(t, "Example", "");
     let bar = bar(t);
-    let fact =
-        |key: &str, value: &str, state| ProfileField { name: t.get(key).into(), value: value.into(), state };
-    let confirmed = FieldStatus { text: t.get("emailConfirmed").into(), good: true };
-    let facts = [
-        fact("username", "alice", None),
-        fact("email", "alice@example.com", Some(confirmed)),
-        fact("firstName", "Alice", None),
-        fact("lastName", "", None),
-    ];
     let devices = [device("a1", "Firefox on Linux", true), device("b2", "Safari on iPhone", false)];
     let notice = Some(Notice::new(Tone::Done, t.get("deviceSignedOut")));
     let devices = DevicesPage {
@@ -44,23 +36,19 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         bar: &bar,
         notice,
         devices: &devices,
-        password: "/auth",
+        password: Some("/auth".into()),
+        may_manage: true,
         token: "0123abcd",
     };
-    let profile = ProfilePage { t, frame: &frame, bar: &bar, facts: &facts };
     let issuer = "http://localhost:8080/realms/master";
     let welcome =
         WelcomePage { t, frame: &frame, issuer, account: "/realms/master/account", console: "/admin/" };
-    vec![
-        ("account-profile", profile.render().unwrap()),
-        ("account-devices", devices.render().unwrap()),
-        ("welcome", welcome.render().unwrap()),
-    ]
+    vec![("account-devices", devices.render().unwrap()), ("welcome", welcome.render().unwrap())]
 }
 
 #[test]
 fn device_forms_have_a_csrf_token_and_the_current_device_has_no_button() {
-    let html = samples(&Messages::of_tag("en")).swap_remove(1).1;
+    let html = samples(&Messages::of_tag("en")).swap_remove(0).1;
     assert_eq!(html.matches("<form").count(), 2);
     assert_eq!(html.matches("name=\"stateChecker\" value=\"0123abcd\"").count(), 2);
     assert!(html.contains("value=\"b2\"") && !html.contains("value=\"a1\""));

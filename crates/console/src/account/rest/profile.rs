@@ -4,16 +4,14 @@ use std::collections::BTreeMap;
 
 use http::StatusCode;
 use keyraft_core::{
-    Error,
-    realm::{
-        federation,
-        user_profile::{self, Change, Editor, Fault, ROOT, UserProfile},
-    },
+    admin::organizations,
+    realm::user_profile::{Editor, Fault, ROOT, UserProfile},
 };
-use keyraft_model::{EventType, Group, MultiAttributes, Role, user_attribute};
+use keyraft_model::{Group, MultiAttributes, Role, user_attribute};
 use serde_json::{Map, Value, json};
 
-use super::{ApiContext, ApiError, MANAGES, READS_GROUPS, READS_PROFILE, Reply};
+use super::{ApiContext, ApiError, Reply};
+use crate::account::service::{MANAGES, profile::fault};
 
 /// The fields of Keycloak's `UserRepresentation` in this API.
 const FIELDS: [&str; 9] = [
@@ -30,25 +28,9 @@ const FIELDS: [&str; 9] = [
 
 /// `GET /`.
 pub(super) fn read(cx: &ApiContext) -> Result<Reply, ApiError> {
-    cx.require(READS_PROFILE)?;
-    let (realm, user) = (&cx.bearer.realm, &cx.bearer.user.user);
-    let profile = realm.profile();
-    let mut output = Map::new();
-    output.insert("id".into(), user.id.as_str().into());
-    output.insert("username".into(), user.username.clone().into());
-    for (name, value) in
-        [("firstName", &user.first_name), ("lastName", &user.last_name), ("email", &user.email)]
-    {
-        let value = value.clone().filter(|_| profile.may_view(name, Editor::User));
-        output.extend(value.map(|value| (name.to_owned(), Value::from(value))));
-    }
-    output.insert("emailVerified".into(), user.email_verified.into());
+    let mut output = cx.account.profile()?;
     if cx.request.query.get("userProfileMetadata") != Some("false") {
-        output.insert("userProfileMetadata".into(), metadata(cx, profile));
-    }
-    let attributes = profile.visible(user, Editor::User);
-    if !attributes.is_empty() {
-        output.insert("attributes".into(), json!(attributes));
+        output.insert("userProfileMetadata".into(), metadata(cx, cx.bearer.realm.profile()));
     }
     Ok(Reply::Json(output.into()))
 }
@@ -59,7 +41,7 @@ fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
     let Some(attributes) = metadata.get_mut("attributes").and_then(Value::as_array_mut) else {
         return metadata;
     };
-    let is_read_only = federation::is_read_only(&cx.bearer.realm, &cx.bearer.user.user);
+    let is_read_only = cx.account.is_read_only();
     for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
         if is_read_only
             || (profile.guards_email && attribute.get("name") == Some(&user_attribute::EMAIL.into()))
@@ -67,10 +49,11 @@ fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
             attribute.insert("readOnly".into(), true.into());
         }
         // Keycloak sends empty annotations only for the email address.
-        if attribute.get("name") == Some(&user_attribute::EMAIL.into())
-            && !attribute.contains_key("annotations")
-        {
-            attribute.insert("annotations".into(), json!({}));
+        if attribute.get("name") == Some(&user_attribute::EMAIL.into()) {
+            let annotations = attribute.entry("annotations").or_insert_with(|| json!({}));
+            if cx.account.has_email_action() {
+                annotations["kc.required.action.supported"] = true.into();
+            }
         }
     }
     metadata
@@ -78,7 +61,7 @@ fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
 
 /// `POST /`: expects the full profile.
 pub(super) async fn update(cx: &ApiContext) -> Result<Reply, ApiError> {
-    cx.require(MANAGES)?;
+    cx.account.require(MANAGES)?;
     let bad = |error: &str, description: &str| {
         ApiError::Body(StatusCode::BAD_REQUEST, json!({ "error": error, "error_description": description }))
     };
@@ -91,56 +74,13 @@ pub(super) async fn update(cx: &ApiContext) -> Result<Reply, ApiError> {
             format!("Invalid json representation for UserRepresentation. Unrecognized field \"{unknown}\".");
         return Err(ApiError::Plain(StatusCode::BAD_REQUEST, message));
     }
-    let (realm, user) = (&cx.bearer.realm, &cx.bearer.user.user);
-    let stored = user_profile::values_of(user);
-    let wanted = merge_attributes(representation, &stored);
-    let profile = realm.profile();
-    let change = Change {
-        editor: Editor::User,
-        stored: Some(&stored),
-        submitted: &wanted,
-        username_editable: realm.edit_username_allowed,
-        email_as_username: realm.registration_email_as_username,
-        scopes: &cx.bearer.scopes,
+    let merge = |stored: &MultiAttributes| merge_attributes(representation, stored);
+    let Err(rejection) = cx.account.update_profile(&cx.bearer.scopes, merge).await? else {
+        return Ok(Reply::NoContent);
     };
-    let checked = profile.check(&change);
-    let mut faults = with_keycloak_duplicates(checked.as_ref().err().cloned().unwrap_or_default());
-    // A login may prompt for a first email address, but a token may not set one.
-    if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
-        faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
-    }
-    let is_taken = cx.core.is_free(realm, &wanted, Some(&user.id)).await;
-    let conflict = match is_taken {
-        Ok(()) => None,
-        Err(Error::Conflict { what: "email", .. }) => Some(fault("email", "emailExistsMessage")),
-        Err(Error::Conflict { .. }) => Some(fault(user_attribute::USERNAME, "usernameExistsMessage")),
-        Err(error) => return Err(error.into()),
-    };
-    let status = if conflict.is_some() { StatusCode::CONFLICT } else { StatusCode::BAD_REQUEST };
-    faults.extend(conflict);
-    if !faults.is_empty() {
-        return Err(ApiError::Body(status, errors_body(profile, &faults)));
-    }
-    // Merges again into the latest stored attributes, so that concurrent changes to other attributes are kept.
-    let over = |stored: &MultiAttributes| merge_attributes(representation, stored);
-    match cx.core.update_own_profile(&cx.actor, realm, &user.id, &cx.bearer.scopes, over).await {
-        Ok(()) => {}
-        Err(Error::Profile(faults)) => {
-            return Err(ApiError::Body(
-                StatusCode::BAD_REQUEST,
-                errors_body(profile, &with_keycloak_duplicates(faults)),
-            ));
-        }
-        Err(Error::Conflict { .. }) => {
-            let taken = [fault(user_attribute::EMAIL, "emailExistsMessage")];
-            return Err(ApiError::Body(StatusCode::CONFLICT, errors_body(profile, &taken)));
-        }
-        Err(error) => return Err(error.into()),
-    }
-    let changes = user_profile::changes(&stored, &checked.unwrap_or_default());
-    let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-    cx.event(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
-    Ok(Reply::NoContent)
+    let status = if rejection.is_conflict { StatusCode::CONFLICT } else { StatusCode::BAD_REQUEST };
+    let faults = with_keycloak_duplicates(rejection.faults);
+    Err(ApiError::Body(status, errors_body(cx.bearer.realm.profile(), &faults)))
 }
 
 /// Merges a representation into the stored attributes, keeping those that it does not mention.
@@ -192,10 +132,6 @@ fn with_keycloak_duplicates(faults: Vec<Fault>) -> Vec<Fault> {
     reported
 }
 
-fn fault(field: &str, message: &str) -> Fault {
-    Fault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
-}
-
 fn errors_body(profile: &UserProfile, faults: &[Fault]) -> Value {
     let one = |fault: &Fault| {
         let attribute = profile.attribute(&fault.field);
@@ -217,15 +153,13 @@ fn errors_body(profile: &UserProfile, faults: &[Fault]) -> Value {
 
 /// `GET /groups`.
 pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
-    cx.require(READS_GROUPS)?;
-    let realm = &cx.bearer.realm;
-    let held: Vec<_> = cx.bearer.user.groups.iter().filter_map(|id| realm.groups.find(id)).collect();
+    let (realm, held) = (&cx.bearer.realm, cx.account.groups()?);
     let full = cx.request.query.get("briefRepresentation") == Some("false");
     let roles = |group: &Group| -> Vec<&Role> {
         group.roles.iter().filter(|_| full).filter_map(|id| realm.roles.find(id)).collect()
     };
     let clients = held.iter().flat_map(|group| roles(group)).filter_map(|role| role.client.clone());
-    let names = cx.core.client_ids(realm, clients).await?;
+    let names = cx.account.core.client_ids(realm, clients).await?;
     let output = held.iter().map(|group| {
         let mut output = json!({
             "id": group.id.as_str(), "name": group.name, "path": realm.groups.path(&group.id), "subGroups": [],
@@ -245,6 +179,14 @@ pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
         output
     });
     Ok(Reply::Json(output.collect()))
+}
+
+/// `GET /organizations`.
+pub(super) fn organizations(cx: &ApiContext) -> Result<Reply, ApiError> {
+    if !organizations::are_enabled(&cx.bearer.realm) {
+        return Err(ApiError::not_found());
+    }
+    Ok(Reply::UncachedJson(cx.account.organizations()?.into()))
 }
 
 /// `GET /supportedLocales`: for any authenticated caller, even if internationalization is disabled.

@@ -1,21 +1,18 @@
 //! Lists and ends the user's sessions.
 
-use std::sync::Arc;
-
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Error, realm::limits};
-use keyraft_model::{Event, EventType, Realm, UnixMs};
+use keyraft_model::{Realm, UnixMs};
 use keyraft_web::device;
 use serde_json::{Map, Value};
 
-use super::{ApiContext, ApiError, MANAGES, READS_PROFILE, Reply};
-use crate::account::ALL_KINDS;
+use super::{ApiContext, ApiError, Reply};
+use crate::account::service::ALL_KINDS;
 
 /// `GET /sessions`.
 pub(super) async fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
-    cx.require(READS_PROFILE)?;
     let mut output = Vec::new();
-    for session in load_sessions(cx, &[Kind::Online]).await? {
+    for session in cx.account.sessions(&[Kind::Online]).await? {
         output.push(represent_session(cx, &session).await?);
     }
     Ok(Reply::Json(output.into()))
@@ -23,9 +20,8 @@ pub(super) async fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
 
 /// `GET /sessions/devices`: online and offline sessions, grouped by operating system.
 pub(super) async fn devices(cx: &ApiContext) -> Result<Reply, ApiError> {
-    cx.require(READS_PROFILE)?;
     let mut devices: Vec<Device> = Vec::new();
-    for session in load_sessions(cx, ALL_KINDS).await? {
+    for session in cx.account.sessions(ALL_KINDS).await? {
         let system = system(&session);
         let place = devices.iter().position(|device| device.system == system);
         let place = place.unwrap_or_else(|| {
@@ -73,40 +69,15 @@ fn system(session: &UserSession) -> String {
 
 /// `DELETE /sessions`: ends all other sessions, and with `current=true` this one too.
 pub(super) async fn end_all(cx: &ApiContext) -> Result<Reply, ApiError> {
-    cx.require(MANAGES)?;
     let with_own = cx.request.query.get("current") == Some("true");
-    end_chosen(cx, |session| with_own || !is_current(cx, session)).await?;
+    cx.account.end_sessions(|session| with_own || !is_current(cx, session)).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE /sessions/{id}`: ends one of the user's sessions. Another user's session is ignored.
 pub(super) async fn end(cx: &ApiContext, sid: &str) -> Result<Reply, ApiError> {
-    cx.require(MANAGES)?;
-    end_chosen(cx, |session| session.sid == sid).await?;
+    cx.account.end_sessions(|session| session.sid == sid).await?;
     Ok(Reply::NoContent)
-}
-
-async fn load_sessions(cx: &ApiContext, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
-    cx.core.list_user_sessions(&cx.actor, &cx.bearer.realm, &cx.bearer.user.user.id, kinds).await
-}
-
-async fn end_chosen(cx: &ApiContext, chosen: impl Fn(&UserSession) -> bool) -> Result<(), Error> {
-    let (realm, user) = (&cx.bearer.realm, &cx.bearer.user.user.id);
-    let ended = Box::pin(cx.core.end_own_sessions(&cx.actor, realm, user, chosen)).await?;
-    let now = cx.core.sessions.view().await?.now();
-    for session in ended {
-        cx.core.events.emit(&Event {
-            time: now,
-            kind: EventType::Logout.to_string(),
-            realm_id: session.realm.clone(),
-            client_id: Some(cx.bearer.client.client.client_id.clone()),
-            user_id: Some(session.user.to_string()),
-            session_id: Some(session.sid.clone()),
-            ip_address: Some(cx.request.origin.client_ip.to_string()),
-            ..Event::default()
-        });
-    }
-    Ok(())
 }
 
 fn is_current(cx: &ApiContext, session: &UserSession) -> bool {
@@ -123,7 +94,7 @@ async fn represent_session(cx: &ApiContext, session: &UserSession) -> Result<Val
     let realm = &cx.bearer.realm;
     let mut clients = Vec::new();
     for id in session.clients.keys() {
-        let Some(client) = cx.core.client_by_id(realm, id).await? else { continue };
+        let Some(client) = cx.account.core.client_by_id(realm, id).await? else { continue };
         let client = &client.client;
         let mut output = Map::new();
         output.insert("clientId".into(), client.client_id.clone().into());

@@ -103,7 +103,7 @@ fn is_like(pattern: &str, text: &str) -> bool {
 
 impl Core {
     /// A page of the user events that match `filter` and have one of the types `kinds`, or any type if it is empty.
-    /// Events that this node emitted before the call are included.
+    /// Events that this node emitted before the call are included. Users may list the events of their own account.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -115,7 +115,9 @@ impl Core {
         kinds: &[EventType],
         (first, max): (usize, usize),
     ) -> Result<Vec<Stored>, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        if filter.user_id.is_empty() || !actor.is_self(realm, &filter.user_id.as_str().into()) {
+            actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        }
         self.events_written().await;
         let filter = match kinds {
             [kind] => Filter { kind: kind.to_string(), ..filter },

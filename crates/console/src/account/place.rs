@@ -1,0 +1,65 @@
+//! The account pages, with their paths and the roles that open them.
+
+use super::service::{READS_APPLICATIONS, READS_PROFILE, Roles};
+
+/// An account page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Place {
+    Security,
+    Devices,
+    Applications,
+    Profile,
+    Activity,
+    Data,
+}
+
+impl Place {
+    /// The pages in the order of their tabs.
+    pub(super) const ALL: [Self; 6] =
+        [Self::Security, Self::Devices, Self::Applications, Self::Profile, Self::Activity, Self::Data];
+
+    /// Returns the page that replaces a path of Keycloak's account console, current or earlier.
+    pub(super) fn closest_to(path: &str) -> Self {
+        match path.trim_end_matches('/') {
+            "account-security"
+            | "account-security/signing-in"
+            | "security/signingin"
+            | "password"
+            | "totp" => Self::Security,
+            "account-security/device-activity" | "security/device-activity" | "sessions" => Self::Devices,
+            "log" => Self::Activity,
+            path => {
+                let named = Self::ALL.into_iter().find(|place| place.path().strip_prefix('/') == Some(path));
+                named.unwrap_or(Self::Profile)
+            }
+        }
+    }
+
+    /// The path after `/realms/{realm}/account`.
+    pub(super) fn path(self) -> &'static str {
+        match self {
+            Self::Security => "/security",
+            Self::Devices => "/devices",
+            Self::Applications => "/applications",
+            Self::Profile => "",
+            Self::Activity => "/activity",
+            Self::Data => "/data",
+        }
+    }
+
+    /// The message key of the tab.
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Self::Security => "tabSecurity",
+            Self::Devices => "tabDevices",
+            Self::Applications => "tabApplications",
+            Self::Profile => "tabProfile",
+            Self::Activity => "tabActivity",
+            Self::Data => "tabData",
+        }
+    }
+
+    pub(super) fn roles(self) -> Roles {
+        if self == Self::Applications { READS_APPLICATIONS } else { READS_PROFILE }
+    }
+}
