@@ -43,3 +43,40 @@ async fn account_page_signs_out_all_other_devices() -> Result<()> {
     assert_eq!(desktop.text("#refreshed").await?, "alice");
     Ok(())
 }
+
+#[tokio::test]
+async fn account_pages_are_accessible_in_english_and_arabic() -> Result<()> {
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    if !keyraft.is_own() {
+        return Ok(()); // Keycloak's account console is a separate application
+    }
+    let settings = json!({
+        "internationalizationEnabled": true, "supportedLocales": ["en", "ar"], "eventsEnabled": true,
+        "resetPasswordAllowed": true, "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+    });
+    let realm = keyraft.realm("pages", settings).await?;
+    let alice = realm.person_with_otp("alice").await?;
+    realm.client("wiki", json!({ "alwaysDisplayInConsole": true, "baseUrl": "https://wiki.test/" })).await?;
+    let Some(browser) = Browser::open(Window { size: (320, 640), ..Window::default() }).await? else {
+        return Ok(());
+    };
+    let home = format!("{}/account", realm.issuer());
+    browser.go(&home).await?;
+    browser.sign_in(&alice).await?;
+    browser.arrive(&home).await?;
+    let check = async || fits(&browser).await.and(accessible(&browser).await);
+
+    for (tag, direction) in [("en", "ltr"), ("ar", "rtl")] {
+        for page in ["/devices", "/applications", "/activity", "/data", "/", "/security"] {
+            browser.go(&format!("{home}{page}?referrer=wiki&kc_locale={tag}")).await?;
+            assert_eq!(browser.run("return document.documentElement.dir").await?, direction);
+            check().await?;
+        }
+        browser.press("a[href*='rename=']").await?;
+        browser.fill("#label", " ").await?;
+        browser.press("#save-label").await?;
+        browser.find("#input-error-label").await?;
+        check().await?;
+    }
+    Ok(())
+}

@@ -9,6 +9,7 @@
 )]
 
 mod abuse_limits;
+mod account;
 mod branding;
 mod browser;
 mod clock;
@@ -34,8 +35,7 @@ mod recovery_codes;
 mod shop;
 mod versions;
 
-use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::{collections::BTreeSet, time::{Duration, Instant}};
 
 use anyhow::{Result, ensure};
 use keyraft_harness::{Nodes, skip};

@@ -8,6 +8,7 @@
 
 mod abuse_limits;
 mod account;
+mod account_pages;
 mod actions;
 mod addresses;
 mod admin;

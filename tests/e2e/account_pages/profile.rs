@@ -1,0 +1,66 @@
+//! The profile page.
+
+use anyhow::{Context as _, Result};
+use http::Method;
+use serde_json::json;
+
+use super::{OUT_OF_DATE, UPDATED, Visitor, assert_page, own_keyraft, set_action};
+
+#[tokio::test]
+async fn profile_page_saves_only_what_the_user_profile_allows() -> Result<()> {
+    let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
+    let settings = json!({ "internationalizationEnabled": true, "supportedLocales": ["en", "ar"] });
+    let realm = keyraft.realm("editing", settings).await?;
+    let mut profile = keyraft.read(&realm.path("/users/profile")).await?;
+    profile["attributes"].as_array_mut().context("no attributes")?.extend([
+        json!({ "name": "grade", "permissions": { "view": ["user", "admin"], "edit": ["admin"] } }),
+        json!({ "name": "salary", "permissions": { "view": ["admin"], "edit": ["admin"] } }),
+    ]);
+    keyraft.admin(Method::PUT, &realm.path("/users/profile"), Some(profile)).await?;
+    let attributes = json!({ "grade": ["junior"], "salary": ["classified"] });
+    let alice = realm.person_with("alice", json!({ "attributes": attributes })).await?;
+    realm.person("bob").await?;
+    let (mut visitor, user) =
+        (Visitor::sign_in(&realm, &alice).await?, realm.path(&format!("/users/{}", alice.id)));
+    let (page, before) = (visitor.open("/").await?, keyraft.read(&user).await?);
+    assert_page(&page, 200, &["junior", "Confirmed", "العربية"], &["classified"]);
+
+    for (field, value, error) in [
+        ("firstName", "", "Please specify this field."),
+        ("lastName", "<b>", "Value contains invalid character."),
+        ("email", "bob@example.com", "Email already exists."),
+        ("username", "mallory", "This field is read only."),
+        ("locale", "tlh", "Invalid value."),
+    ] {
+        let refused = visitor.submit(&page, &[(field, value)]).await?;
+        assert_page(
+            &refused,
+            400,
+            &[&format!("id=\"input-error-{field}\">{error}"), "<title>Error:"],
+            &["<b>"],
+        );
+    }
+    let forged = visitor.submit(&page, &[("firstName", "Eve"), ("stateChecker", "0")]).await?;
+    assert_page(&forged, 200, &[OUT_OF_DATE], &[]);
+    assert_eq!(keyraft.read(&user).await?, before);
+
+    let changes =
+        [("firstName", "Alicia"), ("email", "new@example.com"), ("grade", "chief"), ("salary", "more")];
+    assert_page(&visitor.submit(&page, &changes).await?, 200, &[UPDATED, "Alicia", "Not confirmed"], &[]);
+    let stored = keyraft.read(&user).await?;
+    assert_eq!((&stored["emailVerified"], &stored["attributes"]), (&json!(false), &attributes));
+
+    set_action(&realm, "UPDATE_EMAIL", true).await?;
+    let page = visitor.open("/?kc_locale=en").await?;
+    assert_page(&page, 200, &["kc_action=UPDATE_EMAIL", "new@example.com"], &["name=\"email\"", UPDATED]);
+    let refused = visitor.submit(&page, &[("email", "thief@example.com")]).await?;
+    assert_page(&refused, 400, &["This field is read only."], &[]);
+
+    assert_page(&visitor.submit(&page, &[("locale", "ar")]).await?, 200, &["dir=\"rtl\""], &[]);
+    let stored = keyraft.read(&user).await?;
+    assert_eq!(
+        (&stored["email"], &stored["attributes"]["locale"]),
+        (&json!("new@example.com"), &json!(["ar"]))
+    );
+    Ok(())
+}
