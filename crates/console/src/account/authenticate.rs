@@ -51,7 +51,8 @@ impl<S: Send + Sync> FromRequestParts<S> for PageRequest {
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Response> {
         let (Path(RealmPath { realm }), Query(query), origin, id, headers) =
-            FromRequestParts::from_request_parts(parts, state).await?;
+            <(Path<RealmPath>, Query, RequestOrigin, RequestId, HeaderMap)>::from_request_parts(parts, state)
+                .await?;
         Ok(Self { realm, query, origin, id, headers })
     }
 }
@@ -76,7 +77,7 @@ pub(super) async fn authenticate<'a>(
     if request.query.has("kc_locale") && realm.internationalization_enabled {
         // The language stays chosen on the other pages and during a login.
         with_frame(&realm, request, None, |frame| {
-            cookies.set(cookies::LOCALE, frame.t.lang(), Lifetime::Browser)
+            cookies.set(cookies::LOCALE, frame.t.lang(), Lifetime::Browser);
         });
     }
     let referrer = Referrer::read(core, &realm, request).await.map_err(failed)?;

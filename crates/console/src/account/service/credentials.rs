@@ -151,9 +151,11 @@ impl Account {
         let all = self.credentials().await?;
         let found = all.iter().find(|held| held.id.as_str() == id).ok_or(Error::NotFound("credential"))?;
         let wanted = label.trim().to_lowercase();
-        let others = all.iter().filter(|held| held.kind == found.kind && held.id != found.id);
-        let mut labels = others.filter_map(|held| held.user_label.as_deref());
-        if !wanted.is_empty() && labels.any(|label| label.to_lowercase() == wanted) {
+        let is_taken = all
+            .iter()
+            .filter(|held| held.kind == found.kind && held.id != found.id)
+            .any(|other| other.user_label.as_ref().is_some_and(|label| label.to_lowercase() == wanted));
+        if is_taken && !wanted.is_empty() {
             return Err(Error::Conflict { what: "userLabel", name: label.to_owned() });
         }
         self.core.label_credential(&self.actor, &self.realm, self.id(), &found.id, label).await
