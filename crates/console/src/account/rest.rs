@@ -146,7 +146,7 @@ async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, Ap
     if !account.has_any_role() || !Box::pin(bearer.is_for(oidc, &request.origin, ACCOUNT)).await? {
         return Err(unauthorized());
     }
-    let t = Messages::for_locale(&realm.settings, &Locales::read(&request.headers, &request.query));
+    let t = Messages::for_account(&realm.settings, &Locales::read(&request.headers, &request.query));
     Ok(ApiContext { account, bearer, t, request })
 }
 

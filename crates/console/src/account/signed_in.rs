@@ -30,7 +30,7 @@ pub(super) fn with_frame<R>(
 ) -> R {
     let mut locales = Locales::read(&request.headers, &request.query);
     locales.user = user.and_then(|user| user.user.attribute(user_attribute::LOCALE)).map(str::to_owned);
-    let t = Messages::for_locale(&realm.settings, &locales);
+    let t = Messages::for_account(&realm.settings, &locales);
     render(&Frame::new(&t, realm.title(), &request.origin.root))
 }
 

@@ -27,6 +27,7 @@ use super::{Action, ActionOutcome, Prepared, update_profile::taken};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
+    authenticators::email_step,
     pages::{ProfileField, UpdateEmailPage},
     view::{self, Notice},
 };
@@ -130,6 +131,9 @@ async fn change(
 ) -> Result<ActionOutcome, Error> {
     let (realm, scopes) = (Arc::clone(&cx.browser.realm), cx.scope_names());
     let new = cx.core().check_new_email(&realm, &user.user, &scopes, typed).await?;
+    if email_step::address_needs_step_up(cx).await? {
+        return Err(Error::Profile(vec![taken(EMAIL, "acrNotFulfilled")]));
+    }
     if !cx.take_link().await? {
         return Ok(ActionOutcome::Stale);
     }

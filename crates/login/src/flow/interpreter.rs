@@ -5,9 +5,7 @@
 //! continues, then the flows around it.
 
 use keyraft_core::{
-    admin::flows::providers::{
-        Authenticator, Config, Configured, EMAIL, EMAIL_FACTOR, NEW_ACCOUNT, Provider,
-    },
+    admin::flows::providers::{Authenticator, Config, Configured, EMAIL, NEW_ACCOUNT, Provider},
     realm::required_actions::Action,
 };
 use keyraft_model::{Requirement, credential_type};

@@ -3,8 +3,10 @@
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error, RealmView,
+    admin::credentials::is_removable_by_owner,
     admin::flows::providers::{self, Authenticator, Provider},
-    realm::{policies::password::PasswordPolicy, required_actions::Action},
+    auth::recovery_codes,
+    realm::required_actions::Action,
 };
 use keyraft_login::{
     flow::{Flows, levels},
@@ -138,11 +140,7 @@ impl Account {
 
     /// Whether so few recovery codes are left that the user is warned.
     pub(crate) fn are_codes_low(&self, details: &Details) -> bool {
-        let alias = Action::ConfigureRecoveryCodes.alias();
-        let action = self.realm.required_actions.iter().find(|action| action.alias == alias);
-        let configured = action.and_then(|action| action.config.get("warning_threshold")?.parse().ok());
-        let policy = PasswordPolicy::of(self.realm.password_policy.as_deref());
-        details.remaining_codes < configured.unwrap_or_else(|| policy.recovery_codes_warning_threshold())
+        usize::try_from(details.remaining_codes).unwrap_or(0) < recovery_codes::warning_threshold(&self.realm)
     }
 
     /// Sets a credential's label. [`Error::Conflict`] means that another credential of its type has that label.
@@ -190,9 +188,7 @@ impl Account {
 
     /// Whether users may remove credentials of a type. As in Keycloak, disabling `delete_credential` forbids it.
     fn is_removable(&self, kind: &str) -> bool {
-        kind != credential_type::PASSWORD
-            && KINDS.iter().any(|known| known.name == kind)
-            && self.is_enabled(Action::DeleteCredential)
+        is_removable_by_owner(kind) && self.is_enabled(Action::DeleteCredential)
     }
 
     /// Whether the session's level of authentication allows removing the credential, according to the realm's and

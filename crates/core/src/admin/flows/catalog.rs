@@ -149,7 +149,7 @@ mod tests {
         let all = &*CATALOG;
         let count = all.authenticators.len() + all.client_authenticators.len() + all.form_actions.len();
 
-        assert_eq!((count, BY_ID.len()), (54, 54));
+        assert_eq!((count, BY_ID.len()), (56, 56));
         assert!(BY_ID.values().all(|provider| !provider.choices.is_empty()));
         assert_eq!(required_actions().len(), 14);
     }
