@@ -35,7 +35,10 @@ mod recovery_codes;
 mod shop;
 mod versions;
 
-use std::{collections::BTreeSet, time::{Duration, Instant}};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Result, ensure};
 use keyraft_harness::{Nodes, skip};

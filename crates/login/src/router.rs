@@ -17,7 +17,7 @@ use crate::{
 
 /// Returns the routes below `/realms/{realm}/login-actions`.
 pub fn router(login: Login) -> Router {
-    let routes: [(&str, MethodRouter<Login>); 8] = [
+    let routes: [(&str, MethodRouter<Login>); 9] = [
         ("authenticate", get(authenticate::show).post(authenticate::submit)),
         ("required-action", get(required_action::show).post(required_action::submit)),
         ("consent", post(consent::submit)),

@@ -27,6 +27,7 @@ pub mod id;
 mod identity_provider;
 pub mod initial_access;
 mod json_list;
+pub mod locale;
 mod localization;
 mod names;
 pub mod organization;

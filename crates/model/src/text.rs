@@ -1,9 +1,6 @@
-//! Folding of names for comparison and search, and the languages of built-in texts.
+//! Folding of names for comparison and search.
 
 use unicode_normalization::UnicodeNormalization;
-
-/// The languages into which pages and emails are translated.
-pub const LOCALES: [&str; 3] = ["en", "de", "ar"];
 
 /// Folds a username or email address as Keycloak stores it: lower case, nothing else.
 pub fn lower(text: &str) -> String {

@@ -6,18 +6,20 @@
 
 mod bundle;
 mod format;
+mod languages;
 pub(crate) mod properties;
 mod themed;
 
 use std::borrow::Cow;
 
-use keyraft_model::{Attributes, Realm, branding::ThemeKind};
+use keyraft_model::{Attributes, Realm, branding::ThemeKind, locale};
 
 use crate::extract::Locales;
 use crate::layout::Html;
 use crate::theme::Appearance;
 
 pub use bundle::{Bundle, LOCALES};
+pub use languages::autonym;
 
 /// The messages of one request: a language, the realm's overrides for it, and the theme.
 #[derive(Clone, Debug)]
@@ -61,6 +63,7 @@ impl<'a> RealmLocales<'a> {
         };
         let find = |meets: &dyn Fn(&str) -> bool| self.supported.iter().copied().find(|tag| meets(tag));
         find(&|tag| same(tag, requested))
+            .or_else(|| find(&|tag| is_alias(tag, requested)))
             .or_else(|| find(&|tag| same(tag, language(requested))))
             .or_else(|| find(&|tag| same(language(tag), requested)))
     }
@@ -158,6 +161,13 @@ impl Messages {
     }
 }
 
+/// Whether two tags name one built-in language in different ways, such as `zh-HK` and `zh-TW`, or `nb` and `no`.
+fn is_alias(tag: &str, other: &str) -> bool {
+    locale::built_in(tag).is_some_and(|known| {
+        matches!(known, "zh-CN" | "zh-TW" | "no") && locale::built_in(other) == Some(known)
+    })
+}
+
 /// A tag without region and script (RFC 5646 section 2.2.1).
 fn language(tag: &str) -> &str {
     tag.split(['-', '_']).next().unwrap_or(tag)
@@ -168,34 +178,6 @@ pub fn direction(tag: &str) -> &'static str {
     let language = language(tag).to_ascii_lowercase();
     let rtl = ["ar", "dv", "fa", "he", "iw", "ku", "ps", "sd", "ug", "ur", "yi"].contains(&language.as_str());
     if rtl { "rtl" } else { "ltr" }
-}
-
-/// Returns a language's name in that language, for language links, or the tag if it is unknown.
-pub fn autonym(tag: &str) -> &str {
-    match tag {
-        "ar" => "العربية",
-        "cs" => "Čeština",
-        "da" => "Dansk",
-        "de" => "Deutsch",
-        "el" => "Ελληνικά",
-        "en" => "English",
-        "es" => "Español",
-        "fi" => "Suomi",
-        "fr" => "Français",
-        "he" => "עברית",
-        "it" => "Italiano",
-        "ja" => "日本語",
-        "ko" => "한국어",
-        "nl" => "Nederlands",
-        "pl" => "Polski",
-        "pt" => "Português",
-        "pt-BR" => "Português (Brasil)",
-        "sv" => "Svenska",
-        "tr" => "Türkçe",
-        "uk" => "Українська",
-        "zh-CN" => "中文（简体）",
-        other => other,
-    }
 }
 
 #[cfg(test)]

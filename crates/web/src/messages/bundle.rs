@@ -1,9 +1,11 @@
 //! Reads `.properties` texts into tables, once.
 
 use std::collections::HashMap;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
-pub use keyraft_model::text::LOCALES;
+pub use keyraft_model::locale::LOCALES;
+
+use super::languages::{self, LANGUAGES};
 
 /// The texts of one language by key.
 #[derive(Debug)]
@@ -11,13 +13,9 @@ pub struct Bundle {
     texts: HashMap<String, String>,
 }
 
-static EN: LazyLock<Bundle> =
-    LazyLock::new(|| Bundle::read(include_str!("../../../../web/messages/en.properties")));
-static DE: LazyLock<Bundle> =
-    LazyLock::new(|| Bundle::read(include_str!("../../../../web/messages/de.properties")));
-static AR: LazyLock<Bundle> =
-    LazyLock::new(|| Bundle::read(include_str!("../../../../web/messages/ar.properties")));
-static PSEUDO: LazyLock<Bundle> = LazyLock::new(|| EN.accented());
+/// The bundles in the order of [`LANGUAGES`]. Each is read when it is first used.
+static BUNDLES: [OnceLock<Bundle>; LOCALES.len()] = [const { OnceLock::new() }; LOCALES.len()];
+static PSEUDO: LazyLock<Bundle> = LazyLock::new(|| Bundle::of("en").accented());
 
 impl Bundle {
     /// Returns the bundle of a language tag, or English if it is not available.
@@ -25,11 +23,8 @@ impl Bundle {
         if tag.eq_ignore_ascii_case("en-XA") {
             return &PSEUDO;
         }
-        match tag.split(['-', '_']).next().unwrap_or(tag) {
-            "de" => &DE,
-            "ar" => &AR,
-            _ => &EN,
-        }
+        let at = languages::position(tag).unwrap_or_default();
+        BUNDLES[at].get_or_init(|| Self::read(LANGUAGES[at].source))
     }
 
     /// The text of a key.

@@ -19,7 +19,7 @@ fn locales(chosen: &str, client: &str, browser: &[&str]) -> Locales {
 }
 
 fn placeholders(text: &str) -> BTreeSet<String> {
-    (0..4).filter(|at| text.contains(&format!("{{{at}"))).map(|at| at.to_string()).collect()
+    (0..10).filter(|at| text.contains(&format!("{{{at}"))).map(|at| at.to_string()).collect()
 }
 
 #[test]
@@ -31,6 +31,14 @@ fn every_language_has_every_key_with_the_same_placeholders() {
             let text = bundle.find(key).unwrap_or_else(|| panic!("{tag} lacks {key}"));
             assert_eq!(placeholders(text), placeholders(english.find(key).unwrap()), "{tag} {key}");
             assert!(!text.trim().is_empty(), "{tag} {key}");
+            assert!(
+                !text.replace("''", "").contains('\''),
+                "{tag} {key}: a lone apostrophe starts a quotation"
+            );
+            for number in ["0", "1", "2", "5", "21"] {
+                let filled = Messages::of_tag(tag).with(key, &[number; 10]).into_owned();
+                assert!(!filled.contains(['{', '}', '|']), "{tag} {key}: {filled}");
+            }
         }
         assert_eq!(bundle.keys().count(), english.keys().count(), "{tag} has keys of its own");
     }
@@ -39,7 +47,7 @@ fn every_language_has_every_key_with_the_same_placeholders() {
 #[test]
 fn translations_are_translated() {
     let english = Bundle::of("en");
-    for tag in ["de", "ar"] {
+    for &tag in &LOCALES[1..] {
         let same = |key: &&str| Bundle::of(tag).find(key) == english.find(key);
         let same: Vec<_> = english.keys().filter(same).collect();
         assert!(same.len() <= 12, "{tag}: {same:?}");
@@ -131,4 +139,23 @@ fn language_matches_its_variant_but_not_a_sibling_variant() {
         ["pt", "pt-PT"].map(|requested| offered.choose(&locales("", requested, &[]))),
         ["pt-BR", "en"]
     );
+}
+
+#[test]
+fn browsers_tags_for_chinese_and_norwegian_find_keycloaks_locales() {
+    let offered = RealmLocales { supported: LOCALES.to_vec(), default: "en" };
+
+    assert_eq!(
+        ["zh-HK", "zh-Hant-TW", "zh-SG", "zh", "nb-NO", "pt-PT", "pt-br"]
+            .map(|tag| offered.choose(&locales("", "", &[tag]))),
+        ["zh-TW", "zh-TW", "zh-CN", "zh-CN", "no", "pt", "pt-BR"]
+    );
+}
+
+#[test]
+fn every_language_has_a_name_and_its_own_bundle() {
+    assert_eq!(languages::LANGUAGES.each_ref().map(|language| language.tag), LOCALES);
+    let names: BTreeSet<_> = LOCALES.into_iter().map(autonym).collect();
+    assert_eq!(names.len(), LOCALES.len());
+    assert_eq!((direction("fa"), autonym("zh-Hant"), autonym("xx")), ("rtl", "中文（繁體）", "xx"));
 }

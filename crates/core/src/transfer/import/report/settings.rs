@@ -2,8 +2,7 @@
 
 use keyraft_model::{
     branding::{ThemeKind, is_built_in_theme},
-    client_attribute,
-    text::LOCALES,
+    client_attribute, locale,
 };
 use serde_json::Value;
 
@@ -70,7 +69,7 @@ pub(super) fn realm(
     }
     let attribute = |name: &str| settings.attribute(name).map(str::to_owned);
     report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
-    let is_translated = |tag: &&String| LOCALES.contains(&tag.split('-').next().unwrap_or_default());
+    let is_translated = |tag: &&String| locale::built_in(tag).is_some();
     let untranslated: Vec<_> =
         settings.supported_locales.iter().flatten().filter(|tag| !is_translated(tag)).cloned().collect();
     if settings.internationalization_enabled && !untranslated.is_empty() {
