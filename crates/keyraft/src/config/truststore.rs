@@ -26,6 +26,8 @@ section! {
     pub Truststore in "truststore" {
         /// Comma-separated files with CA certificates in PEM or DER, or folders that contain such files.
         ///
+        /// These CAs, but not the system's, also vouch for WebAuthn attestation.
+        ///
         /// `conf/truststores` in `keycloak_home` is always read. A file may have 4 MiB, and folders are read 8 levels
         /// deep. PKCS #12 and JKS files are ignored with a warning.
         ///
