@@ -29,7 +29,11 @@ async fn collector(realm: &Realm<'_>) -> Result<Person> {
 
 /// Turns passkeys on, and adds a flow with recovery codes and trusted devices.
 async fn offer_more(realm: &Realm<'_>) -> Result<()> {
-    realm.change(json!({ "webAuthnPolicyPasswordlessPasskeysEnabled": true })).await?;
+    // As in Keycloak, an update applies a WebAuthn policy only if it names the relying party.
+    let policy = json!({
+        "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+    });
+    realm.change(policy).await?;
     let (keyraft, executions) = (realm.keyraft(), realm.path("/authentication/flows/more/executions"));
     let flow = json!({ "alias": "more", "providerId": "basic-flow", "topLevel": true });
     realm.create("/authentication/flows", flow).await?;
