@@ -2,9 +2,15 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
+use keyraft_harness::Mailbox;
 use serde_json::json;
 
 use super::{OUT_OF_DATE, UPDATED, Visitor, assert_page, own_keyraft, set_action};
+use crate::{
+    account::AccountClient,
+    flow_engine::realm_with,
+    shop::{Shop, parameter},
+};
 
 #[tokio::test]
 async fn profile_page_saves_only_what_the_user_profile_allows() -> Result<()> {
@@ -62,5 +68,52 @@ async fn profile_page_saves_only_what_the_user_profile_allows() -> Result<()> {
         (&stored["email"], &stored["attributes"]["locale"]),
         (&json!("new@example.com"), &json!(["ar"]))
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn email_address_that_a_level_requires_changes_only_after_the_step_up() -> Result<()> {
+    let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
+    let mailbox = Mailbox::start().await?;
+    let tree = "A cookie, A { C { R loa1, R up }, C { R loa2, R keyraft-email-code } }";
+    let settings = json!({ "smtpServer": mailbox.settings() });
+    let realm = realm_with(&keyraft, &[("browserFlow", tree)], settings).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut visitor = Visitor::sign_in(&realm, &alice).await?;
+    let page = visitor.open("/").await?;
+    let renamed = visitor.submit(&page, &[("firstName", "Alicia"), ("email", "ALICE@example.com")]).await?;
+    assert_page(&renamed, 200, &[UPDATED, "Alicia"], &[]);
+
+    for is_stepped_up in [false, true] {
+        if is_stepped_up {
+            let offer = visitor.agent.open(&shop.authorize(&[("acr_values", "2")])?).await?;
+            let (prompt, code) = (visitor.submit(&offer, &[]).await?, mailbox.get(0).await?.code()?);
+            parameter(&visitor.submit(&prompt, &[("code", code.as_str())]).await?.url, "code")?;
+        }
+        let check = async |new: &str, response: &str| {
+            let user = keyraft.read(&realm.path(&format!("/users/{}", alice.id))).await?;
+            assert_eq!(user["email"], if is_stepped_up { new } else { "alice@example.com" }, "{response}");
+            let is_refused =
+                response.contains("acrNotFulfilled") || response.contains("requirements not fulfilled");
+            assert_eq!(is_refused, !is_stepped_up, "{response}");
+            anyhow::Ok(())
+        };
+
+        let page = visitor.open("/").await?;
+        let saved = visitor.submit(&page, &[("email", "page@example.com")]).await?;
+        check("page@example.com", &saved.body).await?;
+
+        let back = visitor.agent.open(&shop.authorize(&[])?).await?;
+        let api = AccountClient::with(&shop, &shop.redeem(&parameter(&back.url, "code")?).await?)?;
+        let profile = json!({ "email": "api@example.com", "firstName": "Alice", "lastName": "Example" });
+        let body = api.ask(Method::POST, "/", Some(profile)).await?.1.to_string();
+        check("api@example.com", &body).await?;
+
+        set_action(&realm, "UPDATE_EMAIL", true).await?;
+        let page = visitor.agent.open(&shop.authorize(&[("kc_action", "UPDATE_EMAIL")])?).await?;
+        let saved = visitor.submit(&page, &[("email", "action@example.com")]).await?;
+        check("action@example.com", &saved.body).await?;
+        set_action(&realm, "UPDATE_EMAIL", false).await?;
+    }
     Ok(())
 }

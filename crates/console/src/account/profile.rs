@@ -84,7 +84,8 @@ pub(super) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
     if new_locale.is_some_and(|locale| !locale.is_empty() && !supported.contains(&locale)) {
         return Ok(render(signed_in, &submitted, &[fault(LOCALE, "error-invalid-value")]));
     }
-    if let Err(rejection) = account.update_profile(&scopes(signed_in), merge).await? {
+    let session = Some(&*signed_in.identity.session);
+    if let Err(rejection) = account.update_profile(session, &scopes(signed_in), merge).await? {
         return Ok(render(signed_in, &submitted, &rejection.faults));
     }
     let mut response = signed_in.redirect(Some(Outcome::UPDATED));

@@ -75,7 +75,8 @@ pub(super) async fn update(cx: &ApiContext) -> Result<Reply, ApiError> {
         return Err(ApiError::Plain(StatusCode::BAD_REQUEST, message));
     }
     let merge = |stored: &MultiAttributes| merge_attributes(representation, stored);
-    let Err(rejection) = cx.account.update_profile(&cx.bearer.scopes, merge).await? else {
+    let session = cx.bearer.session.as_deref();
+    let Err(rejection) = cx.account.update_profile(session, &cx.bearer.scopes, merge).await? else {
         return Ok(Reply::NoContent);
     };
     let status = if rejection.is_conflict { StatusCode::CONFLICT } else { StatusCode::BAD_REQUEST };

@@ -1,13 +1,15 @@
 //! The user's profile and memberships.
 
+use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
+    admin::{flows::providers::EMAIL_FACTOR, users::own_email},
     realm::{
         federation,
-        required_actions::Action,
         user_profile::{self, Change, Editor, Fault},
     },
 };
+use keyraft_login::second_factor;
 use keyraft_model::{EventType, Group, MultiAttributes, user_attribute};
 use serde_json::{Map, Value, json};
 
@@ -61,20 +63,17 @@ impl Account {
         federation::is_read_only(&self.realm, &self.user.user)
     }
 
-    /// Whether the user can change their email address with `UPDATE_EMAIL`.
+    /// Whether `UPDATE_EMAIL` is offered. As in Keycloak, it is not for an address that is also a fixed username.
     pub(crate) fn has_email_action(&self) -> bool {
         let realm = &self.realm;
         let is_fixed_username = realm.registration_email_as_username && !realm.edit_username_allowed;
-        let attribute = realm.profile().attribute(user_attribute::EMAIL);
-        self.is_enabled(Action::UpdateEmail)
-            && !is_fixed_username
-            && !self.is_read_only()
-            && attribute.is_none_or(|email| email.may_edit(Editor::User))
+        !is_fixed_username && own_email::may_change(realm, &self.user.user)
     }
 
-    /// Validates and saves the attributes that `merge` makes of the stored ones.
+    /// Validates and saves the attributes that `merge` makes of the stored ones, for a caller with this session.
     pub(crate) async fn update_profile(
         &self,
+        session: Option<&UserSession>,
         scopes: &[String],
         merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<Result<(), Rejection>, Error> {
@@ -94,6 +93,13 @@ impl Account {
         // A login may prompt for a first email address, but it cannot be set here.
         if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
             faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
+        }
+        let address =
+            stored.get(user_attribute::EMAIL).filter(|values| values.iter().any(|one| !one.is_empty()));
+        let changes_address =
+            checked.as_ref().is_ok_and(|values| values.get(user_attribute::EMAIL) != address);
+        if changes_address && self.address_needs_step_up(session).await? {
+            faults.push(fault(user_attribute::EMAIL, "acrNotFulfilled"));
         }
         let conflict = match self.core.is_free(realm, &wanted, Some(self.id())).await {
             Ok(()) => None,
@@ -118,6 +124,12 @@ impl Account {
         let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
         self.emit(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
         Ok(Ok(()))
+    }
+
+    /// Whether a flow requires the email address for a level of authentication that the session lacks.
+    async fn address_needs_step_up(&self, session: Option<&UserSession>) -> Result<bool, Error> {
+        let now = self.core.sessions.view().await?.now();
+        second_factor::needs_step_up(&self.core, &self.realm, session, EMAIL_FACTOR, now).await
     }
 
     /// Lists the groups of which the user is a direct member.
