@@ -12,7 +12,7 @@ use keyraft_core::{
         users::{NewPassword, UserInput, UserPatch, UserQuery},
     },
     realm::user_profile::input::UserProfileInput,
-    services::mail::Message,
+    services::{events::Filter, mail::Message},
 };
 use keyraft_crypto::Secret;
 use keyraft_model::{Attributes, Client, Credential, CredentialId, User, credential_type};
@@ -216,6 +216,26 @@ async fn self_service_sees_no_secrets_and_deletes_no_password() {
     let account = core.client(realm, "account").await.expect("reads").expect("exists");
     let consent = core.set_own_consent(&owner, realm, id, &account.client, &["other".into()]).await;
     assert_eq!(rule(consent), "Scope id other does not exist for client account.");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn self_service_lists_only_its_own_events() {
+    let lab = Lab::with(json!({})).await;
+    let (core, realm) = (&lab.core, &*lab.realm);
+    let of = |user: &str| Filter { user_id: user.to_owned(), ..Filter::default() };
+    let owner = Actor::user(&realm.id, &"alice".into());
+    let other = core.realm("other").await.expect("reads").expect("exists");
+    let namesake = Actor::user(&other.id, &"alice".into());
+
+    core.list_events(&owner, realm, of("alice"), &[], (0, 1)).await.expect("lists");
+
+    for (actor, user) in [(&owner, "bob"), (&owner, ""), (&namesake, "alice")] {
+        let refused = core.list_events(actor, realm, of(user), &[], (0, 1)).await;
+        assert!(matches!(refused, Err(Error::Denied(_))), "{user}: {refused:?}");
+    }
+    denied! { lab;
+        read list_events(realm, of("alice"), &[], (0, 1));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
