@@ -33,17 +33,17 @@ use super::{
 
 #[derive(Template)]
 #[template(path = "account/profile.html")]
-struct ProfilePage<'a> {
-    t: &'a Messages,
-    frame: &'a Frame<'a>,
-    bar: &'a NavBar,
-    notice: Option<Notice<'a>>,
-    fields: &'a [ProfileField],
+pub(super) struct ProfilePage<'a> {
+    pub(super) t: &'a Messages,
+    pub(super) frame: &'a Frame<'a>,
+    pub(super) bar: &'a NavBar,
+    pub(super) notice: Option<Notice<'a>>,
+    pub(super) fields: &'a [ProfileField],
     /// The email address, if it is changed by `UPDATE_EMAIL`.
-    email: Option<Row>,
+    pub(super) email: Option<Row>,
     /// The URL of the form; `None` if the profile can only be read.
-    action: Option<String>,
-    token: String,
+    pub(super) action: Option<String>,
+    pub(super) token: String,
 }
 
 impl ProfilePage<'_> {

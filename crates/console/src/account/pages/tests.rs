@@ -1,7 +1,9 @@
 use askama::Template as _;
+use keyraft_login::pages::ProfileField;
 use keyraft_web::Tone;
 
 use super::*;
+use crate::account::profile::ProfilePage;
 
 fn bar(t: &Messages) -> NavBar {
     let tab = |key: &str, href: &str, current| NavTab { text: t.get(key).into(), href: href.into(), current };
@@ -40,10 +42,37 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         may_manage: true,
         token: "0123abcd",
     };
+    let field = |name: &str, value: &str| ProfileField {
+        required: true,
+        ..ProfileField::text(name, &t.get(name), value)
+    };
+    let fields = [
+        ProfileField { read_only: true, ..field("username", "alice") },
+        ProfileField {
+            hint: Some(t.get("emailConfirmed").into_owned()),
+            ..field("email", "alice@example.com")
+        },
+        field("firstName", "Alice"),
+        field("lastName", ""),
+    ];
+    let profile = ProfilePage {
+        t,
+        frame: &frame,
+        bar: &bar,
+        notice: None,
+        fields: &fields,
+        email: None,
+        action: Some("/realms/example/account/profile".into()),
+        token: "0123abcd".into(),
+    };
     let issuer = "http://localhost:8080/realms/master";
     let welcome =
         WelcomePage { t, frame: &frame, issuer, account: "/realms/master/account", console: "/admin/" };
-    vec![("account-devices", devices.render().unwrap()), ("welcome", welcome.render().unwrap())]
+    vec![
+        ("account-devices", devices.render().unwrap()),
+        ("account-profile", profile.render().unwrap()),
+        ("welcome", welcome.render().unwrap()),
+    ]
 }
 
 #[test]
