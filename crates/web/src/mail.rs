@@ -86,6 +86,13 @@ impl RenderedEmail {
         Self::write(t, &keys, realm, &[], Some(link))
     }
 
+    /// Renders the email that confirms a new `address`: the verification email, unless it has custom texts of its own.
+    pub fn update_email(t: &Messages, realm: &str, address: &str, link: MailedLink<'_>) -> Self {
+        let (key, mut email) = ("emailUpdateConfirmationSubject", Self::verify_email(t, realm, link));
+        email.subject = t.fill_custom(key, &[realm], str::to_owned).unwrap_or(email.subject);
+        email.with_custom_bodies(t, key, address, &[], Some(link))
+    }
+
     /// Renders an administrator's request to perform the named required actions in `realm`.
     pub fn execute_actions(t: &Messages, realm: &str, actions: &[String], link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {

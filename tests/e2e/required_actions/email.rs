@@ -56,7 +56,11 @@ async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
     if !keyraft.is_own() {
         return Ok(()); // Keycloak's link needs no confirmation and does not continue the login
     }
-    let realm = keyraft.realm("confirmed-address", json!({ "smtpServer": mailbox.settings() })).await?;
+    let texts = json!({ "en": {
+        "emailUpdateConfirmationSubject": "New address", "emailUpdateConfirmationBody": "For {1}, {3}:\n\n{0}\n",
+    }});
+    let settings = json!({ "smtpServer": mailbox.settings(), "localizationTexts": texts });
+    let realm = keyraft.realm("confirmed-address", settings).await?;
     enable(&realm, "UPDATE_EMAIL", json!({ "verifyEmail": "true", "emailResendCooldownSeconds": "600" }))
         .await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -66,6 +70,10 @@ async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
     submit(&mut agent, &page, &[("email", "new@example.com")]).await?;
     let mail = mailbox.get(0).await?;
     assert_eq!(mail.to, ["new@example.com"]);
+    assert_eq!(mail.header("Subject").as_deref(), Some("New address"));
+    for media_type in ["text/plain", "text/html"] {
+        assert!(mail.body(media_type)?.contains("For new@example.com, 5 minutes:"), "{media_type}");
+    }
     // The pending address keeps the action due, and the cooldown holds in another browser.
     let due = enter(&mut other, &shop, &alice, &[]).await?;
     let early = submit(&mut other, &due, &[("email", "third@example.com")]).await?;

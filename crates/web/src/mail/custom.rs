@@ -14,7 +14,7 @@ struct CustomBody<'a> {
 }
 
 impl RenderedEmail {
-    /// Applies the bodies that belong to a subject's key. `about` is the organization of an invitation.
+    /// Applies the bodies that belong to a subject's key. `about` is an invitation's organization or a new address.
     ///
     /// A text body alone is also converted to HTML, so that mail programs do not show the built-in one instead.
     pub(super) fn with_custom_bodies(
@@ -33,6 +33,9 @@ impl RenderedEmail {
         let (key, arguments): (_, &[&str]) = match subject_key {
             "passwordResetSubject" => ("passwordResetBody", &[href, &minutes, realm, &lifespan]),
             "emailVerificationSubject" => ("emailVerificationBody", &[href, &minutes, realm, &lifespan]),
+            "emailUpdateConfirmationSubject" => {
+                ("emailUpdateConfirmationBody", &[href, about, realm, &lifespan])
+            }
             "executeActionsSubject" => ("executeActionsBody", &[href, &minutes, realm, &actions, &lifespan]),
             "orgInviteSubject" => ("orgInviteBody", &[href, &minutes, realm, about, &lifespan]),
             "emailTestSubject" => ("emailTestBody", &[realm]),

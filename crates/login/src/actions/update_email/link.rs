@@ -55,7 +55,7 @@ pub(super) async fn send(
     };
     let href = mailing::link_url(cx, &token, None).await?;
     let t = view::texts_for(cx, user);
-    let rendered = RenderedEmail::verify_email(&t, realm.title(), MailedLink { href: &href, lifespan });
+    let rendered = RenderedEmail::update_email(&t, realm.title(), new, MailedLink { href: &href, lifespan });
     if mailing::send(cx, EventType::SendVerifyEmail, user, new, rendered).await.is_err() {
         let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
         return Ok(ActionOutcome::Respond(Box::new(page)));
