@@ -5,13 +5,14 @@
 use std::{collections::BTreeSet, path::Path};
 
 /// The public operations of `core::admin` that take no actor. None of them changes anything for an administrator.
-const WITHOUT_ACTOR: [&str; 15] = [
+const WITHOUT_ACTOR: [&str; 17] = [
     // These build an actor.
     "administrator",
     "privileges",
     "read_registration_token",
     // Lookups that login, the account pages or representations need.
     "always_shown_clients",
+    "check_new_email",
     "client_ids",
     "flows_of_clients",
     "invitation",
@@ -21,6 +22,7 @@ const WITHOUT_ACTOR: [&str; 15] = [
     "list_realm_names",
     "management_clients",
     "mappers",
+    "may_delete_own_account",
     // Steps of a login, which the authentication flow authorizes.
     "accept_invitation",
     "add_credential",
