@@ -99,9 +99,15 @@ async fn unimplemented_required_action_fails_the_login() -> Result<()> {
     for action in ["idp_link", "CONFIGURE_RECOVERY_AUTHN_CODES", "webauthn-register", "CONFIGURE_TOTP"] {
         let name = format!("person-{}", action.to_lowercase());
         let person = realm.person_with(&name, json!({ "requiredActions": [action] })).await?;
-        let (_, page) = as_far_as_it_goes(&shop, &name, &person.password).await?;
+        // Only the login form is submitted: the form with recovery codes needs no input and would complete its action.
+        let mut agent = Agent::new(&keyraft);
+        let login = agent.open(&shop.authorize(&[])?).await?;
+        let typed = [("username", name.as_str()), ("password", person.password.as_str())];
+        let page = crate::flow_engine::submit(&mut agent, &login, &typed).await?;
         // If the action is implemented, its own page is shown instead of an error.
-        if page.status != 200 {
+        if page.status == 200 {
+            assert!(page.form()?.action.as_str().contains(action), "{action}: {}", page.body);
+        } else {
             assert_refused(&shop, &name, &person.password, action).await?;
         }
         assert!(parameter(&page.url, "code").is_err(), "{action}: {}", page.url);
