@@ -30,7 +30,8 @@ pub(super) async fn staffed<'a>(
     let boss =
         json!({ "name": "boss", "composites": { "realm": ["buyer"], "client": { "stock": ["reader"] } } });
     let settings = json!({
-        "eventsEnabled": true, "registrationAllowed": true, "clients": [{ "id": "stock", "clientId": "stock" }],
+        "eventsEnabled": true, "enabledEventTypes": ["LOGIN_ERROR", "REFRESH_TOKEN_ERROR"],
+        "registrationAllowed": true, "clients": [{ "id": "stock", "clientId": "stock" }],
         "roles": { "realm": [{ "name": "buyer" }, boss], "client": { "stock": [{ "name": "reader" }] } },
         "groups": [
             { "id": "staff", "name": "staff", "realmRoles": ["boss"], "subGroups": [{ "id": "night", "name": "night" }] },
