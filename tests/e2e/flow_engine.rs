@@ -4,6 +4,7 @@ mod browser;
 mod conditional_otp;
 mod email_code;
 mod email_link;
+mod email_step_up;
 mod limits;
 mod mailpit;
 #[path = "../fixtures/flow_notation.rs"]
