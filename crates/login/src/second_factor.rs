@@ -4,8 +4,13 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Core, Error, RealmView, admin::flows::providers::EMAIL_FACTOR, realm::client_policies};
-use keyraft_model::{Flow, UnixMs, credential_type};
+use keyraft_core::{
+    Core, Error, RealmView,
+    admin::flows::providers::{self, EMAIL_FACTOR},
+    auth::email_challenge::Recipient,
+    realm::client_policies,
+};
+use keyraft_model::{Flow, Requirement, UnixMs, credential_type};
 
 use crate::{
     auth_context::AuthContext,
@@ -30,6 +35,22 @@ fn note_name(kind: &str) -> String {
 /// Whether a login with this progress verified a credential of this type.
 pub(crate) fn is_verified(progress: &Progress, kind: &str) -> bool {
     progress.passed.values().any(|verified| verified == kind)
+}
+
+/// Whether the user has a credential of this type. The credentials must be loaded.
+///
+/// A verified address counts as one in a realm with an email step, although it is no stored credential.
+pub(crate) fn holds(cx: &AuthContext, kind: &str) -> bool {
+    if kind != EMAIL_FACTOR {
+        return cx.credentials.iter().flatten().any(|held| held.kind == kind);
+    }
+    let realm = &cx.browser.realm;
+    let steps = realm.flows.iter().flat_map(|flow| &flow.executions);
+    let mut enabled = steps
+        .filter(|step| step.requirement != Requirement::Disabled)
+        .filter_map(|step| providers::find(step.authenticator.as_deref()?));
+    Recipient::of(realm, cx.user.as_deref()).is_ok()
+        && enabled.any(|provider| provider.verifies == Some(EMAIL_FACTOR))
 }
 
 /// Returns the session notes for a login with this progress.
@@ -107,7 +128,7 @@ async fn is_above(
 /// generate recovery codes and enter one in place of the user's OTP.
 pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
     let (progress, session) = (cx.auth_session.progress(), cx.continued().map(|identity| &*identity.session));
-    let is_held = |kind: &str| cx.credentials.iter().flatten().any(|held| held.kind == kind);
+    let is_held = |kind: &str| holds(cx, kind);
     let mut unproven = Vec::new();
     for guarded in GUARDED {
         if (guarded == kind || is_held(guarded))

@@ -1,6 +1,6 @@
 //! A level of authentication that requires an email step is not reached with the password alone.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_harness::{Agent, Mailbox};
 use serde_json::json;
@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{
     assert_page,
     email_code::{begin, realm},
-    has_code, submit,
+    has_code, realm_with, sign_in, submit,
 };
 use crate::{
     account::AccountClient,
@@ -40,5 +40,37 @@ async fn account_page_and_api_change_the_address_only_after_the_email_step_up() 
     let page = submit(&mut agent, &offer, &[]).await?;
     assert!(has_code(&submit(&mut agent, &page, &[("code", &mailbox.get(0).await?.code()?)]).await?));
     assert_eq!(api.ask(Method::POST, "/", profile("new@example.com")).await?.0, 204);
+    Ok(())
+}
+
+#[tokio::test]
+async fn password_alone_enrols_no_credential_in_place_of_the_email_step() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({
+        "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+        "attributes": { "keyraft.offerPasskey": "true" },
+    });
+    let flows = [("browserFlow", STEP_UP), ("firstBrokerLoginFlow", "R up")];
+    let realm = realm_with(&keyraft, &flows, settings).await?;
+    let flows = keyraft.read(&realm.path("/authentication/flows")).await?;
+    let plain =
+        flows.as_array().into_iter().flatten().find(|flow| flow["alias"] == "firstBrokerLoginFlow-top");
+    let overrides = json!({ "browser": plain.context("no such flow")?["id"] });
+    let blog =
+        Shop::open_with(&realm, "blog", json!({ "authenticationFlowBindingOverrides": overrides })).await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person_with("bob", json!({ "emailVerified": false })).await?;
+
+    for (person, is_guarded) in [(alice, true), (bob, false)] {
+        let page = sign_in(&realm, &blog, &person, &[("kc_action", "CONFIGURE_TOTP")]).await?;
+        assert_eq!(page.status, if is_guarded { 403 } else { 200 }, "{}", page.body);
+
+        let mut agent = Agent::new(&keyraft);
+        let mut form = agent.open(&blog.authorize(&[])?).await?.form()?;
+        form.fill("username", &person.name);
+        form.fill("password", &person.password);
+        form.fields.push(("webauthnAvailable".into(), "on".into()));
+        assert_eq!(has_code(&agent.send(&form).await?), is_guarded, "the passkey offer to {}", person.name);
+    }
     Ok(())
 }

@@ -2,7 +2,6 @@
 
 use keyraft_core::{
     admin::flows::providers::EMAIL_FACTOR,
-    auth::email_challenge::Recipient,
     realm::{policies::password::PasswordPolicy, required_actions::Action},
 };
 use keyraft_model::UnixMs;
@@ -64,8 +63,7 @@ impl AuthContext {
         if !counts {
             return None;
         }
-        // A verified address is a second factor that the user holds, although it is no stored credential.
-        let email = Recipient::of(&self.browser.realm, self.user.as_deref()).ok().map(|_| EMAIL_FACTOR);
+        let email = crate::second_factor::holds(self, EMAIL_FACTOR).then_some(EMAIL_FACTOR);
         let held: Vec<&str> = credentials.iter().copied().chain(email).collect();
         levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), kind, &held)
     }

@@ -43,8 +43,8 @@ pub(in crate::actions) fn is_due(cx: &AuthContext, user: &UserRecord) -> bool {
     let is_required =
         required.any(|alias| alias == ACTION.alias()) || cx.completion.enrolments.contains(&ACTION);
     // A passkey skips the second factor, so a login that skipped it must not create one.
-    let (progress, mut held) = (cx.auth_session.progress(), cx.credentials.iter().flatten());
-    let is_strong_enough = !held.any(|held| second_factor::GUARDED.contains(&held.kind.as_str()))
+    let progress = cx.auth_session.progress();
+    let is_strong_enough = !second_factor::GUARDED.iter().any(|kind| second_factor::holds(cx, kind))
         || second_factor::GUARDED.iter().any(|kind| second_factor::is_verified(&progress, kind));
     cx.auth_session.binding == FlowBinding::SignIn
         && cx.request.action.is_none()
