@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{
     assert_page,
-    email_code::{begin, realm},
+    email_code::{begin, change_user, realm},
     has_code, realm_with, sign_in, submit,
 };
 use crate::{
@@ -71,6 +71,23 @@ async fn password_alone_enrols_no_credential_in_place_of_the_email_step() -> Res
         form.fill("password", &person.password);
         form.fields.push(("webauthnAvailable".into(), "on".into()));
         assert_eq!(has_code(&agent.send(&form).await?), is_guarded, "the passkey offer to {}", person.name);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn first_address_needs_a_step_up_only_from_a_user_with_a_second_factor() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm = realm(&keyraft, &mailbox, STEP_UP, json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let (alice, bob) = (realm.person("alice").await?, realm.person_with_otp("bob").await?);
+
+    for (person, is_accepted) in [(alice, true), (bob, false)] {
+        change_user(&realm, &person.id, json!({ "email": "", "emailVerified": false })).await?;
+        let (mut agent, page) = begin(&shop, &person.name).await?;
+        let answer = submit(&mut agent, &page, &[("email", &format!("{}@example.org", person.name))]).await?;
+
+        assert_eq!([has_code(&answer), !answer.body.contains(REFUSED)], [is_accepted; 2], "{}", answer.body);
     }
     Ok(())
 }

@@ -151,12 +151,14 @@ fn provider_detail(prompt: &Prompt) -> (&'static str, &'static str) {
 }
 
 /// Whether this login may not change its user's email address, because a flow requires the address for a higher level.
+///
+/// A first address is guarded like a first OTP, or a user who must enter one could not sign in at any level.
 pub(crate) async fn address_needs_step_up(cx: &AuthContext) -> Result<bool, Error> {
-    if second_factor::is_verified(&cx.auth_session.progress(), EMAIL_FACTOR) {
-        return Ok(false);
+    let address = cx.user.as_ref().and_then(|user| user.user.email.as_deref());
+    if address.is_none_or(str::is_empty) {
+        return second_factor::needs_step_up_to_enrol(cx, EMAIL_FACTOR).await;
     }
-    let session = cx.continued().map(|identity| &*identity.session);
-    second_factor::needs_step_up(cx.core(), &cx.browser.realm, session, EMAIL_FACTOR, cx.now).await
+    second_factor::login_needs_step_up(cx, EMAIL_FACTOR).await
 }
 
 pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
