@@ -17,6 +17,7 @@ mod console;
 mod data;
 mod database;
 mod eligibility;
+mod email_code;
 mod failover;
 mod faults;
 mod first_start;

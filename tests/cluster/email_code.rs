@@ -1,0 +1,43 @@
+//! An emailed code works on every node, and only once.
+
+use anyhow::{Result, ensure};
+use keyraft_harness::{Agent, Mailbox};
+use serde_json::json;
+use url::{Position, Url};
+
+use super::shop::Shop;
+use super::three;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn email_code_requested_on_one_node_signs_in_on_another_and_is_not_replayed_on_a_third() -> Result<()> {
+    let Some(nodes) = three().await? else { return Ok(()) };
+    let (server, mailbox) = (nodes.server(0)?, Mailbox::start().await?);
+    let steps = [("auth-username-form", 1), ("keyraft-email-code", 2)].map(
+        |(step, priority)| json!({ "authenticator": step, "requirement": "REQUIRED", "priority": priority }),
+    );
+    let flow = json!({ "alias": "email", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps });
+    let settings =
+        json!({ "authenticationFlows": [flow], "browserFlow": "email", "smtpServer": mailbox.settings() });
+    let realm = server.realm("email", settings).await?;
+    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+
+    let mut agent = Agent::new(&server);
+    let mut form = agent.open(shop.request(server.url())?.as_str()).await?.form()?;
+    form.fill("username", &alice.name);
+    let mut form = agent.send(&form).await?.form()?;
+    form.fill("code", &mailbox.get(0).await?.code()?);
+    let path = form.action[Position::BeforePath..].to_owned();
+    let mut answers = Vec::new();
+    for place in [1, 2] {
+        form.action = Url::parse(nodes.server(place)?.url())?.join(&path)?;
+        // Both nodes get the cookies from before the code was used.
+        answers.push(agent.clone().send(&form).await?);
+    }
+
+    ensure!(
+        answers[0].status == 0 && answers[0].url.query_pairs().any(|(name, _)| name == "code"),
+        "{answers:?}"
+    );
+    ensure!(answers[1].body.contains("That code is wrong or no longer valid"), "{answers:?}");
+    Ok(())
+}
