@@ -22,6 +22,11 @@ pub fn minute(at: UnixMs) -> String {
     format(at, "%Y-%m-%d %H:%M UTC")
 }
 
+/// `09:41:07 UTC`: for times within minutes of now.
+pub fn clock(at: UnixMs) -> String {
+    format(at, "%H:%M:%S UTC")
+}
+
 /// `2026-11-24T09:41:07Z` (RFC 3339).
 pub fn rfc3339(at: UnixMs) -> String {
     format(at, "%Y-%m-%dT%H:%M:%SZ")
@@ -51,6 +56,7 @@ mod tests {
         assert_eq!(rfc3339(UnixMs(951_782_400_000)), "2000-02-29T00:00:00Z");
         assert_eq!(readable(UnixMs(1_795_513_267_999)), "2026-11-24 09:41:07 UTC");
         assert_eq!(minute(UnixMs(1_795_513_267_999)), "2026-11-24 09:41 UTC");
+        assert_eq!(clock(UnixMs(1_795_513_267_999)), "09:41:07 UTC");
         assert!(rfc3339(UnixMs(i64::MAX)).starts_with("9999-12-"));
     }
 }

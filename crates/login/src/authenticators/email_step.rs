@@ -169,8 +169,8 @@ pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> R
     let recipient = Recipient::of(&cx.browser.realm, cx.user.as_deref()).ok();
     let address = recipient.filter(|_| !cx.is_unauthenticated()).map(|to| abbreviated(to.address));
     let times = step.sent_at.map(|at| EmailTimes {
-        sent: time::readable(at),
-        resend: time::readable(at.plus(step.options.resend_cooldown)),
+        sent: time::clock(at),
+        resend: time::clock(at.plus(step.options.resend_cooldown)),
     });
     view::step(cx, prompt, notice, |cx, form| {
         let page = EmailSignInPage {
