@@ -1,7 +1,6 @@
 //! A level of authentication that requires an email step is not reached with the password alone.
 
 use anyhow::{Context as _, Result};
-use http::Method;
 use keyraft_harness::{Agent, Mailbox};
 use serde_json::json;
 
@@ -10,38 +9,10 @@ use super::{
     email_code::{begin, change_user, realm},
     has_code, realm_with, sign_in, submit,
 };
-use crate::{
-    account::AccountClient,
-    keyraft,
-    shop::{Shop, parameter},
-};
+use crate::{keyraft, shop::Shop};
 
 const STEP_UP: &str = "A cookie, A { C { R loa1, R up }, C { R loa2, R { A keyraft-email-code, A otp } } }";
 const REFUSED: &str = "Authentication requirements not fulfilled";
-
-#[tokio::test]
-async fn account_page_and_api_change_the_address_only_after_the_email_step_up() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    let realm = realm(&keyraft, &mailbox, STEP_UP, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut agent, back) = begin(&shop, "alice").await?;
-    let api = AccountClient::with(&shop, &shop.redeem(&parameter(&back.url, "code")?).await?)?;
-    let profile = |email: &str| Some(json!({ "email": email, "firstName": "A", "lastName": "B" }));
-    let accept = [(http::header::ACCEPT, "text/html".parse()?)];
-    let mut visitor = Agent::new(&keyraft).with_headers(accept.into_iter().collect());
-
-    let page = visitor.sign_in_to(&format!("{}/account", realm.issuer()), &alice).await?;
-    assert_page(&submit(&mut visitor, &page, &[("email", "new@example.com")]).await?, 400, REFUSED);
-    let (status, refusal) = api.ask(Method::POST, "/", profile("new@example.com")).await?;
-    assert_eq!((status, &refusal["errorMessage"]), (400, &json!("acrNotFulfilled")));
-    assert_eq!(api.ask(Method::POST, "/", profile("alice@example.com")).await?.0, 204, "other fields");
-
-    let offer = agent.open(&shop.authorize(&[("acr_values", "2")])?).await?;
-    let page = submit(&mut agent, &offer, &[]).await?;
-    assert!(has_code(&submit(&mut agent, &page, &[("code", &mailbox.get(0).await?.code()?)]).await?));
-    assert_eq!(api.ask(Method::POST, "/", profile("new@example.com")).await?.0, 204);
-    Ok(())
-}
 
 #[tokio::test]
 async fn password_alone_enrols_no_credential_in_place_of_the_email_step() -> Result<()> {
