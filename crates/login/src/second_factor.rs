@@ -76,36 +76,54 @@ pub async fn needs_step_up(
     kind: &str,
     now: UnixMs,
 ) -> Result<bool, Error> {
-    if !GUARDED.contains(&kind) || session.and_then(|session| session.notes.get(&note_name(kind))).is_some() {
-        return Ok(false);
-    }
-    is_above(core, realm, kind, &levels::ages(session, now)).await
+    lacks_proof(core, realm, session, kind, &levels::ages(session, now)).await
 }
 
-/// Like [`needs_step_up`] for a login whose flow has succeeded. The levels that it reached count, although its session
+/// Like [`needs_step_up`] for a login whose flow has succeeded. Its credentials and levels count, although its session
 /// has not noted them yet: a user who has lost one second factor steps up with another.
 pub(crate) async fn login_needs_step_up(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
-    let (realm, session) = (&cx.browser.realm, cx.continued().map(|identity| &*identity.session));
-    if is_verified(&cx.auth_session.progress(), kind)
-        || !needs_step_up(cx.core(), realm, session, kind, cx.now).await?
-    {
+    if is_verified(&cx.auth_session.progress(), kind) {
         return Ok(false);
     }
+    let session = cx.continued().map(|identity| &*identity.session);
     let mut ages = levels::ages(session, cx.now);
     // A level that awaits an enrolment is not reached yet.
     if cx.completion.enrolments.is_empty() {
         ages.extend(cx.completion.new_levels.iter().map(|level| (*level, 0)));
     }
-    is_above(cx.core(), realm, kind, &ages).await
+    lacks_proof(cx.core(), &cx.browser.realm, session, kind, &ages).await
 }
 
-/// Whether a flow in use requires a credential of this type for a level that is not among `ages`.
-async fn is_above(
+/// Whether this login must step up before it adds a credential of type `kind`. The credentials must be loaded.
+///
+/// The first credential of a type is guarded by those of the other types: otherwise a password would be enough to
+/// generate recovery codes and enter one in place of the user's OTP.
+pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
+    if !login_needs_step_up(cx, kind).await? {
+        return Ok(false);
+    }
+    for guarded in GUARDED {
+        let is_held = cx.email_factor() == Some(guarded)
+            || cx.credentials.iter().flatten().any(|held| held.kind == guarded);
+        if is_held && login_needs_step_up(cx, guarded).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Whether the session has not verified a credential of this type, and a flow in use requires one for a level that is
+/// not among `ages`.
+async fn lacks_proof(
     core: &Core,
     realm: &RealmView,
+    session: Option<&UserSession>,
     kind: &str,
     ages: &BTreeMap<i64, i64>,
 ) -> Result<bool, Error> {
+    if !GUARDED.contains(&kind) || session.and_then(|session| session.notes.get(&note_name(kind))).is_some() {
+        return Ok(false);
+    }
     let flows = Flows::of(realm);
     let time_to_act = realm.access_code_lifespan_user_action;
     let higher: Vec<&Flow> = realm
@@ -120,23 +138,4 @@ async fn is_above(
     let mut usual = client_policies::selected_flows(&realm.settings);
     usual.extend([realm.browser_flow.clone(), realm.direct_grant_flow.clone()]);
     Ok(higher.iter().any(|flow| usual.contains(&flow.alias) || bound.iter().any(|id| id == flow.id.as_str())))
-}
-
-/// Whether this login must step up before it adds a credential of type `kind`. The credentials must be loaded.
-///
-/// The first credential of a type is guarded by those of the other types: otherwise a password would be enough to
-/// generate recovery codes and enter one in place of the user's OTP.
-pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
-    let (progress, session) = (cx.auth_session.progress(), cx.continued().map(|identity| &*identity.session));
-    let is_held = |kind: &str| holds(cx, kind);
-    let mut unproven = Vec::new();
-    for guarded in GUARDED {
-        if (guarded == kind || is_held(guarded))
-            && !is_verified(&progress, guarded)
-            && needs_step_up(cx.core(), &cx.browser.realm, session, guarded, cx.now).await?
-        {
-            unproven.push(guarded);
-        }
-    }
-    Ok(unproven.contains(&kind) && unproven.into_iter().any(is_held))
 }

@@ -5,15 +5,17 @@ mod fixture;
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Answer, Form, Person, Realm, base32, code_now};
+use keyraft_harness::{Agent, Answer, Form, Keyraft, Person, Realm, base32, code_now};
 use serde_json::json;
 
 use self::fixture::CODES;
-use super::{assert_page, has_code, realm_with, submit};
+use super::{assert_page, email_code::change_user, has_code, realm_with, submit};
 use crate::{keyraft, shop::Shop};
 
 const FLOW: &str = "A cookie, A { R up, C { R configured, A otp, A recovery } }";
+const LEVELS: &str = "C { R loa1, R up }, C { R loa2, A otp, A recovery }";
 const ACTION: [(&str, &str); 1] = [("kc_action", "CONFIGURE_RECOVERY_AUTHN_CODES")];
+const OTP_ACTION: [(&str, &str); 1] = [("kc_action", "CONFIGURE_TOTP")];
 const WRONG: &str = "Invalid recovery authentication code";
 
 async fn with_codes(realm: &Realm<'_>, name: &str) -> Result<Person> {
@@ -39,6 +41,11 @@ async fn enter(agent: &mut Agent, page: &Answer, code: &str) -> Result<Answer> {
 fn field(page: &Answer, name: &str) -> Result<String> {
     let found = page.form()?.fields.into_iter().find(|(field, _)| field == name);
     Ok(found.with_context(|| format!("no {name}: {}", page.body))?.1)
+}
+
+async fn set_up_otp(agent: &mut Agent, page: &Answer) -> Result<Answer> {
+    let otp = code_now(&base32(field(page, "totpSecret")?.as_bytes()));
+    submit(agent, page, &[("totp", &otp)]).await
 }
 
 fn shown_codes(page: &Answer) -> Result<Vec<String>> {
@@ -140,9 +147,8 @@ async fn otp_setup_adds_recovery_codes_as_another_way() -> Result<()> {
     let post =
         |form: Form, name: &str, value: &str| Form { fields: vec![(name.into(), value.into())], ..form };
 
-    let (mut agent, page) = after_password(&shop, &alice, &[("kc_action", "CONFIGURE_TOTP")]).await?;
-    let otp = code_now(&base32(field(&page, "totpSecret")?.as_bytes()));
-    let setup = submit(&mut agent, &page, &[("totp", &otp)]).await?;
+    let (mut agent, page) = after_password(&shop, &alice, &OTP_ACTION).await?;
+    let setup = set_up_otp(&mut agent, &page).await?;
     let codes = shown_codes(&setup)?;
     assert!(has_code(&submit(&mut agent, &setup, &[]).await?));
 
@@ -156,22 +162,58 @@ async fn otp_setup_adds_recovery_codes_as_another_way() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn password_alone_cannot_generate_recovery_codes_that_replace_an_otp() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let tree = "C { R loa1, R up }, C { R loa2, A otp, A recovery }";
-    let realm =
-        realm_with(&keyraft, &[("browserFlow", tree), ("dockerAuthenticationFlow", "R up")], json!({}))
-            .await?;
-    let flows = keyraft.read(&realm.path("/authentication/flows")).await?;
+/// A realm with this browser flow, and a second flow that asks only for the password.
+async fn with_weak_flow<'a>(keyraft: &'a Keyraft, tree: &str) -> Result<Realm<'a>> {
+    realm_with(keyraft, &[("browserFlow", tree), ("dockerAuthenticationFlow", "R up")], json!({})).await
+}
+
+/// A client that uses the second flow of [`with_weak_flow`].
+async fn weak_client<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
+    let flows = realm.keyraft().read(&realm.path("/authentication/flows")).await?;
     let weak =
         flows.as_array().into_iter().flatten().find(|flow| flow["alias"] == "dockerAuthenticationFlow-top");
     let overrides =
         json!({ "authenticationFlowBindingOverrides": { "browser": weak.context("no flow")?["id"] } });
-    let shop = Shop::open_with(&realm, "shop", overrides).await?;
+    Shop::open_with(realm, "kiosk", overrides).await
+}
+
+#[tokio::test]
+async fn password_alone_cannot_generate_recovery_codes_that_replace_an_otp() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = with_weak_flow(&keyraft, LEVELS).await?;
+    let shop = weak_client(&realm).await?;
     let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
 
     assert_page(&after_password(&shop, &alice, &ACTION).await?.1, 403, "requirements not fulfilled");
     assert_eq!(shown_codes(&after_password(&shop, &bob, &ACTION).await?.1)?.len(), 12);
+    Ok(())
+}
+
+#[tokio::test]
+async fn password_alone_cannot_enrol_an_otp_that_replaces_an_emailed_code() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm =
+        with_weak_flow(&keyraft, "C { R loa1, R up }, C { R loa2, A otp, A keyraft-email-code }").await?;
+    let (shop, alice) = (weak_client(&realm).await?, realm.person("alice").await?);
+
+    assert_page(&after_password(&shop, &alice, &OTP_ACTION).await?.1, 403, "requirements not fulfilled");
+    change_user(&realm, &alice.id, json!({ "emailVerified": false })).await?;
+    assert!(after_password(&shop, &alice, &OTP_ACTION).await?.1.form()?.has("totp"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn step_up_with_a_recovery_code_allows_a_new_otp() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = with_weak_flow(&keyraft, LEVELS).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, with_codes(&realm, "alice").await?);
+    let (mut agent, page) = after_password(&shop, &alice, &OTP_ACTION).await?;
+    let setup = enter(&mut agent, &page, CODES[0]).await?;
+    assert!(has_code(&set_up_otp(&mut agent, &setup).await?));
+
+    // She has lost that device too.
+    let (mut agent, page) = after_password(&shop, &alice, &OTP_ACTION).await?;
+    let setup = enter(&mut agent, &page, CODES[1]).await?;
+    assert!(setup.form()?.has("totp"), "{}", setup.body);
     Ok(())
 }
