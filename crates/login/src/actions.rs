@@ -117,12 +117,21 @@ async fn refuse_enrolment(
     action: Action,
     user: &UserRecord,
 ) -> Result<Option<Box<Response>>, Error> {
-    let Some(kind) = action.enrols() else { return Ok(None) };
-    cx.load_credentials().await?;
-    let is_own_wish = is_cancellable(cx, action, user)
-        && !cx.auth_session.pending_actions.iter().any(|pending_actions| pending_actions == action.alias());
-    let is_refused = is_own_wish && second_factor::needs_step_up_to_enrol(cx, kind).await?;
+    let is_refused = needs_step_up(cx, action, user).await?;
     Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
+}
+
+/// Whether this login is too weak for the enrolment in `action`.
+///
+/// An enrolment that a link, the flow or the account requires is exempt, because the user may have no other way in.
+/// Recovery codes that the account requires are not: that action outlives the login that used the last code.
+async fn needs_step_up(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<bool, Error> {
+    let Some(kind) = action.enrols() else { return Ok(false) };
+    cx.load_credentials().await?;
+    let is_pending = cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias());
+    let is_guarded = is_cancellable(cx, action, user)
+        || (action == Action::ConfigureRecoveryCodes && !cx.completion.enrolments.contains(&action));
+    Ok(is_guarded && !is_pending && Box::pin(second_factor::needs_step_up_to_enrol(cx, kind)).await?)
 }
 
 /// The OTP credential that `CONFIGURE_TOTP` offers, and its URI for authenticator apps.
@@ -134,7 +143,15 @@ pub(crate) async fn due(
     user: &UserRecord,
 ) -> Result<Result<Option<Action>, String>, Error> {
     cx.load_credentials().await?;
-    let names = names_due(cx, user);
+    let mut names = names_due(cx, user);
+    // Recovery codes that no client asked for wait for a login that is strong enough.
+    let codes = Action::ConfigureRecoveryCodes;
+    if names.contains(codes.alias())
+        && cx.request.action_name() != Some(codes.alias())
+        && needs_step_up(cx, codes, user).await?
+    {
+        names.remove(codes.alias());
+    }
     let mut enabled: Vec<_> =
         cx.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
     // A new account has no owner until its email address is verified, so no credential may be set before that.

@@ -217,3 +217,24 @@ async fn step_up_with_a_recovery_code_allows_a_new_otp() -> Result<()> {
     assert!(setup.form()?.has("totp"), "{}", setup.body);
     Ok(())
 }
+
+#[tokio::test]
+async fn required_recovery_codes_wait_for_the_second_factor() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = with_weak_flow(&keyraft, LEVELS).await?;
+    let config = json!({ "config": { "add-recovery-codes": "true" } });
+    let path = realm.path("/authentication/required-actions/CONFIGURE_TOTP/config");
+    keyraft.admin(Method::PUT, &path, Some(config)).await?;
+    let (shop, kiosk) = (Shop::open(&realm, "shop").await?, weak_client(&realm).await?);
+    let alice = realm.person("alice").await?;
+    let (mut agent, page) = after_password(&shop, &alice, &OTP_ACTION).await?;
+    let secret = base32(field(&page, "totpSecret")?.as_bytes());
+    // She leaves this page, so the action stays on her account.
+    assert_eq!(shown_codes(&set_up_otp(&mut agent, &page).await?)?.len(), 12);
+
+    assert!(has_code(&after_password(&shop, &alice, &[]).await?.1));
+    assert_page(&after_password(&kiosk, &alice, &ACTION).await?.1, 403, "requirements not fulfilled");
+    let (mut agent, page) = after_password(&shop, &alice, &[("acr_values", "2")]).await?;
+    assert_eq!(shown_codes(&submit(&mut agent, &page, &[("otp", &code_now(&secret))]).await?)?.len(), 12);
+    Ok(())
+}

@@ -133,12 +133,14 @@ pub(super) async fn submit(
 }
 
 /// Requires recovery codes from a user who has just set up an OTP device, if the realm says so.
-pub(super) async fn require_after_otp(cx: &AuthContext, user: &UserRecord) -> Result<(), Error> {
+pub(super) async fn require_after_otp(cx: &mut AuthContext, user: &UserRecord) -> Result<(), Error> {
     if !follows_otp(&cx.browser.realm)
         || cx.credentials.iter().flatten().any(|held| held.kind == RECOVERY_CODES)
     {
         return Ok(());
     }
+    // The login that set up the device may generate them without a step-up.
+    cx.auth_session.pending_actions.push(action_id::CONFIGURE_RECOVERY_CODES.to_owned());
     cx.core().change_user(&cx.browser.realm, &user.user.id, recovery_codes::require_new_set).await
 }
 
