@@ -103,9 +103,7 @@ pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Resu
         return Ok(false);
     }
     for guarded in GUARDED {
-        let is_held = cx.email_factor() == Some(guarded)
-            || cx.credentials.iter().flatten().any(|held| held.kind == guarded);
-        if is_held && login_needs_step_up(cx, guarded).await? {
+        if holds(cx, guarded) && login_needs_step_up(cx, guarded).await? {
             return Ok(true);
         }
     }

@@ -63,13 +63,9 @@ impl AuthContext {
         if !counts {
             return None;
         }
-        let held: Vec<&str> = credentials.iter().copied().chain(self.email_factor()).collect();
+        let email = crate::second_factor::holds(self, EMAIL_FACTOR).then_some(EMAIL_FACTOR);
+        let held: Vec<&str> = credentials.iter().copied().chain(email).collect();
         levels::to_set_up(Flows::of(&self.browser.realm), &self.flow_alias(), kind, &held)
-    }
-
-    /// Returns [`EMAIL_FACTOR`] if the user has a verified address, which is a second factor but no stored credential.
-    pub(crate) fn email_factor(&self) -> Option<&'static str> {
-        Recipient::of(&self.browser.realm, self.user.as_deref()).ok().map(|_| EMAIL_FACTOR)
     }
 
     /// The level below which the client gets no code: that of an essential `acr` claim, or the client's minimum.
