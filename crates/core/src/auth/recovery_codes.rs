@@ -244,7 +244,7 @@ mod tests {
 
     /// Two codes that Keycloak 26.7.3 generated.
     const CODES: [&str; 2] = ["6ATRH7R8QSFG", "5VQCWGVEMG7G"];
-    /// Their SHA-512 hashes, computed outside Keycloak. Keycloak 26.7.3 imported a set with them and accepted both codes.
+    /// Their hashes, computed outside Keycloak. Keycloak 26.7.3 imported a set with them and accepted both codes.
     const HASHES: [&str; 2] = [
         "LoqrY+ITWE3/fNC/1q1KyGsg/KKnwODrrfSL5NkN/xmLLMRQb3kDs+ELZWL42xKEOMrc94/A2bHTv9MyXaeo/g==",
         "seuRDd3LupTI7RkYBgm41SwL0Wiyuq02QenQxhqcmJCrdLH32/jUUvzRlp9y/cZSrviJSqyneiZ5uA1yZ96tlQ==",

@@ -27,7 +27,11 @@ const KEYCLOAK_SETTINGS: &str = include_str!("../../../../tests/fixtures/keycloa
 const PROVIDERS: [(&str, &[Provider], &[&str]); 4] = [
     ("validators", VALIDATORS, &["core/src/realm/user_profile"]),
     ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/admin/mappers/pairwise.rs"]),
-    ("requiredActions", ACTIONS, &["core/src/realm/required_actions.rs", "login/src"]),
+    (
+        "requiredActions",
+        ACTIONS,
+        &["core/src/realm/required_actions.rs", "core/src/auth/recovery_codes.rs", "login/src"],
+    ),
     ("clientRegistrationPolicies", POLICIES, &["core/src/admin/client_registration"]),
 ];
 const SETTINGS: [(&str, &[Settings]); 3] = [
