@@ -92,6 +92,12 @@ pub(super) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     normalize_policies(&mut fields, input);
     crate::realm::settings::aliases::apply(&mut fields, Some(&current.attributes))?;
     let mut realm: Realm = merge(current, &fields, &UNMERGED_FIELDS)?;
+    // These two have no default value, so a replaced policy that omits them must remove them.
+    let passwordless = |name: &str| format!("{}{name}", WebAuthnPolicyKind::Passwordless.prefix());
+    if fields.contains_key(&passwordless("RpEntityName")) {
+        let optional = ["PasskeysEnabled", "Mediation"].map(passwordless);
+        realm.extra.retain(|name, _| !optional.contains(name) || fields.contains_key(name));
+    }
     // The input again, with the fields that its attributes stand for.
     let input = &RealmInput::from_object(fields)?;
     update_attributes(&mut realm, input)?;
@@ -363,6 +369,14 @@ mod tests {
         assert_eq!((other.otp_policy_digits, other.otp_policy_period), (8, 30));
         assert_eq!(other.extra["webAuthnPolicyResidentKey"], "not specified");
         assert!(!other.extra.contains_key("webAuthnPolicyPasswordlessResidentKey"));
+
+        let (name, enabled) =
+            ("webAuthnPolicyPasswordlessRpEntityName", "webAuthnPolicyPasswordlessPasskeysEnabled");
+        let with_passkeys = updated(&realm, &json!({name: "n", enabled: true}));
+        assert!(
+            updated(&with_passkeys, &json!({"webAuthnPolicyRpEntityName": "n"})).extra.contains_key(enabled)
+        );
+        assert!(!updated(&with_passkeys, &json!({name: "n"})).extra.contains_key(enabled));
     }
 
     #[test]
