@@ -41,11 +41,12 @@ const SETTINGS: [(&str, &[Settings]); 3] = [
 ];
 
 /// Prefixes of names that the code assembles, and the text that does it.
-const ASSEMBLED: [(&str, &str); 4] = [
+const ASSEMBLED: [(&str, &str); 5] = [
     ("exclude.", ".from.auth.response"),
     ("actionTokenGeneratedByUserLifespan.", "\"actionTokenGeneratedByUserLifespan.\""),
     ("user.attribute.", "user.attribute.{"),
     ("usermodel.", "RoleMapping."),
+    ("webAuthnPolicy", ".webauthn_policy("),
 ];
 
 fn names(list: &Value) -> impl Iterator<Item = &str> {

@@ -238,7 +238,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         realm_attribute::SHORT_VERIFICATION_URI,
         realm_attribute::ADMIN_EVENTS_EXPIRATION,
         realm_attribute::CREATE_DEFAULT_CLIENT_SCOPES,
-        realm_attribute::OFFER_PASSKEY,
         "actionTokenGeneratedByUserLifespan.reset-credentials",
         "actionTokenGeneratedByUserLifespan.verify-email",
         "actionTokenGeneratedByUserLifespan.update-email",
