@@ -18,6 +18,8 @@ use crate::{
 const PASSKEY: &str = "webauthn-passwordless";
 const SECOND_FACTOR: &str = "webauthn";
 const NOT_USED: &str = "Your passkey was not used.";
+/// The secret of [`otp`], in base32.
+const OTP_SECRET: &str = "GEZDGNBVGY3TQOJQ";
 
 /// A change that makes a ceremony's response invalid, and the reason that the event gives.
 type Fault = (fn(&mut Ceremony), &'static str);
@@ -75,6 +77,11 @@ impl Holder {
 
 fn password(name: &str) -> Value {
     json!({ "type": "password", "value": format!("{name} likes long walks") })
+}
+
+fn otp() -> Value {
+    let data = json!({ "subType": "totp", "digits": 6, "period": 30, "algorithm": "HmacSHA1" });
+    json!({ "type": "otp", "secretData": r#"{"value":"1234567890"}"#, "credentialData": data.to_string() })
 }
 
 /// Opens the first page in a new browser.

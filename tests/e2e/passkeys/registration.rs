@@ -2,12 +2,14 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Answer, Ceremony, Form, KeyAlgorithm, Mailbox, SecurityKey, WebAuthnPage};
+use keyraft_harness::{
+    Agent, Answer, Ceremony, Form, KeyAlgorithm, Mailbox, Person, SecurityKey, WebAuthnPage, code_now,
+};
 use serde_json::json;
 
 use super::{
-    FAULTS, Holder, PASSKEY, SECOND_FACTOR, after_password, assert_refused, assert_signed_in, open, stored,
-    with_passkeys,
+    FAULTS, Holder, OTP_SECRET, PASSKEY, SECOND_FACTOR, after_password, assert_refused, assert_signed_in,
+    open, otp, password, stored, with_passkeys,
 };
 use crate::{
     flow_engine::{assert_page, realm_with, submit},
@@ -29,6 +31,15 @@ fn register(page: &Answer, key: &mut SecurityKey, label: &str, change: fn(&mut C
     let mut ceremony = page.ceremony()?;
     change(&mut ceremony);
     Ok(page.form(key.register(&ceremony, label)?))
+}
+
+/// Returns the login form as a browser with WebAuthn sends it.
+fn password_with_script(page: &Answer, person: &Person) -> Result<Form> {
+    let mut form = page.form()?;
+    form.fill("username", &person.name);
+    form.fill("password", &person.password);
+    form.fields.push(("webauthnAvailable".into(), "on".into()));
+    Ok(form)
 }
 
 fn cancel(page: &Answer) -> Result<Form> {
@@ -161,11 +172,8 @@ async fn passkey_is_offered_only_if_the_realm_asks_and_until_it_is_declined() ->
     let realm = keyraft.realm("offer", with_passkeys()).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let with_script = async |agent: &mut Agent| -> Result<Answer> {
-        let mut form = agent.open(&shop.authorize(&[("prompt", "login")])?).await?.form()?;
-        form.fill("username", &alice.name);
-        form.fill("password", &alice.password);
-        form.fields.push(("webauthnAvailable".into(), "on".into()));
-        agent.send(&form).await
+        let page = agent.open(&shop.authorize(&[("prompt", "login")])?).await?;
+        agent.send(&password_with_script(&page, &alice)?).await
     };
     assert_signed_in(&with_script(&mut Agent::new(&keyraft)).await?);
 
@@ -185,5 +193,26 @@ async fn passkey_is_offered_only_if_the_realm_asks_and_until_it_is_declined() ->
     assert_signed_in(&accepting.send(&register(&offer, &mut new_key()?, "", |_| ())?).await?);
     assert_signed_in(&with_script(&mut Agent::new(&keyraft)).await?);
     assert_eq!(stored(&realm, &alice, PASSKEY).await?.len(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn passkey_is_not_offered_below_the_level_that_the_users_security_key_guards() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mut settings = with_passkeys();
+    settings["attributes"] = json!({ "keyraft.offerPasskey": "true" });
+    let flow = [("browserFlow", "C { R loa1, R up, R otp }, C { R loa2, A webauthn, A passwordless }")];
+    let realm = realm_with(&keyraft, &flow, settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = Holder::with(&realm, "alice", SECOND_FACTOR, vec![password("alice"), otp()]).await?;
+    let bob = realm.person_with("bob", json!({ "credentials": [password("bob"), otp()] })).await?;
+    let after_otp = async |person: &Person| -> Result<Answer> {
+        let (mut agent, page) = open(&shop, &[]).await?;
+        let page = agent.send(&password_with_script(&page, person)?).await?;
+        submit(&mut agent, &page, &[("otp", &code_now(OTP_SECRET))]).await
+    };
+
+    assert_page(&after_otp(&bob).await?, 200, "Not now");
+    assert_signed_in(&after_otp(&alice.person).await?);
     Ok(())
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{
     FAULTS, Holder, NOT_USED, PASSKEY, SECOND_FACTOR, after_password, assert_refused, assert_signed_in, open,
-    password, stored, with_passkeys,
+    otp, password, stored, with_passkeys,
 };
 use crate::{
     flow_engine::{assert_page, realm_with, submit},
@@ -22,10 +22,7 @@ async fn passkey_signs_in_without_the_second_factor_only_if_enabled() -> Result<
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("passkeys", with_passkeys()).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let data = json!({ "subType": "totp", "digits": 6, "period": 30, "algorithm": "HmacSHA1" });
-    let otp =
-        json!({ "type": "otp", "secretData": r#"{"value":"secret"}"#, "credentialData": data.to_string() });
-    let mut alice = Holder::with(&realm, "alice", PASSKEY, vec![password("alice"), otp]).await?;
+    let mut alice = Holder::with(&realm, "alice", PASSKEY, vec![password("alice"), otp()]).await?;
 
     let (mut agent, page) = open(&shop, &[]).await?;
     assert!(page.body.contains(r#"autocomplete="username webauthn""#), "{}", page.body);

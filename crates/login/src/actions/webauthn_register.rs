@@ -52,9 +52,12 @@ impl From<String> for Refusal {
 
 pub(super) async fn prepare(
     cx: &mut AuthContext,
-    _action: Action,
+    action: Action,
     user: &UserRecord,
 ) -> Result<Prepared, Error> {
+    if is_offer(cx, action, user) && offer::withdraw_if_too_weak(cx).await? {
+        return Ok(Prepared::NotNeeded);
+    }
     load_keys(cx, user).await?;
     Ok(Prepared::Show)
 }
@@ -65,8 +68,11 @@ pub(super) async fn submit(
     user: &UserRecord,
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
-    if form.has("cancel-aia") && is_offer(cx, action, user) {
-        offer::decline(cx);
+    let is_declined = form.has("cancel-aia");
+    if is_offer(cx, action, user) && (is_declined || offer::withdraw_if_too_weak(cx).await?) {
+        if is_declined {
+            offer::decline(cx);
+        }
         // Not `Completed`, which would count as a verified passkey.
         return Ok(ActionOutcome::Respond(Box::new(Box::pin(cx.conclude(Ok(None))).await?)));
     }

@@ -1,7 +1,7 @@
 //! Offers a passkey after a password login, in realms that ask for it. The browser remembers "not now".
 
-use keyraft_core::{UserRecord, realm::required_actions::Action};
-use keyraft_model::{DurationMs, realm_attribute};
+use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_model::{DurationMs, credential_type::WEBAUTHN_PASSWORDLESS, realm_attribute};
 use keyraft_web::{
     Fields,
     cookies::{Cookie, Lifetime, SameSite},
@@ -54,9 +54,24 @@ pub(in crate::actions) fn is_due(cx: &AuthContext, user: &UserRecord) -> bool {
         && ceremony::are_passkeys_enabled(&cx.browser.realm)
 }
 
+/// Withdraws a due offer if this login is too weak to enrol a passkey, and returns whether it did.
+///
+/// Prevents a step-up bypass: the new passkey would reach a level that the user's other credentials guard.
+pub(super) async fn withdraw_if_too_weak(cx: &mut AuthContext) -> Result<bool, Error> {
+    let is_too_weak = Box::pin(second_factor::needs_step_up_to_enrol(cx, WEBAUTHN_PASSWORDLESS)).await?;
+    if is_too_weak {
+        withdraw(cx);
+    }
+    Ok(is_too_weak)
+}
+
 /// Withdraws the offer from this login and from later ones in this browser.
 pub(super) fn decline(cx: &mut AuthContext) {
+    withdraw(cx);
+    cx.browser.cookies.set(DECLINED, "1", Lifetime::For(DECLINED_FOR));
+}
+
+fn withdraw(cx: &mut AuthContext) {
     cx.auth_session.notes.remove(NOTE);
     cx.auth_session.action_shown_at = None;
-    cx.browser.cookies.set(DECLINED, "1", Lifetime::For(DECLINED_FOR));
 }
