@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Ceremony, WebAuthnPage};
+use keyraft_harness::{Agent, Ceremony, WebAuthnPage};
 use serde_json::json;
 
 use super::{
@@ -10,6 +10,7 @@ use super::{
     otp, password, stored, with_passkeys,
 };
 use crate::{
+    device::{begin, television},
     flow_engine::{assert_page, realm_with, submit},
     keyraft,
     shop::Shop,
@@ -181,5 +182,30 @@ async fn passwordless_step_identifies_the_user_by_the_passkey() -> Result<()> {
     assert_page(&refused, 200, "kc-error-credential-form");
     let page = submit(&mut agent, &refused, &[]).await?;
     assert_signed_in(&agent.send(&alice.sign(&page, |_| ())?).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn passkey_leaves_the_count_of_wrong_passwords_also_when_it_approves_a_device() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mut settings = with_passkeys();
+    settings["bruteForceProtected"] = json!(true);
+    let realm = keyraft.realm("failures", settings).await?;
+    let (shop, television) = (Shop::open(&realm, "shop").await?, television(&realm, "600").await?);
+    let mut alice = Holder::new(&realm, "alice", PASSKEY).await?;
+    let (_, code) = begin(&television, &[]).await?;
+
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&format!("{}/device", realm.issuer())).await?;
+    let page = submit(&mut agent, &page, &[("device_user_code", &code)]).await?;
+    let page = submit(&mut agent, &page, &[("username", "alice"), ("password", "wrong")]).await?;
+    let mut consent = agent.send(&alice.sign(&page, |_| ())?).await?.form()?;
+    consent.fields.retain(|(name, _)| name != "cancel");
+    let end = agent.send(&consent).await?;
+    assert!(end.url.path().ends_with("/device/status"), "{} {}", end.url, end.body);
+    assert_signed_in(&alice.sign_in(&shop, |_| ()).await?);
+
+    let path = realm.path(&format!("/attack-detection/brute-force/users/{}", alice.person.id));
+    assert_eq!(keyraft.read(&path).await?["numFailures"], 1);
     Ok(())
 }

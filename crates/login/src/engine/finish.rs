@@ -189,15 +189,20 @@ impl AuthContext {
         let sessions = &self.login.services().core.sessions;
         // The consent page has already settled the attempt; this command consumes no OTP.
         self.attempt.settle(sessions).await?;
-        let is_counted = self.is_fresh() && self.browser.realm.brute_force_protected;
+        let is_counted = self.resets_failures() && self.browser.realm.brute_force_protected;
         Box::pin(sessions.approve_device(step.clone(), user_code, is_counted)).await
     }
 
-    /// Applies the session step. Only authentication resets the failure count: single sign-on says nothing about
-    /// concurrent password guessing.
+    /// Whether this login resets the user's failure count. Single sign-on and a passkey say nothing about concurrent
+    /// password guessing.
+    fn resets_failures(&self) -> bool {
+        self.is_fresh() && !webauthn::is_only_credential(self)
+    }
+
+    /// Applies the session step.
     async fn apply_step(&mut self, step: SessionStep) -> Result<Started, Error> {
         let sessions = &self.login.services().core.sessions;
-        if self.is_fresh() && !webauthn::is_only_credential(self) {
+        if self.resets_failures() {
             return sessions.sign_in(&self.browser.realm, step, &mut self.attempt).await;
         }
         // A flow may ask for an OTP after the cookie, and a replayed one must not reach the session.
