@@ -10,7 +10,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     JsonObject, Realm,
-    realm_attribute::{ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, BROWSER_HEADER_PREFIX, FRONTEND_URL},
+    realm_attribute::{ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, BROWSER_HEADER_PREFIX, FRONTEND_URL, OFFER_PASSKEY},
 };
 
 use super::{Groups, attribute, form, frame, patch, stored};
@@ -51,6 +51,7 @@ pub(super) fn fields() -> Groups {
 /// Whether an attribute has a field of its own, or stands for one.
 fn has_field(name: &str) -> bool {
     Settings::find(ATTRIBUTES, name).is_some_and(|settings| settings.support == Support::Run)
+        || name == OFFER_PASSKEY
         || [ABUSE_LIMITS_PREFIX, BROWSER_HEADER_PREFIX, keyraft_model::branding::PREFIX]
             .iter()
             .any(|prefix| name.starts_with(prefix))
