@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{App, Browser, Keyraft, Window};
+use keyraft_model::locale::LOCALES;
 use serde_json::{Value, json};
 
 use crate::KEYRAFT;
@@ -23,6 +24,16 @@ async fn login_page_with_passkeys_is_small_too() -> Result<()> {
         "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
     });
     check_weight(settings, "#webauth:not([hidden])").await
+}
+
+#[tokio::test]
+async fn login_page_with_every_language_is_small_too() -> Result<()> {
+    let settings = json!({
+        "rememberMe": true, "resetPasswordAllowed": true,
+        "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+        "internationalizationEnabled": true, "supportedLocales": LOCALES.to_vec(), "defaultLocale": "en",
+    });
+    check_weight(settings, "#kc-locale select").await
 }
 
 /// Checks the first page of a realm with these settings, which must show `form`.

@@ -2,6 +2,7 @@
 
 mod branding;
 mod folders;
+mod languages;
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Keyraft};

@@ -8,6 +8,9 @@ use askama::filters::HtmlSafe;
 use crate::assets::{self, Asset};
 use crate::messages::{Messages, autonym, direction};
 
+/// The most languages that are offered as links. They fill one line, and each repeats the sealed state of the login.
+const MAX_LANGUAGE_LINKS: usize = 4;
+
 /// Markup that was escaped already: askama does not escape it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Html(String);
@@ -149,6 +152,17 @@ impl Language {
     }
 }
 
+/// A `GET` form that has the effect of the language links, and contains their URL only once.
+#[derive(Clone, Debug)]
+pub struct LanguageMenu<'a> {
+    /// The URL of the page without its query, which a browser would replace.
+    pub action: &'a str,
+    /// The parameters of that query, except the language.
+    pub fields: Vec<(Cow<'a, str>, Cow<'a, str>)>,
+    /// The languages, sorted by name.
+    pub options: Vec<&'a Language>,
+}
+
 /// The layout around a page.
 #[derive(Clone, Debug)]
 pub struct Frame<'a> {
@@ -191,6 +205,16 @@ impl<'a> Frame<'a> {
         };
         self.languages = tags.iter().map(link).collect();
         self
+    }
+
+    /// Returns the menu that replaces the language links if there are many.
+    pub fn language_menu(&self) -> Option<LanguageMenu<'_>> {
+        let first = self.languages.first().filter(|_| self.languages.len() > MAX_LANGUAGE_LINKS)?;
+        let (action, query) = first.href.split_once('?')?;
+        let fields = url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name != "kc_locale");
+        let mut options: Vec<_> = self.languages.iter().collect();
+        options.sort_by(|one, other| one.name().cmp(other.name()));
+        Some(LanguageMenu { action, fields: fields.collect(), options })
     }
 
     /// Returns the name of the client, or else of the realm.

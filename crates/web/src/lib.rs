@@ -31,7 +31,7 @@ pub use cookies::{Cookie, CookieJar};
 pub use extract::{ClientIp, Fields, Form, Locales, Query, RequestOrigin};
 pub use hostname::{Hostname, ProxyHeaders};
 pub use layers::{RealmSource, layers};
-pub use layout::{Frame, Html, Language, Link, Notice, Tone};
+pub use layout::{Frame, Html, Language, LanguageMenu, Link, Notice, Tone};
 pub use messages::Messages;
 pub use page::Page;
 pub use request_id::RequestId;
