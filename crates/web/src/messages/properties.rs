@@ -5,14 +5,26 @@ use std::{borrow::Cow, collections::HashMap};
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
 /// Reads a file as UTF-8 or, like Java, as ISO-8859-1 if it is not valid UTF-8.
+///
+/// UTF-16, which some Windows programs write, is recognized by its byte order mark.
 pub(crate) fn text(bytes: &[u8]) -> Cow<'_, str> {
+    let utf_16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = rest.as_chunks::<2>().0.iter().copied().map(unit).collect();
+        String::from_utf16_lossy(&units)
+    };
+    let bytes = match bytes {
+        [0xff, 0xfe, rest @ ..] => return utf_16(rest, u16::from_le_bytes).into(),
+        [0xfe, 0xff, rest @ ..] => return utf_16(rest, u16::from_be_bytes).into(),
+        [0xef, 0xbb, 0xbf, rest @ ..] => rest,
+        _ => bytes,
+    };
     match std::str::from_utf8(bytes) {
-        Ok(text) => text.trim_start_matches('\u{feff}').into(),
+        Ok(text) => text.into(),
         Err(_) => bytes.iter().copied().map(char::from).collect(),
     }
 }
 
-/// Parses a file in either encoding.
+/// Parses a file in any of these encodings.
 pub(crate) fn decode(bytes: &[u8]) -> HashMap<String, String> {
     parse(&text(bytes))
 }
@@ -21,7 +33,8 @@ pub(crate) fn decode(bytes: &[u8]) -> HashMap<String, String> {
 pub(super) fn parse(source: &str) -> HashMap<String, String> {
     let is_continued = |line: &str| line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
     let mut texts = HashMap::new();
-    let mut lines = source.lines().map(|line| line.trim_start_matches(BLANKS));
+    let mut lines =
+        source.lines().flat_map(|line| line.split('\r')).map(|line| line.trim_start_matches(BLANKS));
     while let Some(mut part) = lines.next() {
         if part.is_empty() || part.starts_with(['#', '!']) {
             continue;
@@ -89,5 +102,20 @@ mod tests {
     fn file_is_utf_8_or_else_latin_1() {
         assert_eq!(decode("\u{feff}a=ü".as_bytes())["a"], "ü");
         assert_eq!(decode(b"a=\xfc")["a"], "ü");
+    }
+
+    #[test]
+    fn byte_order_mark_is_not_part_of_the_first_key() {
+        assert_eq!(decode(b"\xef\xbb\xbfa=\xfc")["a"], "ü");
+        assert_eq!(decode(b"\xff\xfea\0=\0\xfc\0")["a"], "ü");
+        assert_eq!(decode(b"\xfe\xff\0a\0=\0\xfc")["a"], "ü");
+    }
+
+    #[test]
+    fn line_ends_with_a_line_feed_a_carriage_return_or_both() {
+        for end in ["\n", "\r", "\r\n"] {
+            let texts = parse(&["# a", "b=c\\", " d", "e=f", ""].join(end));
+            assert_eq!((texts.len(), &*texts["b"], &*texts["e"]), (2, "cd", "f"), "{end:?}");
+        }
     }
 }
