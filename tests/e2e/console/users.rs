@@ -241,11 +241,8 @@ async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() ->
     let question = console.open(&page).await?;
     assert!(question.text().contains("Your console session ends") && !question.0.body.contains("alice"));
     let account = console.post(&question, &[]).await?.ok()?;
-    assert!(
-        account.0.url.path().contains("/account") && account.text().contains("alice"),
-        "{}",
-        account.text()
-    );
+    assert!(account.0.url.path().contains("/account"), "{}", account.text());
+    assert_eq!(account.attributes("input[name=username]", "value"), ["alice"]);
     assert_eq!(sessions(&alice.id).await?, ["alice"]);
     assert!(sessions(&support.id).await?.is_empty());
 
