@@ -16,6 +16,7 @@ use crate::{
     keyraft,
     permissions::give_admin_roles,
     shop::{Reply, Shop, reply},
+    themes::branding::upload,
     unauthorized::{Row, picture, table},
 };
 
@@ -68,6 +69,8 @@ impl Entities {
         things.insert("credential", text(&read(format!("/users/{}/credentials", user.id)).await?[0], "id")?);
         things.insert("session", text(&read(format!("/users/{}/sessions", user.id)).await?[0], "id")?);
         things.insert("component", text(&read("/components".to_owned()).await?[0], "id")?);
+        let image = format!(r#"<svg xmlns="http://www.w3.org/2000/svg" id="{}"></svg>"#, name("image"));
+        things.insert("image", upload(realm, image).await?);
         things.extend([("user", user.id), ("client", shop.uuid), ("scope", scope)]);
         Ok(Self(things))
     }
@@ -172,6 +175,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
         ) => "client",
         (_, "group-id" | "groupId") => "group",
         (_, "org-id") => "organization",
+        ("images", "id") => "image",
         ("invitations", "id") => "invitation",
         (_, "client-scope-id" | "clientScopeId") => "scope",
         (_, "role-id") => "role",

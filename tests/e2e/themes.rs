@@ -1,6 +1,6 @@
 //! Branding from the console and the admin API, and themes from a folder.
 
-mod branding;
+pub(crate) mod branding;
 mod folders;
 mod languages;
 

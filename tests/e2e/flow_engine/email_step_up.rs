@@ -5,7 +5,6 @@ use keyraft_harness::{Agent, Mailbox};
 use serde_json::json;
 
 use super::{
-    assert_page,
     email_code::{begin, change_user, realm},
     has_code, realm_with, sign_in, submit,
 };

@@ -19,7 +19,7 @@ async fn try_upload(realm: &Realm<'_>, file: impl Into<Vec<u8>>) -> Result<(u16,
     Ok((response.status().as_u16(), response.json().await?))
 }
 
-async fn upload(realm: &Realm<'_>, file: impl Into<Vec<u8>>) -> Result<String> {
+pub(crate) async fn upload(realm: &Realm<'_>, file: impl Into<Vec<u8>>) -> Result<String> {
     let (status, image) = try_upload(realm, file).await?;
     assert_eq!(status, 201, "{image}");
     Ok(image["id"].as_str().context("no id")?.to_owned())
