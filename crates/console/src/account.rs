@@ -3,7 +3,7 @@
 //! A user who is not signed in is redirected to sign in to the `account-console` client and then returns. The
 //! authorization code is never redeemed: the identity cookie authenticates the user, and no token ever reaches the
 //! page. Forms carry a CSRF token derived from that cookie. Credentials are added and removed by the login's required
-//! actions (`kc_action`). The pages and the REST API both act through [`service`].
+//! actions (`kc_action`). The pages and the REST API both act through `service`.
 
 mod activity;
 mod applications;
