@@ -12,7 +12,8 @@ use super::three;
 async fn email_code_requested_on_one_node_signs_in_on_another_and_is_not_replayed_on_a_third() -> Result<()> {
     let Some(nodes) = three().await? else { return Ok(()) };
     let (server, mailbox) = (nodes.server(0)?, Mailbox::start().await?);
-    let steps = [("auth-username-form", 1), ("keyraft-email-code", 2)].map(
+    // With a step after the code, the login is not finished yet, so only the code's marker can stop the replay.
+    let steps = [("auth-username-form", 1), ("keyraft-email-code", 2), ("auth-password-form", 3)].map(
         |(step, priority)| json!({ "authenticator": step, "requirement": "REQUIRED", "priority": priority }),
     );
     let flow = json!({ "alias": "email", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps });
@@ -27,17 +28,15 @@ async fn email_code_requested_on_one_node_signs_in_on_another_and_is_not_replaye
     let mut form = agent.send(&form).await?.form()?;
     form.fill("code", &mailbox.get(0).await?.code()?);
     let path = form.action[Position::BeforePath..].to_owned();
-    let mut answers = Vec::new();
-    for place in [1, 2] {
-        form.action = Url::parse(nodes.server(place)?.url())?.join(&path)?;
-        // Both nodes get the cookies from before the code was used.
-        answers.push(agent.clone().send(&form).await?);
-    }
+    let mut replay = agent.clone();
+    form.action = Url::parse(nodes.server(1)?.url())?.join(&path)?;
+    let mut password = agent.send(&form).await?.form()?;
+    form.action = Url::parse(nodes.server(2)?.url())?.join(&path)?;
+    let refused = replay.send(&form).await?;
+    password.fill("password", &alice.password);
+    let back = agent.send(&password).await?;
 
-    ensure!(
-        answers[0].status == 0 && answers[0].url.query_pairs().any(|(name, _)| name == "code"),
-        "{answers:?}"
-    );
-    ensure!(answers[1].body.contains("That code is wrong or no longer valid"), "{answers:?}");
+    ensure!(refused.body.contains("That code is wrong or no longer valid"), "{refused:?}");
+    ensure!(back.status == 0 && back.url.query_pairs().any(|(name, _)| name == "code"), "{back:?}");
     Ok(())
 }
