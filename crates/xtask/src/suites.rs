@@ -23,9 +23,19 @@ const TESTS_PER_CORE: usize = 3;
 const CLUSTERS_PER_CORE: usize = 2;
 /// More tests at once would exhaust the connections of the PostgreSQL that they share.
 const MAX_TESTS_AT_ONCE: usize = 8;
-/// The modules of the cluster suite that saturate the machine or assert on timing. Their tests run one at a time.
-const EXCLUSIVE: [&str; 7] =
-    ["overload::", "failover::", "faults::", "load::", "login::", "races::", "partitions::"];
+/// The modules and tests of the cluster suite that saturate the machine or assert on timing. They run one at a time.
+const EXCLUSIVE: [&str; 10] = [
+    "overload::",
+    "failover::",
+    "faults::",
+    "load::",
+    "login::",
+    "races::",
+    "partitions::",
+    "console::",
+    "data::database_outage_serves",
+    "data::the_stored_end",
+];
 /// The values of `KEYRAFT_TEST_DB` with which the e2e suite runs only under `--full`.
 const RELAYS: [&str; 3] = ["pgbouncer-session", "pgbouncer-transaction", "crdb-proxy"];
 /// The test targets that the unit suite runs besides libraries and binaries. A name selects it in every package.
