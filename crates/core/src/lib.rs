@@ -7,6 +7,8 @@
 
 pub mod admin;
 pub mod auth;
+pub mod broker;
+pub mod directory;
 mod error;
 pub mod realm;
 pub mod services;

@@ -61,6 +61,8 @@ pub(crate) struct AuthContext {
     pub(crate) device: crate::flow::Device,
     /// The state of the user's recovery codes, loaded for their page.
     pub(crate) recovery_codes: Option<keyraft_core::auth::recovery_codes::Remaining>,
+    /// The answer of the identity provider that this login rests on.
+    pub(crate) brokered: Option<Box<crate::broker::BrokerLogin>>,
     pub(crate) now: UnixMs,
 }
 
@@ -94,6 +96,7 @@ impl AuthContext {
                 ceremony: CeremonyState::default(),
                 device: crate::flow::Device::Ineligible,
                 recovery_codes: None,
+                brokered: None,
                 now,
             }),
             Err(error) => Err((Box::new(browser), error)),

@@ -88,6 +88,10 @@ pub enum FlowBinding {
     Registration,
     /// No flow: the user opened an action link.
     Link,
+    /// The first broker login flow of an identity provider.
+    FirstBrokerLogin,
+    /// The post broker login flow of an identity provider, or no flow if it has none.
+    PostBrokerLogin,
 }
 
 /// The emailed link that started a login.

@@ -56,6 +56,7 @@ impl AuthContext {
             let key = match self.auth_session.binding {
                 FlowBinding::Registration if self.request.invitation.is_some() => invited::STALE,
                 FlowBinding::Registration => "registrationNotAllowedMessage",
+                FlowBinding::FirstBrokerLogin | FlowBinding::PostBrokerLogin => "expiredCodeMessage",
                 FlowBinding::ResetCredentials | FlowBinding::SignIn | FlowBinding::Link => {
                     "resetCredentialNotAllowedMessage"
                 }

@@ -11,6 +11,7 @@ pub mod auth_session;
 mod authenticate;
 pub mod authenticators;
 pub mod branding_images;
+pub mod broker;
 mod browser_request;
 mod ceremony;
 mod conditions;

@@ -28,6 +28,7 @@ impl AuthContext {
         let realm = &self.browser.realm.settings;
         match self.auth_session.binding {
             FlowBinding::SignIn | FlowBinding::Link => true,
+            FlowBinding::FirstBrokerLogin | FlowBinding::PostBrokerLogin => self.broker_provider().is_some(),
             FlowBinding::ResetCredentials => {
                 realm.reset_password_allowed || !self.auth_session.passed.is_empty()
             }
@@ -51,7 +52,7 @@ impl AuthContext {
                 &realm.registration_flow,
                 Authenticator::RegistrationForm,
             ),
-            FlowBinding::SignIn | FlowBinding::Link => return false,
+            _ => return false,
         };
         let step = || flow::next(alias, &Progress::default(), &Facts::anonymous(realm));
         is_open && matches!(step(), Ok(Step::Ask(prompt)) if prompt.authenticator == first)

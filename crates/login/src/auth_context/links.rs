@@ -37,6 +37,8 @@ impl AuthContext {
             // These endpoints restart their flow, so they serve only its first step.
             FlowBinding::ResetCredentials if self.auth_session.passed.is_empty() => "reset-credentials",
             FlowBinding::Registration if self.auth_session.passed.is_empty() => "registration",
+            FlowBinding::FirstBrokerLogin => "first-broker-login",
+            FlowBinding::PostBrokerLogin => "post-broker-login",
             FlowBinding::SignIn
             | FlowBinding::Link
             | FlowBinding::ResetCredentials

@@ -216,6 +216,11 @@ impl AuthContext {
         let realm = &self.browser.realm;
         match self.auth_session.binding {
             FlowBinding::SignIn | FlowBinding::Link => {}
+            FlowBinding::FirstBrokerLogin => return Cow::from(self.first_login_flow()),
+            FlowBinding::PostBrokerLogin => {
+                let alias = self.broker_provider().and_then(|provider| provider.post_broker_login_flow_alias);
+                return Cow::from(alias.unwrap_or_default());
+            }
             FlowBinding::ResetCredentials => return Cow::from(&realm.reset_credentials_flow),
             FlowBinding::Registration => return Cow::from(&realm.registration_flow),
         }

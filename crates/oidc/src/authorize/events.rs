@@ -20,9 +20,9 @@ pub(super) fn emit_error(
 ) {
     let Some(error_name) = event_error(error) else { return };
     let kind = match binding {
-        FlowBinding::SignIn | FlowBinding::Link => EventType::LoginError,
         FlowBinding::Registration => EventType::RegisterError,
         FlowBinding::ResetCredentials => EventType::ResetPasswordError,
+        _ => EventType::LoginError,
     };
     let is_named =
         !matches!(error, AuthorizeError::ParseError(ParseError::ClientId) | AuthorizeError::RealmDisabled);

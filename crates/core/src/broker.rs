@@ -1,0 +1,6 @@
+//! Identity brokering: signing in through an upstream identity provider.
+
+pub mod mappers;
+mod sessions;
+mod upstream;
+mod users;

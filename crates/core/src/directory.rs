@@ -1,0 +1,8 @@
+//! User federation: users who live in an LDAP directory or a Kerberos realm.
+
+mod groups;
+mod import;
+mod network;
+mod providers;
+
+pub use self::providers::LdapProvider;

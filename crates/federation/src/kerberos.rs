@@ -1,0 +1,1 @@
+//! Accepts Kerberos tickets with a keytab.
