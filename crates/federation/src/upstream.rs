@@ -1,5 +1,13 @@
 //! The client of upstream OpenID Connect and OAuth 2 providers.
 
+mod kinds;
+mod logout;
+
+pub use self::{
+    kinds::{default_display_name, signs_in},
+    logout::{LogoutRequest, logout_url},
+};
+
 /// The values of one authorization request that its answer is checked against.
 #[derive(Clone, Copy)]
 pub struct Exchange<'a> {
