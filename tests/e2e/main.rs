@@ -17,6 +17,7 @@ mod applications;
 mod apply;
 mod back_channel;
 mod bad_rows;
+mod brokering;
 mod client_jwts;
 mod client_policies;
 mod client_registration;

@@ -27,6 +27,7 @@ mod nodes;
 mod otp;
 mod pgbouncer;
 mod pool;
+pub mod provider;
 mod realm;
 mod realm_keys;
 mod replication;
