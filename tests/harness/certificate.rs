@@ -15,6 +15,8 @@ pub struct Certificate {
     authority: String,
     chain: Vec<CertificateDer<'static>>,
     key: Vec<u8>,
+    /// The certificate and its key as PEM.
+    pem: [String; 2],
 }
 
 impl Certificate {
@@ -29,7 +31,12 @@ impl Certificate {
         let key = KeyPair::generate()?;
         let names = vec!["127.0.0.1".to_owned(), "localhost".to_owned()];
         let leaf = CertificateParams::new(names)?.signed_by(&key, &authority)?;
-        Ok(Self { authority: authority.pem(), chain: vec![leaf.der().clone()], key: key.serialize_der() })
+        Ok(Self {
+            authority: authority.pem(),
+            chain: vec![leaf.der().clone()],
+            key: key.serialize_der(),
+            pem: [leaf.pem(), key.serialize_pem()],
+        })
     }
 
     /// Writes the CA certificate, as PEM, into `folder`.
@@ -40,6 +47,13 @@ impl Certificate {
         let path = folder.join("authority.pem");
         std::fs::write(&path, &self.authority)?;
         Ok(path)
+    }
+
+    /// Writes `authority.pem`, `certificate.pem` and `key.pem` into `folder`, for a server in another process.
+    pub(crate) fn write_all(&self, folder: &Path) -> Result<()> {
+        self.write_authority(folder)?;
+        std::fs::write(folder.join("certificate.pem"), &self.pem[0])?;
+        Ok(std::fs::write(folder.join("key.pem"), &self.pem[1])?)
     }
 
     /// Returns a TLS acceptor with this certificate.

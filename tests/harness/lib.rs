@@ -20,6 +20,7 @@ mod edges;
 mod fault_proxy;
 mod front;
 mod keyraft;
+pub mod ldap;
 mod linear;
 mod links;
 mod mail;

@@ -1,5 +1,6 @@
 //! The client of LDAP directories and Active Directory.
 
+mod diagnose;
 mod directory;
 mod dn;
 mod entry;
@@ -7,6 +8,7 @@ mod filter;
 pub mod users;
 
 pub use self::{
+    diagnose::{Capability, Depth, Failure, Step, StepResult, capabilities, diagnose},
     directory::{Change, Directory, Pages, Scope, Search},
     dn::Dn,
     entry::Entry,
@@ -30,6 +32,9 @@ pub enum LdapError {
         /// The diagnostic message.
         message: String,
     },
+    /// The directory's password policy refuses a new password. The text is the server's diagnostic message.
+    #[error("the directory refused the password: {0}")]
+    PasswordRefused(String),
     /// A name, a filter or an entry is malformed or exceeds a limit.
     #[error("invalid LDAP data: {0}")]
     Invalid(String),

@@ -4,12 +4,47 @@ use std::{io, sync::Arc};
 
 use futures::future::BoxFuture;
 use keyraft_federation::network::{Network, Stream};
+use tokio::net::TcpStream;
 
-use crate::Core;
+use crate::{
+    Core,
+    services::outbound::{Guard, OutboundError, UrlSource, tunnel},
+};
+
+/// Direct connections: as in Keycloak, HTTP proxies do not apply to LDAP and Kerberos.
+#[derive(Debug)]
+struct Guarded {
+    guard: Guard,
+    tls: tunnel::Tls,
+}
+
+impl Network for Guarded {
+    fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
+        Box::pin(async move {
+            let resolved = self.guard.resolve(host, port, UrlSource::Directory).await;
+            let addresses = resolved.map_err(|error| match error {
+                OutboundError::Unresolved(_) => io::Error::new(io::ErrorKind::NotFound, error),
+                _ => io::Error::new(io::ErrorKind::PermissionDenied, error),
+            })?;
+            let stream = TcpStream::connect(addresses.as_slice()).await?;
+            stream.set_nodelay(true)?;
+            Ok(Box::new(stream) as Box<dyn Stream>)
+        })
+    }
+
+    fn encrypt<'a>(
+        &'a self,
+        stream: Box<dyn Stream>,
+        host: &'a str,
+    ) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
+        Box::pin(async move { Ok(Box::new(self.tls.encrypt(stream, host).await?) as Box<dyn Stream>) })
+    }
+}
 
 impl Core {
     /// The network for directories and KDCs.
     pub(crate) fn directory_network(&self) -> Arc<dyn Network> {
-        todo!()
+        let tls = tunnel::Tls::new(&self.outbound.egress().roots);
+        Arc::new(Guarded { guard: self.outbound.guard().clone(), tls })
     }
 }

@@ -5,6 +5,22 @@ use keyraft_model::{Component, UnixMs, User};
 
 use super::{Directory, Entry, Filter, LdapError, Pages};
 
+/// The provider ids of the mappers that [`Users`] runs.
+pub const ATTRIBUTE_MAPPERS: [&str; 8] = [
+    "user-attribute-ldap-mapper",
+    "full-name-ldap-mapper",
+    "certificate-ldap-mapper",
+    "hardcoded-attribute-mapper",
+    "hardcoded-ldap-attribute-mapper",
+    "msad-user-account-control-mapper",
+    "msad-lds-user-account-control-mapper",
+    "kerberos-principal-attribute-mapper",
+];
+
+/// The provider ids of the mappers of groups and roles, which [`Users`] leaves to its caller.
+pub const MEMBERSHIP_MAPPERS: [&str; 4] =
+    ["group-ldap-mapper", "role-ldap-mapper", "hardcoded-ldap-group-mapper", "hardcoded-ldap-role-mapper"];
+
 /// The users of one LDAP provider.
 #[derive(Clone, Debug)]
 pub struct Users {}

@@ -119,7 +119,7 @@ impl Guard {
 
     pub(super) fn reach(&self, source: UrlSource) -> Reach {
         match source {
-            UrlSource::Operator | UrlSource::SmtpServer => Reach::Local,
+            UrlSource::Operator | UrlSource::SmtpServer | UrlSource::Directory => Reach::Local,
             UrlSource::Administrator if self.is_development => Reach::Local,
             UrlSource::Administrator => Reach::Private,
             UrlSource::Registration | UrlSource::Request | UrlSource::UpstreamMetadata => Reach::Public,
@@ -162,9 +162,10 @@ mod tests {
     use super::*;
     use crate::services::outbound::check_url;
 
-    const SOURCES: [UrlSource; 6] = [
+    const SOURCES: [UrlSource; 7] = [
         UrlSource::Operator,
         UrlSource::SmtpServer,
+        UrlSource::Directory,
         UrlSource::Administrator,
         UrlSource::Registration,
         UrlSource::Request,
@@ -205,14 +206,14 @@ mod tests {
         let hosts = "10.1.2.3 172.16.0.1 172.31.255.255 192.168.0.1 100.64.0.1 100.127.255.255 192.0.0.8 \
             198.18.0.1 203.0.113.1 240.0.0.1 [fc00::1] [fd12::1] [fec0::1] [2001:db8::1] [::ffff:10.0.0.1] \
             [64:ff9b::10.0.0.1] [64:ff9b:1::8.8.8.8] [2002:a00:1::] [2600::5efe:10.0.0.1]";
-        assert_reached_by(&Guard::new(|_| false), 3, hosts);
+        assert_reached_by(&Guard::new(|_| false), 4, hosts);
     }
 
     #[test]
     fn outbound_guard_allows_loopback_for_administrators_only_in_development() {
         let hosts = "127.0.0.1 127.9.9.9 2130706433 0x7f.1 [::1] [::ffff:127.0.0.1] [2002:7f00:1::]";
-        assert_reached_by(&Guard::new(|_| false), 2, hosts);
-        assert_reached_by(&Guard::new(|_| false).in_development(true), 3, hosts);
+        assert_reached_by(&Guard::new(|_| false), 3, hosts);
+        assert_reached_by(&Guard::new(|_| false).in_development(true), 4, hosts);
     }
 
     #[test]
@@ -222,7 +223,7 @@ mod tests {
             "8.8.8.8 172.32.0.1 100.128.0.1 [2600::1] [2600::a9fe:1] [64:ff9b::8.8.8.8] [2002:808:808::]";
         assert_reached_by(&guard, SOURCES.len(), public);
         assert_reached_by(&guard, SOURCES.len(), "10.1.2.3 [::ffff:10.1.2.3]");
-        assert_reached_by(&guard, 3, "10.2.0.1");
+        assert_reached_by(&guard, 4, "10.2.0.1");
     }
 
     #[test]

@@ -9,6 +9,8 @@ pub enum UrlSource {
     Operator,
     /// A realm's `smtpServer`. An administrator sets it, but it may be on loopback: its default is `localhost`.
     SmtpServer,
+    /// An LDAP server or a KDC. An administrator names it, but it may be on loopback, like a local replica or proxy.
+    Directory,
     /// An administrator, through the admin API or an import.
     Administrator,
     /// The holder of a client's registration access token (RFC 7591, RFC 7592).

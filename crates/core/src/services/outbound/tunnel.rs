@@ -6,9 +6,11 @@ use rustls_platform_verifier::Verifier;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     net::TcpStream,
+    sync::OnceCell,
 };
 use tokio_rustls::{
     TlsConnector,
+    client::TlsStream,
     rustls::{
         ClientConfig,
         crypto::aws_lc_rs::default_provider,
@@ -66,16 +68,40 @@ pub(crate) async fn encrypt(
     host: &str,
     roots: &[CertificateDer<'static>],
 ) -> io::Result<Box<dyn Stream>> {
-    let provider = Arc::new(default_provider());
-    let verifier = Verifier::new_with_extra_roots(roots.to_vec(), Arc::clone(&provider));
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier.map_err(io::Error::other)?))
-        .with_no_client_auth();
-    let name = ServerName::try_from(without_brackets(host).to_owned()).map_err(io::Error::other)?;
-    Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
+    Ok(Box::new(Tls::new(roots).encrypt(stream, host).await?))
+}
+
+/// A TLS client that reads the system's CAs once, at its first handshake.
+#[derive(Debug)]
+pub(crate) struct Tls {
+    roots: Vec<CertificateDer<'static>>,
+    config: OnceCell<Arc<ClientConfig>>,
+}
+
+impl Tls {
+    /// A client that trusts the system's CAs and `roots`.
+    pub(crate) fn new(roots: &[CertificateDer<'static>]) -> Self {
+        Self { roots: roots.to_vec(), config: OnceCell::new() }
+    }
+
+    /// Starts TLS, and verifies the certificate for `host`.
+    pub(crate) async fn encrypt<S: Stream>(&self, stream: S, host: &str) -> io::Result<TlsStream<S>> {
+        let config = self.config.get_or_try_init(|| async { self.configure() }).await?;
+        let name = ServerName::try_from(without_brackets(host).to_owned()).map_err(io::Error::other)?;
+        TlsConnector::from(Arc::clone(config)).connect(name, stream).await
+    }
+
+    fn configure(&self) -> io::Result<Arc<ClientConfig>> {
+        let provider = Arc::new(default_provider());
+        let verifier = Verifier::new_with_extra_roots(self.roots.clone(), Arc::clone(&provider));
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(io::Error::other)?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier.map_err(io::Error::other)?))
+            .with_no_client_auth();
+        Ok(Arc::new(config))
+    }
 }
 
 /// Parses a host name or an IP address in any spelling, with or without brackets.
