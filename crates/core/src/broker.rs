@@ -1,5 +1,6 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
+pub(crate) mod logins;
 pub mod mappers;
 mod sessions;
 mod upstream;

@@ -16,6 +16,8 @@ use crate::auth_context::AuthContext;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct BrokerLogin {
+    /// The id of its row, for `Core::broker_login`.
+    pub(crate) id: String,
     /// The provider's alias.
     pub(crate) alias: String,
     /// The provider's answer.

@@ -25,6 +25,12 @@ use crate::{
 /// The client of the account pages, which every realm has.
 const ACCOUNT: &str = "account";
 
+/// The path parameter that all login endpoints share.
+#[derive(serde::Deserialize)]
+struct RealmPath {
+    realm: String,
+}
+
 /// A request that continues a login in progress.
 pub(crate) struct ResumedLogin {
     pub(crate) cx: AuthContext,
@@ -42,8 +48,8 @@ impl FromRequestParts<Login> for BrowserRequest {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
-        type Extractors = (Path<String>, Query, RequestOrigin, HeaderMap);
-        let (Path(name), Query(query), origin, headers) =
+        type Extractors = (Path<RealmPath>, Query, RequestOrigin, HeaderMap);
+        let (Path(RealmPath { realm: name }), Query(query), origin, headers) =
             Extractors::from_request_parts(parts, login).await?;
         match login.services().core.realm(&name).await {
             Ok(Some(realm)) => {

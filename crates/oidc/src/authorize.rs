@@ -173,10 +173,7 @@ fn check_flow_enabled(realm: &Realm, binding: FlowBinding) -> Result<(), Authori
     match binding {
         FlowBinding::Registration if !realm.registration_allowed => Err(AuthorizeError::RegistrationOff),
         FlowBinding::ResetCredentials if !realm.reset_password_allowed => Err(AuthorizeError::ResetOff),
-        FlowBinding::SignIn
-        | FlowBinding::Link
-        | FlowBinding::Registration
-        | FlowBinding::ResetCredentials => Ok(()),
+        _ => Ok(()),
     }
 }
 

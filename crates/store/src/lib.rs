@@ -29,6 +29,7 @@ mod tx;
 
 pub mod admin_events;
 pub mod branding_images;
+pub mod broker_logins;
 pub mod changes;
 pub mod client_scopes;
 pub mod clients;
@@ -74,6 +75,7 @@ pub fn statements() -> Vec<Sql> {
         tx::ALL,
         admin_events::ALL,
         branding_images::ALL,
+        broker_logins::ALL,
         changes::ALL,
         client_scopes::ALL,
         clients::ALL,

@@ -50,6 +50,7 @@ const FILES: &[(&str, &str)] = &[
     ("0012", include_str!("../../../migrations/0012_shortlists.sql")),
     ("0013", include_str!("../../../migrations/0013_revisions.sql")),
     ("0014", include_str!("../../../migrations/0014_branding_images.sql")),
+    ("0015", include_str!("../../../migrations/0015_broker_logins.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

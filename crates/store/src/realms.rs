@@ -60,6 +60,7 @@ statements! {
     SWEEP_ADMIN_EVENT = sweep!("admin_event", "id");
     SWEEP_REVISION = sweep!("revision", "id");
     SWEEP_BRANDING_IMAGE = sweep!("branding_image", "id");
+    SWEEP_BROKER_LOGIN = sweep!("broker_login", "id");
     /// Its key is the user id at the end of `name`. A range, because SQLite would read the whole table for `IN`.
     SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 AND name >= ('sign-in/' || $1 || '/' || $2) \
                      AND name <= (SELECT max(name) FROM (SELECT name FROM server_state WHERE doc = $1 \
@@ -68,7 +69,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 25] = [
+const SWEEPS: [Sql; 26] = [
     SWEEP_USER,
     SWEEP_SHORTLIST,
     SWEEP_NAMING,
@@ -94,6 +95,7 @@ const SWEEPS: [Sql; 25] = [
     SWEEP_ADMIN_EVENT,
     SWEEP_REVISION,
     SWEEP_BRANDING_IMAGE,
+    SWEEP_BROKER_LOGIN,
 ];
 
 /// The number of rows that one statement of a sweep deletes, apart from those that cascade from a user.

@@ -122,6 +122,12 @@ pub fn own() -> Vec<Job> {
             round: Arc::new(|core| Box::pin(crate::storage::images::prune_round(core))),
         },
         Job {
+            name: "abandoned brokered logins",
+            every: Duration::from_mins(1),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(crate::broker::logins::reap_round(core))),
+        },
+        Job {
             name: "signing keys",
             every: Duration::from_secs(30),
             hurries: false,
