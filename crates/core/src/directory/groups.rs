@@ -1,7 +1,7 @@
 //! Runs the mappers of groups and roles.
 
 use keyraft_federation::ldap::users::UserEntry;
-use keyraft_model::{Component, GroupId, RoleId};
+use keyraft_model::{Component, GroupId, RoleId, User};
 
 use super::LdapProvider;
 use crate::{Core, Error, RealmView};
@@ -12,7 +12,15 @@ pub(crate) struct Memberships {}
 
 impl Memberships {
     /// Changes a user's groups and roles accordingly. `is_new` says that the user is being imported.
-    pub(crate) fn apply(&self, is_new: bool, groups: &mut Vec<GroupId>, roles: &mut Vec<RoleId>) {
+    ///
+    /// It also records in `user` which of them came from the directory, so the caller stores all three together.
+    pub(crate) fn apply(
+        &self,
+        is_new: bool,
+        user: &mut User,
+        groups: &mut Vec<GroupId>,
+        roles: &mut Vec<RoleId>,
+    ) {
         todo!()
     }
 }
