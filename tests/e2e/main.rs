@@ -30,6 +30,7 @@ mod console;
 mod crash;
 mod database_settings;
 mod device;
+mod directory;
 mod discovery;
 mod distance;
 mod docs;

@@ -1,0 +1,1 @@
+//! User federation: users who live in an LDAP directory or a Kerberos realm.
