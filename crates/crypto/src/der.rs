@@ -17,7 +17,7 @@ pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const BROKEN: Error = Error::KeyUnusable("broken DER");
 
 /// Encodes one element with `tag` and the concatenation of `parts` as content.
-pub(crate) fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
+pub fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     let bytes = length.to_be_bytes();
     let significant = &bytes[bytes.iter().position(|b| *b != 0).unwrap_or(bytes.len() - 1)..];
@@ -39,7 +39,7 @@ pub(crate) fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// Encodes big-endian bytes as a non-negative INTEGER.
-pub(crate) fn unsigned(bytes: &[u8]) -> Vec<u8> {
+pub fn unsigned(bytes: &[u8]) -> Vec<u8> {
     let start = bytes.iter().position(|b| *b != 0).unwrap_or(bytes.len());
     match &bytes[start..] {
         [] => element(INTEGER, &[&[0]]),

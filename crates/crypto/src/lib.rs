@@ -6,9 +6,11 @@
 //! This crate does not depend on realms, clients or users, does not read the clock, and never lets a token choose how
 //! it is verified.
 
+pub mod der;
 pub mod digest;
 pub mod encoding;
 pub mod jose;
+pub mod kerberos;
 pub mod keys;
 pub mod keystore;
 pub mod otp;
@@ -18,7 +20,6 @@ pub mod seal;
 pub mod secret;
 pub mod webauthn;
 
-mod der;
 mod error;
 
 pub use error::Error;
