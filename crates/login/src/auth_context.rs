@@ -78,8 +78,8 @@ impl AuthContext {
         let gathered = Self::gather(&login, &mut browser, &request, &browser_id, &tab_id).await;
         let roles = login.services().core.roles_of_conditions(&browser.realm).await;
         let invited = invited(&login, &browser, &request).await;
-        match gathered.and_then(|gathered| Ok((gathered, roles?, invited?))) {
-            Ok(((auth_session, identity, user, now), roles, invited)) => Ok(Self {
+        let mut cx = match gathered.and_then(|gathered| Ok((gathered, roles?, invited?))) {
+            Ok(((auth_session, identity, user, now), roles, invited)) => Self {
                 login,
                 browser: update_locale::with_choice(browser, &auth_session),
                 request,
@@ -98,9 +98,15 @@ impl AuthContext {
                 recovery_codes: None,
                 brokered: None,
                 now,
-            }),
-            Err(error) => Err((Box::new(browser), error)),
+            },
+            Err(error) => return Err((Box::new(browser), error)),
+        };
+        if cx.auth_session.binding.is_brokered()
+            && let Err(error) = Box::pin(cx.load_brokered()).await
+        {
+            return Err((Box::new(cx.browser), error));
         }
+        Ok(cx)
     }
 
     /// Returns the id of this login, derived from the browser and the tab.

@@ -94,6 +94,13 @@ pub enum FlowBinding {
     PostBrokerLogin,
 }
 
+impl FlowBinding {
+    /// Whether the flow runs for the answer of an identity provider.
+    pub fn is_brokered(self) -> bool {
+        matches!(self, Self::FirstBrokerLogin | Self::PostBrokerLogin)
+    }
+}
+
 /// The emailed link that started a login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FollowedLink {
@@ -202,14 +209,14 @@ impl Sealing {
 
     /// Seals a request into `client_data`; `None` when it is too large for a URL.
     pub fn seal_request(&self, client_ref: ClientRef<'_>, request: &LoginRequest) -> Option<String> {
-        let text = encoding::base64url(&self.seal(&request_aad(client_ref), &(request, &request.idp_hint))?);
+        let text = encoding::base64url(&self.seal(&request_aad(client_ref), &extended(request))?);
         (text.len() <= MAX_CLIENT_DATA).then_some(text)
     }
 
     /// Opens `client_data`; `None` unless it was sealed here for this realm and client.
     pub fn open_request(&self, client_ref: ClientRef<'_>, client_data: &str) -> Option<LoginRequest> {
-        let (request, idp_hint, ()) = self.open(&request_aad(client_ref), client_data)?;
-        Some(LoginRequest { idp_hint, ..request })
+        let (request, idp_hint, forwarded) = self.open(&request_aad(client_ref), client_data)?;
+        Some(LoginRequest { idp_hint, forwarded, ..request })
     }
 
     /// Seals an authentication session into its cookie.
@@ -280,6 +287,16 @@ impl Sealing {
         fair.take(20).map(|byte| char::from(LETTERS[usize::from(*byte % 62)])).collect()
     }
 
+    /// Seals a value that opens only with the same `scope`, whose first part names its kind.
+    pub(crate) fn seal_bound<T: Serialize>(&self, scope: &[&str], value: &T) -> Option<String> {
+        Some(encoding::base64url(&self.seal(&aad(scope), value)?))
+    }
+
+    /// Opens the result of [`Self::seal_bound`].
+    pub(crate) fn open_bound<T: DeserializeOwned>(&self, scope: &[&str], text: &str) -> Option<T> {
+        self.open(&aad(scope), text).map(|(value, (), ())| value)
+    }
+
     fn seal<T: Serialize>(&self, aad: &[u8], value: &T) -> Option<Vec<u8>> {
         let plain = postcard::to_stdvec(&Sealed { version: VERSION, value }).ok()?;
         Some(self.keys.seal_bytes(aad, &plain))
@@ -306,12 +323,14 @@ fn take_extension<E: DeserializeOwned + Default>(rest: &[u8]) -> Option<(E, &[u8
     if rest.is_empty() { Some((E::default(), rest)) } else { postcard::take_from_bytes(rest).ok() }
 }
 
+/// Returns a request followed by the fields that earlier releases do not know.
+fn extended(request: &LoginRequest) -> impl Serialize {
+    (request, &request.idp_hint, &request.forwarded)
+}
+
 /// Whether a request is small enough for [`Sealing::seal_request`].
 pub fn fits(request: &LoginRequest) -> bool {
-    let size = postcard::serialize_with_flavor(
-        &(request, &request.idp_hint),
-        postcard::ser_flavors::Size::default(),
-    );
+    let size = postcard::serialize_with_flavor(&extended(request), postcard::ser_flavors::Size::default());
     size.is_ok_and(|size| size + SEAL_OVERHEAD <= MAX_CLIENT_DATA / 4 * 3)
 }
 
@@ -441,6 +460,18 @@ mod tests {
             sealing.open::<AuthSession, (), ()>(&tab_aad(client_ref, TAB_REF), &new),
             Some((auth_session, (), ()))
         );
+    }
+
+    #[test]
+    fn forwarded_parameters_are_sealed_where_the_previous_release_ignores_them() {
+        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let client_ref = ClientRef { realm: &realm, client_id: "shop" };
+        let (idp_hint, forwarded) = (Some("corp".to_owned()), vec![("prompt".into(), "login".into())]);
+        let extended = LoginRequest { idp_hint: idp_hint.clone(), forwarded, ..request() };
+        let text = sealing.seal_request(client_ref, &extended).expect("small");
+
+        assert_eq!(sealing.open_request(client_ref, &text), Some(extended));
+        assert_eq!(sealing.open(&request_aad(client_ref), &text), Some((request(), idp_hint, ())));
     }
 
     #[test]

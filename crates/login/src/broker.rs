@@ -1,16 +1,30 @@
 //! Signs a user in through an identity provider.
+//!
+//! `request` sends the browser to the provider with the request in a cookie (`pending`), and `callback` receives the
+//! answer. Only then does the server keep anything (`stored`). An unknown account goes through `first_login`, and every
+//! sign-in ends in `linked`.
 
+pub(crate) mod callback;
+pub(crate) mod failure;
 mod first_login;
+mod forwarding;
 mod link;
+mod linked;
+mod pending;
+pub(crate) mod providers;
+pub(crate) mod request;
+mod stored;
 
-use axum::response::Response;
-use keyraft_core::Error;
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::IdentityProvider;
+use keyraft_model::{IdentityProvider, UserId};
 use serde::{Deserialize, Serialize};
 
 use self::first_login::FirstLogin;
+pub use self::forwarding::forwardable;
 use crate::auth_context::AuthContext;
+
+/// The execution and the credential type under which a provider's answer appears among the passed steps.
+pub(crate) const ANSWER: &str = "identity-provider";
 
 /// A verified answer of an identity provider, kept until its login ends.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -20,10 +34,17 @@ pub(crate) struct BrokerLogin {
     pub(crate) id: String,
     /// The provider's alias.
     pub(crate) alias: String,
+    /// The provider's `internalId`, which tells it from a later provider with the same alias.
+    pub(crate) internal_id: Option<String>,
     /// The provider's answer.
     pub(crate) identity: BrokeredIdentity,
     /// The state of the first broker login flow.
     pub(crate) first: FirstLogin,
+    /// The linked user, once the post broker login flow has begun.
+    pub(crate) user: Option<UserId>,
+    /// Whether it has a row.
+    #[serde(skip)]
+    pub(crate) is_stored: bool,
 }
 
 /// The reason for sending the browser to a provider.
@@ -36,28 +57,18 @@ pub(crate) enum Purpose {
 }
 
 impl AuthContext {
-    /// Redirects to the broker login endpoint of a provider.
-    pub(crate) fn redirect_to_provider(&mut self, alias: &str, purpose: Purpose) -> Response {
-        todo!()
-    }
-
-    /// The URL of the broker login endpoint of a provider, for a link on a page.
-    pub(crate) fn provider_login_url(&self, alias: &str) -> String {
-        todo!()
-    }
-
-    /// The provider of [`AuthContext::brokered`], if it is still enabled.
+    /// The provider of [`AuthContext::brokered`], if it still signs users in.
     pub(crate) fn broker_provider(&self) -> Option<IdentityProvider> {
-        todo!()
+        let login = self.brokered.as_ref()?;
+        let provider = providers::find(&self.browser.realm, &login.alias)?;
+        (provider.internal_id == login.internal_id && !providers::is_link_only(&provider)).then_some(provider)
     }
 
-    /// Stores a change to [`AuthContext::brokered`].
-    pub(crate) async fn save_brokered(&mut self) -> Result<(), Error> {
-        todo!()
-    }
-
-    /// Continues with the post broker login flow or the required actions, once [`AuthContext::user`] is linked.
-    pub(crate) async fn continue_as_linked(&mut self) -> Result<Response, Error> {
-        todo!()
+    /// The `kc_idp_hint` as the flow sees it. It is empty once a provider has declined, which turns the redirector off.
+    pub(crate) fn idp_hint(&self) -> Option<&str> {
+        if self.auth_session.notes.contains_key(failure::DECLINED) {
+            return Some("");
+        }
+        self.request.idp_hint.as_deref().filter(|_| !self.auth_session.binding.is_brokered())
     }
 }

@@ -65,10 +65,7 @@ impl AuthContext {
         }
         match self.step().await? {
             Err(failure) => Ok(self.refuse(&failure).await),
-            // Identity brokering is not built, and the local login must not stand in for it.
-            Ok(Step::Redirect(alias)) => Ok(self
-                .refuse(&FlowFailure::NotBuilt(format!("identity-provider-redirector ({alias})")))
-                .await),
+            Ok(Step::Redirect(alias)) => Ok(Box::pin(self.follow_redirector(&alias)).await),
             Ok(Step::Ask(prompt)) => match prompt.authenticator {
                 Authenticator::ChooseUser | Authenticator::ResetEmail if self.has_opened_reset_link() => {
                     let user = self.user.clone();
@@ -76,6 +73,9 @@ impl AuthContext {
                     Box::pin(self.next()).await
                 }
                 Authenticator::ResetEmail => Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await),
+                _ if self.request.silent && self.auth_session.binding.is_brokered() => {
+                    Ok(self.abort(AbortReason::InteractionRequired).await)
+                }
                 _ if self.request.silent => Ok(self.abort(AbortReason::LoginRequired).await),
                 _ => self.page(&prompt, notice).await,
             },
@@ -115,6 +115,10 @@ impl AuthContext {
         }
         if !self.take_link().await? {
             return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredActionMessage")));
+        }
+        // The browser flow cannot step up in its place, because it may lead back to the provider.
+        if self.is_brokered_below_level() {
+            return Ok(self.refuse(&FlowFailure::LevelNotReached).await);
         }
         let required = self.required_level();
         let is_too_weak = Some(self.completion.level.unwrap_or(1)) < required;

@@ -43,6 +43,13 @@ pub struct Progress {
     pub chosen: BTreeMap<FlowId, FlowId>,
 }
 
+impl Progress {
+    /// Whether an identity provider has authenticated the user, as before a post broker login flow.
+    fn is_brokered(&self) -> bool {
+        self.passed.values().any(|kind| kind == crate::broker::ANSWER)
+    }
+}
+
 /// The next step of a flow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {

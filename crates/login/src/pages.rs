@@ -43,7 +43,9 @@ pub use recovery_codes::{ConfigureRecoveryCodesPage, RecoveryCodePage};
 pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;
 pub use select_authenticator::{Alternative, SelectAuthenticatorPage};
-pub use sign_in::{PasswordPage, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials};
+pub use sign_in::{
+    PasswordPage, ProviderButton, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials,
+};
 pub use sign_out::{ClientFrame, SignOutPage, SigningOutPage, signed_out};
 pub use terms::TermsPage;
 pub use trust_device::TrustDevicePage;

@@ -54,6 +54,9 @@ pub struct LoginRequest {
     /// `kc_idp_hint`, even if it is empty. Sealed after the other fields, where nodes of format 1 ignore it.
     #[serde(skip)]
     pub idp_hint: Option<String>,
+    /// The client's parameters that an identity provider may be sent. Sealed after `idp_hint`, in the same way.
+    #[serde(skip)]
+    pub forwarded: Vec<(String, String)>,
 }
 
 impl LoginRequest {

@@ -10,15 +10,17 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_web::{failure, page::NO_STORE};
 
 use crate::{
-    action_link, auth_context::AuthContext, authenticate, authenticators::email_link,
+    action_link, auth_context::AuthContext, authenticate, authenticators::email_link, broker,
     browser_request::BrowserRequest, consent, login::Login, registration, required_action, reset_credentials,
     switch_user, view,
 };
 
-/// Returns the routes below `/realms/{realm}/login-actions`.
+/// Returns the routes below `/realms/{realm}/login-actions`, and those of a brokered login.
 pub fn router(login: Login) -> Router {
-    let routes: [(&str, MethodRouter<Login>); 9] = [
+    let routes: [(&str, MethodRouter<Login>); 11] = [
         ("authenticate", get(authenticate::show).post(authenticate::submit)),
+        ("first-broker-login", get(authenticate::show).post(authenticate::submit)),
+        ("post-broker-login", get(authenticate::show).post(authenticate::submit)),
         ("required-action", get(required_action::show).post(required_action::submit)),
         ("consent", post(consent::submit)),
         ("restart", get(restart)),
@@ -31,6 +33,15 @@ pub fn router(login: Login) -> Router {
     let router = routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         router.route(&format!("/realms/{{realm}}/login-actions/{path}"), methods.options(allowed))
     });
+    let router = router
+        .route(
+            "/realms/{realm}/broker/{alias}/login",
+            get(broker::request::start).post(broker::request::start),
+        )
+        .route(
+            "/realms/{realm}/broker/{alias}/endpoint",
+            get(broker::callback::get).post(broker::callback::post),
+        );
     router.method_not_allowed_fallback(wrong_method).with_state(login)
 }
 

@@ -4,14 +4,10 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::Error;
-use keyraft_crypto::digest;
 use keyraft_model::EventType;
 use keyraft_web::{Page, pages::log_error_page};
 
-use crate::{
-    auth_context::AuthContext, auth_session::AuthSession, extractors::FormSubmission, identity,
-    pages::NotAdmittedPage, view,
-};
+use crate::{auth_context::AuthContext, extractors::FormSubmission, identity, pages::NotAdmittedPage, view};
 
 /// Renders the page. It names neither the roles nor the groups that the client admits.
 pub(crate) fn page(cx: &AuthContext) -> Response {
@@ -23,7 +19,8 @@ pub(crate) fn page(cx: &AuthContext) -> Response {
         frame: &view::frame(cx, &t, &client),
         username: cx.user.as_ref().map_or("", |user| &user.user.username),
         action: &cx.url("switch-user", None, false),
-        code: &form_code(cx),
+        // A refused login does not save its progress.
+        code: &cx.tab_code(),
         is_signed_in: cx.identity.is_some(),
         back: back.as_deref(),
     };
@@ -31,15 +28,10 @@ pub(crate) fn page(cx: &AuthContext) -> Response {
     Page::new(&page, &t).status(StatusCode::FORBIDDEN).into_response()
 }
 
-/// Returns the form's CSRF token: the session code of this tab without progress, which a refused login does not save.
-fn form_code(cx: &AuthContext) -> String {
-    cx.login.services().sealing.session_code(cx.client_ref(), cx.tab_ref(), &AuthSession::default())
-}
-
 /// `POST`: signs the browser out, because single sign-on would choose the same user again, and restarts the login.
 pub(crate) async fn submit(FormSubmission { resumed, form }: FormSubmission) -> Response {
     let mut cx = resumed.cx;
-    if !digest::constant_time_eq(form.get("code").unwrap_or_default().as_bytes(), form_code(&cx).as_bytes()) {
+    if !cx.is_tab_code(form.get("code")) {
         return view::error(&cx, StatusCode::BAD_REQUEST, "invalidRequestMessage");
     }
     if let Err(error) = sign_out(&mut cx).await {

@@ -320,12 +320,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
 
     let report = server.import(representation).await;
 
-    let ([redirector, webauthn], [spnego]) = (&report.unbuilt[..], &report.ignored[..]) else {
-        panic!("{report}")
-    };
-    assert!(
-        redirector.contains("defaultProvider \"corp\"") && spnego.contains("no Kerberos ticket"),
-        "{report}"
-    );
+    let ([webauthn], [spnego]) = (&report.unbuilt[..], &report.ignored[..]) else { panic!("{report}") };
+    assert!(spnego.contains("no Kerberos ticket"), "{report}");
     assert!(webauthn.contains("unless another alternative verifies a credential"), "{report}");
 }

@@ -14,6 +14,9 @@ impl AuthContext {
         self.auth_session = AuthSession { binding, ..AuthSession::default() };
         self.user = None;
         self.credentials = None;
+        if !binding.is_brokered() {
+            self.brokered = None;
+        }
     }
 
     /// Continues in a new tab, which invalidates the forms of this one.
@@ -28,7 +31,8 @@ impl AuthContext {
         let realm = &self.browser.realm.settings;
         match self.auth_session.binding {
             FlowBinding::SignIn | FlowBinding::Link => true,
-            FlowBinding::FirstBrokerLogin | FlowBinding::PostBrokerLogin => self.broker_provider().is_some(),
+            FlowBinding::FirstBrokerLogin => self.broker_provider().is_some(),
+            FlowBinding::PostBrokerLogin => self.is_user_brokered(),
             FlowBinding::ResetCredentials => {
                 realm.reset_password_allowed || !self.auth_session.passed.is_empty()
             }

@@ -6,7 +6,7 @@ use keyraft_web::cookies::Lifetime;
 
 use super::AuthContext;
 use crate::{
-    auth_session,
+    auth_session::{self, AuthSession},
     login::{BROWSER, TAB},
 };
 
@@ -25,6 +25,16 @@ impl AuthContext {
         digest::constant_time_eq(code.as_bytes(), self.session_code().as_bytes())
     }
 
+    /// Returns the session code of this tab without progress, for links and forms that are valid at every step.
+    pub(crate) fn tab_code(&self) -> String {
+        self.login.services().sealing.session_code(self.client_ref(), self.tab_ref(), &AuthSession::default())
+    }
+
+    /// Whether a code is [`AuthContext::tab_code`].
+    pub(crate) fn is_tab_code(&self, code: Option<&str>) -> bool {
+        digest::constant_time_eq(code.unwrap_or_default().as_bytes(), self.tab_code().as_bytes())
+    }
+
     /// Sets the browser's random cookie if it is missing.
     pub(crate) fn ensure_browser_cookie(&mut self) {
         if self.browser.cookies.get(BROWSER) != Some(self.browser_id.as_str()) {
@@ -35,6 +45,7 @@ impl AuthContext {
     /// Writes the authentication session to its cookie, dropping the oldest tabs beyond five.
     pub(crate) fn save_auth_session(&mut self) {
         crate::actions::update_locale::note_choice(self);
+        self.note_brokered();
         if self.auth_session.is_blank() {
             return;
         }

@@ -50,12 +50,13 @@ impl AuthContext {
         }
         // A non-secret id that correlates the events of this login.
         all_details.insert("code_id".into(), self.login_id().chars().take(24).collect());
+        all_details.extend(self.brokered_details().into_iter().map(|(name, text)| (name.to_owned(), text)));
         all_details.extend(details.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())));
         if !self.auth_session.attempted.is_empty() {
             all_details.insert("username".into(), self.auth_session.attempted.clone());
         }
         Event {
-            kind: kind.to_string(),
+            kind: self.brokered_event_type(kind, error).to_string(),
             realm_id: self.browser.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: user.map(|user| user.user.id.to_string()),

@@ -43,7 +43,7 @@ impl AuthContext {
             scopes: &scopes,
             level: self.request.level.max(self.level_of_action(credentials)),
             session: session.as_ref(),
-            idp_hint: self.request.idp_hint.as_deref(),
+            idp_hint: self.idp_hint(),
             headers: Some(&self.browser.headers),
             device: self.device,
             is_interactive: true,

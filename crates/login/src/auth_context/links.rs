@@ -48,6 +48,12 @@ impl AuthContext {
 }
 
 impl Links<'_> {
+    /// Returns the URL of the broker login endpoint of an identity provider.
+    pub(crate) fn to_provider(&self, alias: &str) -> String {
+        let (alias, code) = (keyraft_web::extract::segment(alias), self.cx.tab_code());
+        format!("{}/broker/{alias}/login?session_code={code}&{}", self.base, self.continuation)
+    }
+
     /// Returns the URL of an endpoint, optionally with an execution and a session code.
     pub(crate) fn to(&self, endpoint: &str, execution: Option<&str>, with_code: bool) -> String {
         let mut step = Serializer::new(String::new());

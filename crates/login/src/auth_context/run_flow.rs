@@ -29,8 +29,11 @@ impl AuthContext {
         }
         self.load_credentials().await?;
         self.device = authenticators::trust_device::device(self).await?;
-        let is_link = self.auth_session.binding == FlowBinding::Link;
-        match if is_link { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
+        let has_no_flow = match self.auth_session.binding {
+            FlowBinding::PostBrokerLogin => self.post_login_flow().is_none(),
+            binding => binding == FlowBinding::Link,
+        };
+        match if has_no_flow { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
             Ok(Step::Ask(prompt))
                 if !authenticators::is_answerable(prompt.authenticator, self.auth_session.binding) =>
             {
@@ -120,6 +123,9 @@ impl AuthContext {
         let is_final =
             self.auth_session.binding == FlowBinding::SignIn && self.completion.enrolments.is_empty();
         if is_final && self.request.demands_level && self.completion.is_below(self.request.level) {
+            return Ok(Some(FlowFailure::LevelNotReached));
+        }
+        if self.completion.enrolments.is_empty() && self.is_brokered_below_level() {
             return Ok(Some(FlowFailure::LevelNotReached));
         }
         if self.completion.requires_membership {
@@ -217,10 +223,7 @@ impl AuthContext {
         match self.auth_session.binding {
             FlowBinding::SignIn | FlowBinding::Link => {}
             FlowBinding::FirstBrokerLogin => return Cow::from(self.first_login_flow()),
-            FlowBinding::PostBrokerLogin => {
-                let alias = self.broker_provider().and_then(|provider| provider.post_broker_login_flow_alias);
-                return Cow::from(alias.unwrap_or_default());
-            }
+            FlowBinding::PostBrokerLogin => return Cow::from(self.post_login_flow().unwrap_or_default()),
             FlowBinding::ResetCredentials => return Cow::from(&realm.reset_credentials_flow),
             FlowBinding::Registration => return Cow::from(&realm.registration_flow),
         }

@@ -21,6 +21,8 @@ use crate::{
 };
 
 pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
+    // After a typed username, the page before this one has offered the providers.
+    let providers = cx.continued().map(|_| crate::broker::providers::buttons(cx, form.t)).unwrap_or_default();
     let page = PasswordPage {
         t: form.t,
         frame: form.frame,
@@ -32,6 +34,7 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         reset: form.reset,
         has_other_way: form.has_other_way,
         passkey: super::webauthn::passkey::ceremony(cx),
+        providers: &providers,
     };
     Page::new(&page, form.t).into_response()
 }

@@ -26,6 +26,7 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         register: form.register,
         has_other_way: form.has_other_way,
         passkey: super::webauthn::passkey::ceremony(cx),
+        providers: &crate::broker::providers::buttons(cx, form.t),
     };
     Page::new(&page, form.t).into_response()
 }

@@ -66,6 +66,7 @@ impl AuthContext {
         };
         match started {
             Started::Started { session, now } => {
+                self.finish_brokered(&session).await?;
                 self.end_displaced_sessions(&user, &session.sid).await?;
                 self.sign_in(&session, &user.user.username, now).await?;
                 let granted = Granted { session: &session, secret: &secret, now, has_device };
@@ -73,6 +74,7 @@ impl AuthContext {
                 let (response, details) =
                     protocol.respond(&self.browser, &self.request, &finished, granted).await;
                 self.emit_login_event(&session, &user, details);
+                self.brokered = None;
                 Ok(self.with_cookies(response))
             }
             Started::NoSession if joined.is_some() => self.without_session().await,
@@ -100,7 +102,7 @@ impl AuthContext {
     /// Emits the event of a successful login.
     fn emit_login_event(&self, session: &UserSession, user: &UserRecord, carried: EventDetails) {
         let details = self.protocol().event_details(&self.request).into_iter().chain(carried);
-        let details = details.chain(self.ceremony.login_details.clone());
+        let details = details.chain(self.ceremony.login_details.clone()).chain(self.brokered_details());
         let asks = self.browser.client.client.consent_required || self.request.demands_consent;
         let consent = if asks { "consent_granted" } else { "no_consent_required" };
         let name = if self.auth_session.attempted.is_empty() {
@@ -141,6 +143,7 @@ impl AuthContext {
         let realm = &self.browser.realm;
         let remember_me = self.auth_session.remember_me && realm.remember_me;
         let mut notes = grant.notes;
+        notes.extend(self.brokered_notes());
         let device = device::name(self.browser.origin.user_agent.as_ref());
         if !device.is_empty() {
             notes.insert(device::NOTE.into(), device);
@@ -165,6 +168,7 @@ impl AuthContext {
 
     fn join(&self, sid: &str, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
         let mut notes = grant.notes;
+        notes.extend(self.brokered_notes());
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
             notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));
@@ -193,10 +197,10 @@ impl AuthContext {
         Box::pin(sessions.approve_device(step.clone(), user_code, is_counted)).await
     }
 
-    /// Whether this login resets the user's failure count. Single sign-on and a passkey say nothing about concurrent
-    /// password guessing.
+    /// Whether this login resets the user's failure count. Single sign-on, a passkey and an identity provider say
+    /// nothing about concurrent password guessing.
     fn resets_failures(&self) -> bool {
-        self.is_fresh() && !webauthn::is_only_credential(self)
+        self.is_fresh() && !webauthn::is_only_credential(self) && !self.is_brokered_without_secret()
     }
 
     /// Applies the session step.

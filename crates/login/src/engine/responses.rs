@@ -59,6 +59,10 @@ impl AuthContext {
         if error.is_some() {
             self.event(EventType::LoginError, error, &[]);
         }
+        // A stale request must not end the login that has replaced it.
+        if why != AbortReason::Expired {
+            self.discard_brokered().await;
+        }
         let response = self.protocol().refuse(&self.browser, &self.request, why).await;
         self.with_cookies(response)
     }

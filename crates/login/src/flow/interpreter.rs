@@ -94,7 +94,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
         facts,
         progress,
         status: vec![Status::Open; tree.nodes.len()],
-        is_user_known: false,
+        is_user_known: progress.is_brokered(),
         has_session: false,
         used: Vec::new(),
         levels: LevelState::default(),
@@ -378,11 +378,16 @@ impl<'a> Context<'a> {
         if let Some(skipped) = self.unavailable.iter().find(|held| !is_replaced(held)) {
             return Err(self.tree.nodes[skipped.step].not_built());
         }
-        if self.verified.is_empty() && !self.has_session && !self.is_open_on_purpose() {
+        let is_brokered = self.progress.is_brokered();
+        if self.verified.is_empty() && !self.has_session && !is_brokered && !self.is_open_on_purpose() {
             return Err(FlowFailure::NoCredential);
         }
         self.completion.is_single_sign_on |= self.has_session && self.verified.is_empty();
         self.completion.level = self.levels.result(self.tree, self.completion.is_single_sign_on);
+        // The provider's answer backs level 1, so that a later step-up does not ask for a password.
+        if is_brokered && self.completion.level >= Some(1) && !self.completion.new_levels.contains(&1) {
+            self.completion.new_levels.push(1);
+        }
         Ok(self.completion)
     }
 

@@ -306,6 +306,9 @@ impl<'a> Trial<'a> {
                     let verified = progress.passed.keys().filter_map(|id| self.verified_by(id)).collect();
                     self.passes.push(verified);
                 }
+                Ok(Step::Redirect(_)) if facts.is_interactive => {
+                    self.passes.push(vec![crate::broker::ANSWER])
+                }
                 Ok(Step::Redirect(_)) => self.fail(not_built(Authenticator::IdentityProviderRedirector)),
                 Ok(Step::Ask(prompt)) => {
                     self.lacks_trust_prompt &= prompt.authenticator != Authenticator::TrustDevice;

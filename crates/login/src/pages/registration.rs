@@ -3,7 +3,7 @@
 use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
-use super::ProfileField;
+use super::{ProfileField, ProviderButton};
 
 /// The password field of a registration.
 #[derive(Clone, Debug)]
@@ -73,6 +73,8 @@ pub struct RegistrationPage<'a> {
     pub recaptcha: Option<RecaptchaWidget<'a>>,
     /// The URL of the login page.
     pub back: &'a str,
+    /// The identity providers to sign in with instead.
+    pub providers: &'a [ProviderButton],
 }
 
 impl RegistrationPage<'_> {

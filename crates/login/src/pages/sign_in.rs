@@ -29,6 +29,17 @@ impl Remember {
     }
 }
 
+/// A link to an identity provider, shown as a button.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProviderButton {
+    /// The provider's alias.
+    pub alias: String,
+    /// The text of the button.
+    pub label: String,
+    /// The URL of the broker login endpoint.
+    pub href: String,
+}
+
 /// Prompts for username and password (`auth-username-password-form`).
 #[derive(Debug, Template)]
 #[template(path = "login/username_password.html")]
@@ -53,6 +64,8 @@ pub struct UsernamePasswordPage<'a> {
     pub has_other_way: bool,
     /// The input of the WebAuthn script, if the page offers a passkey.
     pub passkey: Option<Ceremony>,
+    /// The identity providers to sign in with instead.
+    pub providers: &'a [ProviderButton],
 }
 
 impl UsernamePasswordPage<'_> {
@@ -91,6 +104,8 @@ pub struct UsernamePage<'a> {
     pub has_other_way: bool,
     /// The input of the WebAuthn script, if the page offers a passkey.
     pub passkey: Option<Ceremony>,
+    /// The identity providers to sign in with instead.
+    pub providers: &'a [ProviderButton],
 }
 
 impl UsernamePage<'_> {
@@ -125,6 +140,8 @@ pub struct PasswordPage<'a> {
     pub has_other_way: bool,
     /// The input of the WebAuthn script, if the page offers a passkey.
     pub passkey: Option<Ceremony>,
+    /// The identity providers to sign in with instead.
+    pub providers: &'a [ProviderButton],
 }
 
 impl PasswordPage<'_> {

@@ -42,6 +42,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     let remember = Some(Remember { checked: false, span: DurationMs::from_secs(30 * 86_400) });
     let notice = |key: &'static str| Some(Notice::new(Tone::Warning, t.get(key)));
     let sign_in = |username: &'static str, wrong: bool| UsernamePasswordPage {
+        providers: &[],
         t,
         frame: &links,
         action: "/realms/example/login-actions/authenticate?session_code=1",
@@ -54,6 +55,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         passkey: None,
     };
     let long = UsernamePasswordPage {
+        providers: &[],
         t,
         frame: &frame,
         action: &action,
@@ -66,6 +68,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         passkey: None,
     };
     let username = UsernamePage {
+        providers: &[],
         t,
         frame: &frame,
         action: &action,
@@ -77,6 +80,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         passkey: None,
     };
     let password = PasswordPage {
+        providers: &[],
         t,
         frame: &frame,
         action: &action,
@@ -230,6 +234,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     };
     let asked = [&fields[..1], &fields[1..]].concat();
     let registration = RegistrationPage {
+        providers: &[],
         organization: None,
         t,
         frame: &frame,
@@ -434,6 +439,7 @@ fn user_input_is_escaped_on_login_pages() {
     let t = Messages::of_tag("en");
     let frame = Frame::new(&t, "<i>realm</i>", "").to(Some("\"><script>alert(1)</script>"));
     let page = UsernamePasswordPage {
+        providers: &[],
         t: &t,
         frame: &frame,
         action: "/a?b=\"><script>",
@@ -455,6 +461,7 @@ fn login_page_omits_options_that_the_realm_disables() {
     let t = Messages::of_tag("en");
     let frame = Frame::new(&t, "Example", "");
     let page = UsernamePasswordPage {
+        providers: &[],
         t: &t,
         frame: &frame,
         action: "/a",

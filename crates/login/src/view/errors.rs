@@ -28,6 +28,14 @@ pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: &str) -> Response
     page(cx, &t, status, &sentence, advice.as_deref())
 }
 
+/// Like [`error`], for a message that may name an identity provider.
+pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name: &str) -> Response {
+    let t = texts(cx);
+    let sentence = t.with(key, &[&t.resolve(name)]).into_owned();
+    log_error_page(status, key, "");
+    page(cx, &t, status, &sentence, None)
+}
+
 /// Renders the error for an unavailable step, naming the step and the contact.
 pub(crate) fn step_not_available(cx: &AuthContext, name: &str) -> Response {
     let t = texts(cx);

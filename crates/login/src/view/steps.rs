@@ -98,6 +98,10 @@ fn to_page_notice<'a>(
             )
         }
         Notice::Problem(problem) => key(Error, problem),
+        Notice::DeniedByProvider(name) => {
+            let text = t.with(crate::broker::failure::DENIED, &[&t.resolve(name)]).into_owned();
+            Some(layout::Notice::new(Error, text))
+        }
         Notice::Disabled => key(Error, "accountDisabledMessage"),
         Notice::NoUsername => {
             let text = t.get("missingUsernameMessage");

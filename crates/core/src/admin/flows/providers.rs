@@ -205,7 +205,7 @@ pub static PROVIDERS: &[Provider] = {
         step("auth-otp-form", A::OtpForm, &[]).checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
         step("allow-access-authenticator", A::AllowAccess, &[]).configured(Configured::Never),
         step("deny-access-authenticator", A::DenyAccess, &[("denyErrorMessage", Run)]).configured(Configured::Never),
-        step("identity-provider-redirector", A::IdentityProviderRedirector, &[("defaultProvider", Refuses)]),
+        step("identity-provider-redirector", A::IdentityProviderRedirector, &[("defaultProvider", Run)]),
         step("organization", A::Organization, &[("requiresUserMembership", Run)])
             .configured(Configured::WithOrganizations),
         step("user-session-limits", A::SessionLimits,

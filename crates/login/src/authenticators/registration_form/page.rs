@@ -73,6 +73,7 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
         terms_error: error_of("termsAccepted"),
         recaptcha: recaptcha.map(|recaptcha| recaptcha.widget(t.lang())),
         back: &cx.url("authenticate", None, false),
+        providers: &crate::broker::providers::buttons(cx, &t),
     };
     let policy =
         recaptcha.map_or(ContentPolicy::Page, |recaptcha| ContentPolicy::Recaptcha(recaptcha.origin));

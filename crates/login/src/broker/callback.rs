@@ -1,0 +1,177 @@
+//! `/broker/{alias}/endpoint`: receives the answer of an identity provider.
+
+use axum::{
+    extract::{Path, State},
+    response::Response,
+};
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_federation::{
+    identity::BrokeredIdentity,
+    upstream::{Callback, Exchange, UpstreamError},
+};
+use keyraft_model::{EventType, IdentityProvider};
+use keyraft_web::{Fields, Form, extract::segment, page::redirect};
+use url::form_urlencoded::Serializer;
+
+use super::{
+    failure, forwarding,
+    pending::{self, Pending},
+    providers, request,
+};
+use crate::{
+    auth_context::AuthContext, browser_request::BrowserRequest, login::Login, protocol::AbortReason,
+    required_action, view,
+};
+
+/// The parameters of an answer that are read. Apple sends the user's name in `user`.
+const PARAMETERS: [&str; 6] = ["state", "code", "iss", "user", "error", "error_description"];
+
+/// The maximum characters of a provider's error code that are kept.
+const MAX_ERROR: usize = 64;
+
+/// `GET`: an answer in the query.
+pub(crate) async fn get(
+    State(login): State<Login>,
+    Path((_, alias)): Path<(String, String)>,
+    req: BrowserRequest,
+) -> Response {
+    let answer = req.query.clone();
+    Box::pin(receive(&login, req, &alias, &answer)).await
+}
+
+/// `POST`: an answer with `response_mode=form_post`.
+pub(crate) async fn post(
+    State(login): State<Login>,
+    Path((_, alias)): Path<(String, String)>,
+    req: BrowserRequest,
+    Form(answer): Form,
+) -> Response {
+    if answer.filled("state").is_some_and(|state| !pending::is_present(&req.cookies(), state)) {
+        // A browser withholds `SameSite=Lax` cookies from a cross-site POST, and sends them with the GET that follows.
+        let known = answer.iter().filter(|(name, _)| PARAMETERS.contains(name));
+        let query = Serializer::new(String::new()).extend_pairs(known).finish();
+        let issuer = req.origin.issuer(&req.realm.settings);
+        return redirect(
+            StatusCode::SEE_OTHER,
+            &format!("{issuer}/broker/{}/endpoint?{query}", segment(&alias)),
+        );
+    }
+    Box::pin(receive(&login, req, &alias, &answer)).await
+}
+
+/// Finds the login that an answer belongs to, and continues it.
+async fn receive(login: &Login, mut req: BrowserRequest, alias: &str, answer: &Fields) -> Response {
+    let Some(provider) = providers::find(&req.realm, alias) else {
+        return view::error_at(&req, StatusCode::NOT_FOUND, "identityProviderNotFoundMessage");
+    };
+    let Some(state) = answer.filled("state") else {
+        return failure::stray_answer(login, &req, alias, "identityProviderMissingStateMessage");
+    };
+    if !pending::is_present(&req.cookies(), state) {
+        return failure::stray_answer(login, &req, alias, "cookieNotFoundMessage");
+    }
+    let recalled = Pending::recall(&login.services().sealing, &req, &provider, state);
+    let Some((pending, query)) = recalled.filter(|_| answer.duplicated().is_none()) else {
+        return failure::stray_answer(login, &req, alias, "invalidRequestMessage");
+    };
+    if answer.filled("code").or(answer.filled("error")).is_none() {
+        return failure::stray_answer(login, &req, alias, "identityProviderMissingCodeOrErrorMessage");
+    }
+    req.query = query;
+    let mut cx = match req.try_resume(login).await {
+        Ok(Some(cx)) => cx,
+        Ok(None) => return view::error_at(&req, StatusCode::BAD_REQUEST, "clientNotFoundMessage"),
+        Err(response) => return *response,
+    };
+    let result = Box::pin(accept(&mut cx, &provider, &pending, answer)).await;
+    cx.respond(result.map(Some)).await
+}
+
+/// Checks that the request is still open, and acts on the answer.
+async fn accept(
+    cx: &mut AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+    answer: &Fields,
+) -> Result<Response, Error> {
+    let (alias, is_link) = (provider.alias.as_str(), pending.linker.is_some());
+    let key = pending.once_key(&cx.browser.realm.id);
+    let is_answered = cx.core().sessions.view().await?.is_taken(&key);
+    if is_answered || cx.is_over().await? {
+        return Ok(cx.abort(AbortReason::Expired).await);
+    }
+    let is_late = cx.now.since(pending.issued_at) >= pending::lifespan(cx);
+    // Prevents linking an account to whoever has signed in at this browser since the request.
+    if is_link && (is_late || cx.current_linker(alias) != pending.linker) {
+        return Ok(failure::link_expired(cx, alias));
+    }
+    if is_late {
+        let restarted = required_action::restart_login(cx).await?;
+        return Ok(
+            restarted.unwrap_or_else(|| view::error(cx, StatusCode::BAD_REQUEST, "expiredCodeMessage"))
+        );
+    }
+    if !is_link && providers::is_link_only(provider) {
+        failure::emit(cx, alias, "not_allowed", "the identity provider is only for linking");
+        return Ok(cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, failure::NOT_SENT)));
+    }
+    if has_timed_out(answer) && !pending.is_retry {
+        return Ok(retry(cx, provider, pending).await);
+    }
+    pending::retire(cx);
+    let outcome = match answer.filled("error") {
+        Some(error) => Err(error.chars().take(MAX_ERROR).collect::<String>()),
+        None => match redeem(cx, provider, pending, answer).await {
+            Ok(identity) => Ok(identity),
+            Err(error) => return Ok(failure::upstream(cx, provider, &error).await),
+        },
+    };
+    // Prevents replay. The marker is written only now, so that an unauthenticated caller creates no state.
+    if outcome.is_ok()
+        && !cx.core().sessions.take_issued(key, pending.issued_at, pending::lifespan(cx)).await?
+    {
+        return Ok(cx.abort(AbortReason::Expired).await);
+    }
+    match outcome {
+        outcome if is_link => {
+            cx.forget_linker();
+            Box::pin(cx.conclude_link(provider, outcome)).await
+        }
+        Ok(identity) => Box::pin(cx.sign_in_brokered(provider, identity)).await,
+        Err(error) => Box::pin(failure::declined(cx, provider, &error)).await,
+    }
+}
+
+/// Whether the provider is a Keycloak or Keyraft whose own login has timed out.
+fn has_timed_out(answer: &Fields) -> bool {
+    answer.get("error") == Some("temporarily_unavailable")
+        && answer.get("error_description") == Some("authentication_expired")
+}
+
+/// Sends the request again, once.
+async fn retry(cx: &mut AuthContext, provider: &IdentityProvider, pending: &Pending) -> Response {
+    let mut again = Pending::new(cx, pending.linker.clone(), pending.login_hint.clone());
+    again.is_retry = true;
+    let details = [("identity_provider", provider.alias.as_str()), ("login_retry", "true")];
+    cx.event(EventType::IdentityProviderLogin, None, &details);
+    Box::pin(request::send(cx, provider, &again)).await
+}
+
+async fn redeem(
+    cx: &AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+    answer: &Fields,
+) -> Result<BrokeredIdentity, UpstreamError> {
+    let (redirect_uri, nonce, code_verifier) =
+        (cx.broker_endpoint(&provider.alias), pending.nonce(), pending.code_verifier());
+    let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
+    let response = answer.clone().into_pairs();
+    let callback = Callback {
+        exchange: Exchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        parameters: &parameters,
+        response: &response,
+    };
+    Box::pin(cx.core().redeem_upstream_code(&cx.browser.realm, provider, callback)).await
+}

@@ -1,0 +1,122 @@
+//! The pages and events of a brokered login that fails.
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_federation::upstream::UpstreamError;
+use keyraft_model::{Event, EventType, IdentityProvider};
+
+use super::providers;
+use crate::{
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    browser_request::BrowserRequest,
+    flow::Step,
+    login::Login,
+    protocol::AbortReason,
+    view::{self, Notice},
+};
+
+/// The message key for a request that cannot be sent.
+pub(super) const NOT_SENT: &str = "couldNotSendAuthenticationRequestMessage";
+/// The message key for an answer that is an error or fails a check.
+pub(super) const UNEXPECTED: &str = "identityProviderUnexpectedErrorMessage";
+/// The message key for a refusal, which takes the provider's name.
+pub(crate) const DENIED: &str = "access-denied-when-idp-auth";
+/// The event error of a provider's answer that identifies nobody.
+const LOGIN_FAILURE: &str = "identity_provider_login_failure";
+
+/// The note of an authentication session whose provider has answered with an error. The redirector then stands aside.
+pub(super) const DECLINED: &str = "broker-declined";
+
+/// Emits `IDENTITY_PROVIDER_LOGIN_ERROR`.
+pub(super) fn emit(cx: &AuthContext, alias: &str, error: &str, reason: &str) {
+    let details = [("identity_provider", alias), ("reason", reason)];
+    cx.event(EventType::IdentityProviderLoginError, Some(error), &details);
+}
+
+/// Renders an error page. As in Keycloak, the event's error is the message key.
+pub(super) fn page(cx: &AuthContext, alias: &str, status: StatusCode, key: &str, reason: &str) -> Response {
+    emit(cx, alias, key, reason);
+    cx.with_cookies(view::error(cx, status, key))
+}
+
+/// Renders the page for a request to link an account whose user or session has changed.
+pub(super) fn link_expired(cx: &AuthContext, alias: &str) -> Response {
+    page(
+        cx,
+        alias,
+        StatusCode::BAD_REQUEST,
+        "expiredCodeMessage",
+        "the session that asked for the link has ended",
+    )
+}
+
+/// Renders the 400 for an answer that is malformed or belongs to no login of this browser.
+pub(super) fn stray_answer(login: &Login, req: &BrowserRequest, alias: &str, key: &str) -> Response {
+    login.services().core.events.emit(&Event {
+        kind: EventType::IdentityProviderLoginError.to_string(),
+        realm_id: req.realm.id.clone(),
+        ip_address: Some(req.origin.client_ip.to_string()),
+        error: Some(LOGIN_FAILURE.to_owned()),
+        details: [("identity_provider", alias), ("reason", key)]
+            .into_iter()
+            .map(|(name, text)| (name.to_owned(), text.to_owned()))
+            .collect(),
+        ..Event::default()
+    });
+    view::error_at(req, StatusCode::BAD_REQUEST, key)
+}
+
+/// Responds to a provider that is unreachable, or whose answer failed a check.
+pub(super) async fn upstream(
+    cx: &AuthContext,
+    provider: &IdentityProvider,
+    error: &UpstreamError,
+) -> Response {
+    tracing::warn!(%error, realm = cx.browser.realm.name, alias = provider.alias, "brokered login failed");
+    emit(cx, &provider.alias, LOGIN_FAILURE, &error.to_string());
+    if cx.request.silent {
+        return cx.abort(AbortReason::LoginRequired).await;
+    }
+    let (status, key) = match error {
+        UpstreamError::Unreachable(_) => (StatusCode::BAD_GATEWAY, "identityProviderUnreachableMessage"),
+        UpstreamError::NotAdmitted(_) => (StatusCode::BAD_GATEWAY, DENIED),
+        UpstreamError::WrongNonce => (StatusCode::BAD_REQUEST, UNEXPECTED),
+        UpstreamError::Misconfigured(_) | UpstreamError::Invalid(_) => (StatusCode::BAD_GATEWAY, UNEXPECTED),
+    };
+    cx.with_cookies(view::error_naming(cx, status, key, providers::name(provider)))
+}
+
+/// Responds to a provider's error response (RFC 6749 section 4.1.2.1), usually with the login page.
+pub(super) async fn declined(
+    cx: &mut AuthContext,
+    provider: &IdentityProvider,
+    error: &str,
+) -> Result<Response, Error> {
+    match error {
+        "login_required" => return Ok(cx.abort(AbortReason::LoginRequired).await),
+        "interaction_required" => return Ok(cx.abort(AbortReason::InteractionRequired).await),
+        "access_denied" => {}
+        _ => emit(cx, &provider.alias, LOGIN_FAILURE, &format!("the identity provider answered {error:?}")),
+    }
+    if cx.request.silent {
+        return Ok(cx.abort(AbortReason::LoginRequired).await);
+    }
+    if cx.auth_session.binding != FlowBinding::SignIn {
+        cx.discard_brokered().await;
+        cx.enter(FlowBinding::SignIn);
+    }
+    cx.auth_session.notes.insert(DECLINED.to_owned(), String::new());
+    let name = providers::name(provider);
+    let (status, key, notice) = if error == "access_denied" {
+        (StatusCode::UNAUTHORIZED, DENIED, Notice::DeniedByProvider(name.to_owned()))
+    } else {
+        (StatusCode::BAD_GATEWAY, UNEXPECTED, Notice::Problem(UNEXPECTED))
+    };
+    match cx.step().await? {
+        Ok(Step::Ask(prompt)) => cx.page(&prompt, notice).await,
+        // The flow has no other way to offer, and another redirect could loop.
+        _ => Ok(cx.with_cookies(view::error_naming(cx, status, key, name))),
+    }
+}

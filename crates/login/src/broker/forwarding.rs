@@ -1,0 +1,70 @@
+//! Carries the client's parameters that an identity provider may be sent.
+
+use keyraft_model::Realm;
+
+use crate::protocol::LoginRequest;
+
+/// The parameters that [`LoginRequest`] has as fields.
+const FIELDS: [&str; 2] = ["login_hint", "max_age"];
+
+/// Returns the parameters of a client's request that any provider of the realm may forward.
+///
+/// They lengthen every URL of the login, so a realm without providers keeps none.
+pub fn forwardable<'a>(realm: &Realm, value_of: impl Fn(&str) -> Option<&'a str>) -> Vec<(String, String)> {
+    let mut names = std::collections::BTreeSet::new();
+    for provider in realm.identity_providers().filter(keyraft_model::IdentityProvider::is_enabled) {
+        let listed = provider.config("forwardParameters").unwrap_or_default().split(',');
+        names.extend(listed.map(str::trim).chain(["prompt", "acr_values"]).map(str::to_owned));
+    }
+    names.retain(|name| !name.is_empty() && !FIELDS.contains(&name.as_str()));
+    names.into_iter().filter_map(|name| value_of(&name).map(|value| (name, value.to_owned()))).collect()
+}
+
+/// Returns the parameters from which a provider's settings choose. `login_hint` replaces the client's.
+pub(super) fn parameters(request: &LoginRequest, login_hint: Option<&str>) -> Vec<(String, String)> {
+    let (asked, mut all): (Vec<_>, Vec<_>) =
+        request.forwarded.iter().cloned().partition(|(name, _)| name == "prompt");
+    // `create` asks for this server's registration page.
+    let mut prompt: Vec<_> = asked.iter().flat_map(|(_, value)| value.split_whitespace()).collect();
+    prompt.retain(|value| *value != "create");
+    // A node of the previous release drops `forwarded`, and these two must not be lost.
+    for (is_asked, value) in [(request.silent, "none"), (request.force_login, "login")] {
+        if is_asked && !prompt.contains(&value) {
+            prompt.push(value);
+        }
+    }
+    let known = [
+        ("prompt", (!prompt.is_empty()).then(|| prompt.join(" "))),
+        ("login_hint", login_hint.or(request.login_hint.as_deref()).map(str::to_owned)),
+        ("max_age", request.max_age_secs.map(|secs| secs.to_string())),
+    ];
+    all.extend(known.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
+        pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    }
+
+    #[test]
+    fn forwarded_prompt_loses_create_and_keeps_login_without_the_extension() {
+        let forwarded = pairs(&[("acr_values", "gold"), ("prompt", "create consent")]);
+        let request = LoginRequest { forwarded, login_hint: Some("a".into()), ..LoginRequest::default() };
+        let resealed = LoginRequest { force_login: true, max_age_secs: Some(5), ..LoginRequest::default() };
+
+        assert_eq!(
+            parameters(&request, Some("b")),
+            pairs(&[("acr_values", "gold"), ("prompt", "consent"), ("login_hint", "b")])
+        );
+        assert_eq!(parameters(&resealed, None), pairs(&[("prompt", "login"), ("max_age", "5")]));
+    }
+
+    #[test]
+    fn realm_without_providers_keeps_no_parameters() {
+        assert_eq!(forwardable(&Realm::default(), |_| Some("value")), []);
+    }
+}

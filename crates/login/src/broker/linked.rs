@@ -1,0 +1,188 @@
+//! Signs in the user who is linked to a provider's account, through the post broker login flow.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{Error, UserRecord, auth::eligibility, broker::mappers};
+use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_model::{EventType, FlowId, IdentityProvider, credential_type};
+use keyraft_web::page::redirect;
+
+use super::{ANSWER, BrokerLogin, failure};
+use crate::{
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    protocol::EventDetails,
+    view::{self, Notice},
+};
+
+impl AuthContext {
+    /// Continues a sign-in with the provider's verified answer. It replaces the tab's earlier progress.
+    pub(super) async fn sign_in_brokered(
+        &mut self,
+        provider: &IdentityProvider,
+        identity: BrokeredIdentity,
+    ) -> Result<Response, Error> {
+        let realm = Arc::clone(&self.browser.realm);
+        let linked = self.core().brokered_user(&realm, &provider.alias, &identity.subject).await?;
+        self.discard_brokered().await;
+        self.enter(FlowBinding::SignIn);
+        self.brokered = Some(Box::new(BrokerLogin::new(provider, identity.clone())));
+        let Some(user) = linked else {
+            self.save_brokered().await?;
+            return Box::pin(self.begin_first_login()).await;
+        };
+        if let Some(error) = self.obstacle_of(&user).await? {
+            self.event_about(Some(&user), EventType::IdentityProviderLoginError, Some(error), &[]);
+            return Ok(self.with_cookies(view::error(
+                self,
+                StatusCode::BAD_REQUEST,
+                "accountDisabledMessage",
+            )));
+        }
+        let (status, key, error) =
+            match self.core().sync_brokered_user(&realm, provider, &identity, &user.user.id).await {
+                Ok(user) => {
+                    self.user = Some(user);
+                    return self.continue_as_linked().await;
+                }
+                Err(error @ Error::Conflict { .. }) => (StatusCode::CONFLICT, "emailExistsMessage", error),
+                Err(error @ Error::Invalid { .. }) => {
+                    (StatusCode::INTERNAL_SERVER_ERROR, failure::UNEXPECTED, error)
+                }
+                Err(error) => return Err(error),
+            };
+        Ok(failure::page(self, &provider.alias, status, key, &error.to_string()))
+    }
+
+    /// Returns the event error for a user who is disabled or locked out.
+    async fn obstacle_of(&self, user: &UserRecord) -> Result<Option<&'static str>, Error> {
+        let realm = &self.browser.realm;
+        if eligibility::check_user(realm, user).is_err() {
+            return Ok(Some("user_disabled"));
+        }
+        let view = self.core().sessions.view().await?;
+        let failures = view.failures(&realm.id, &user.user.id).filter(|_| realm.brute_force_protected);
+        Ok(failures
+            .is_some_and(|failures| view.now() < failures.not_before)
+            .then_some("user_temporarily_disabled"))
+    }
+
+    /// Continues with the post broker login flow or the required actions, once [`AuthContext::user`] is linked.
+    pub(crate) async fn continue_as_linked(&mut self) -> Result<Response, Error> {
+        let Some(user) = self.user.clone() else {
+            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredCodeMessage")));
+        };
+        if self.identity.is_some() && self.continued().is_none() {
+            self.discard_brokered().await;
+            self.event(EventType::LoginError, Some("different_user_authenticated"), &[]);
+            let name = self.signed_in_name().await?;
+            return Ok(view::other_user(self, &name));
+        }
+        // The first broker login flow does not run again, so the enrolments that it asked for are kept.
+        let enrolments = std::mem::take(&mut self.completion).enrolments;
+        self.auth_session.pending_actions.extend(enrolments.iter().map(|action| action.alias().to_owned()));
+        self.auth_session.binding = FlowBinding::PostBrokerLogin;
+        self.auth_session.attempted.clone_from(&user.user.username);
+        self.credentials = None;
+        self.record_success(&FlowId::from(ANSWER), Some(&user), ANSWER).await?;
+        if let Some(login) = &mut self.brokered {
+            login.user = Some(user.user.id.clone());
+        }
+        let has_flow = self.post_login_flow().is_some();
+        let may_prompt = has_flow && !self.request.silent;
+        if may_prompt || self.brokered.as_ref().is_some_and(|login| login.is_stored) {
+            self.save_brokered().await?;
+        }
+        if has_flow {
+            self.event(EventType::IdentityProviderPostLogin, None, &[]);
+        }
+        if may_prompt {
+            // The flow's pages get a URL of their own, because reloading this one would repeat the provider's answer.
+            self.save_auth_session();
+            return Ok(
+                self.with_cookies(redirect(StatusCode::FOUND, &self.url(self.endpoint(), None, false)))
+            );
+        }
+        let response = Box::pin(self.next_with_notice(Notice::None)).await?;
+        // Most logins end in this request, and never write a row.
+        if !self.request.silent && self.brokered.as_ref().is_some_and(|login| !login.is_stored) {
+            self.save_brokered().await?;
+        }
+        Ok(response)
+    }
+
+    /// The alias of the provider's post broker login flow, if it has one.
+    pub(crate) fn post_login_flow(&self) -> Option<String> {
+        self.broker_provider()?.post_broker_login_flow_alias.filter(|alias| !alias.is_empty())
+    }
+
+    /// Whether the provider's answer still stands for this login's user. No step may replace that user.
+    pub(crate) fn is_user_brokered(&self) -> bool {
+        let (Some(login), Some(user)) = (&self.brokered, &self.user) else { return false };
+        login.user.as_ref() == Some(&user.user.id)
+            && self.auth_session.passed.contains_key(&FlowId::from(ANSWER))
+            && user.user.federated_identities().any(|link| link.identity_provider == login.alias)
+            && self.broker_provider().is_some()
+    }
+
+    /// Whether this is a brokered login below the level that the client requires.
+    ///
+    /// The provider's answer counts as level 1. Only the post broker login flow can raise that.
+    pub(crate) fn is_brokered_below_level(&self) -> bool {
+        self.auth_session.binding == FlowBinding::PostBrokerLogin
+            && Some(self.completion.level.unwrap_or(1)) < self.required_level()
+    }
+
+    /// Whether this is a brokered login that checked no secret which brute-force detection protects.
+    pub(crate) fn is_brokered_without_secret(&self) -> bool {
+        let guessable = [credential_type::PASSWORD, credential_type::OTP, credential_type::RECOVERY_CODES];
+        self.brokered.is_some()
+            && !self.auth_session.passed.values().any(|kind| guessable.contains(&kind.as_str()))
+    }
+
+    /// Returns the notes that a brokered login adds to its session.
+    pub(crate) fn brokered_notes(&self) -> Vec<(String, String)> {
+        let (Some(login), Some(provider)) = (&self.brokered, self.broker_provider()) else {
+            return Vec::new();
+        };
+        let mut notes = mappers::session_notes(&self.browser.realm, &provider, &login.identity);
+        notes.push(("identity_provider".to_owned(), login.alias.clone()));
+        notes.push(("identity_provider_identity".to_owned(), login.identity.username.clone()));
+        notes
+    }
+
+    /// Returns the details that every event of a brokered login has.
+    pub(crate) fn brokered_details(&self) -> EventDetails {
+        let Some(login) = &self.brokered else { return Vec::new() };
+        let session = login.identity.session_id.as_ref().map(|id| format!("{}.{id}", login.alias));
+        let mut details = vec![
+            ("identity_provider", login.alias.clone()),
+            ("identity_provider_identity", login.identity.username.clone()),
+        ];
+        details.extend(session.map(|id| ("identity_provider_broker_session_id", id)));
+        details
+    }
+
+    /// Returns the event type under which Keycloak reports a failed step of the post broker login flow.
+    pub(crate) fn brokered_event_type(&self, kind: EventType, error: Option<&str>) -> EventType {
+        let is_after_flow =
+            matches!(error, Some("rejected_by_user" | "interaction_required" | "expired_code"));
+        let is_in_flow = self.auth_session.binding == FlowBinding::PostBrokerLogin && !is_after_flow;
+        if kind == EventType::LoginError && is_in_flow && self.post_login_flow().is_some() {
+            EventType::IdentityProviderPostLoginError
+        } else {
+            kind
+        }
+    }
+
+    /// Hands the provider's tokens to the new session, and deletes the login's row.
+    pub(crate) async fn finish_brokered(&self, session: &UserSession) -> Result<(), Error> {
+        let (Some(login), Some(provider)) = (&self.brokered, self.broker_provider()) else { return Ok(()) };
+        self.discard_brokered().await;
+        Box::pin(self.core().record_brokered_login(&self.browser.realm, &provider, &login.identity, session))
+            .await
+    }
+}

@@ -1,0 +1,85 @@
+//! Decides which identity providers can be used, and which of them a page offers.
+
+use keyraft_core::{
+    RealmView,
+    admin::{identity_providers, organizations},
+};
+use keyraft_federation::upstream;
+use keyraft_model::{IdentityProvider, User};
+use keyraft_web::Messages;
+
+use crate::{auth_context::AuthContext, auth_session::FlowBinding, pages::ProviderButton};
+
+/// The position of a provider without a `guiOrder`, as in Keycloak.
+const LAST: i64 = 10_000;
+
+const HIDE_WHEN_UNKNOWN: &str = "kc.org.broker.login.hide-when-org-unknown";
+const SHOW_WHEN_LINKED_ELSEWHERE: &str = "kc.org.broker.login.show-when-linked-elsewhere";
+
+/// Returns the provider with that alias, if it can authenticate users now.
+pub(crate) fn find(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
+    identity_providers::find(&realm.settings, alias).filter(|provider| is_running(realm, provider))
+}
+
+/// Whether a provider is enabled and supported, and its organization, if any, is enabled.
+fn is_running(realm: &RealmView, provider: &IdentityProvider) -> bool {
+    let is_suspended = provider.organization_id.is_some()
+        && organizations::are_enabled(realm)
+        && realm.organizations.iter().any(|owner| provider.belongs_to(&owner.id) && !owner.enabled);
+    provider.is_enabled() && upstream::signs_in(&provider.provider_id) && !is_suspended
+}
+
+pub(super) fn is_link_only(provider: &IdentityProvider) -> bool {
+    provider.link_only == Some(true)
+}
+
+/// Whether a boolean of the provider's configuration is true.
+pub(super) fn is_on(provider: &IdentityProvider, key: &str) -> bool {
+    provider.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"))
+}
+
+/// The name that users know a provider by. It may be a `${key}` of a message.
+pub(crate) fn name(provider: &IdentityProvider) -> &str {
+    let own = provider.display_name.as_deref().filter(|name| !name.is_empty());
+    own.or(upstream::default_display_name(&provider.provider_id)).unwrap_or(&provider.alias)
+}
+
+/// Returns the buttons of a login page: for a signed-in user their own providers, and otherwise the public ones.
+///
+/// Prevents user enumeration: a typed username never changes the buttons.
+pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
+    let realm = &cx.browser.realm;
+    // A brokered login would accept no invitation.
+    let is_entry = matches!(cx.auth_session.binding, FlowBinding::SignIn | FlowBinding::Registration)
+        && cx.request.invitation.is_none();
+    let signed_in = cx.continued().and(cx.user.as_deref()).map(|user| &user.user);
+    let mut offered = identity_providers::all(&realm.settings);
+    offered.retain(|provider| is_entry && is_offered(realm, provider, signed_in));
+    if offered.is_empty() {
+        return Vec::new();
+    }
+    offered.sort_by_key(|provider| {
+        provider.config("guiOrder").and_then(|text| text.parse().ok()).unwrap_or(LAST)
+    });
+    let links = cx.links();
+    let button = |provider: &IdentityProvider| ProviderButton {
+        alias: provider.alias.clone(),
+        label: t.with("continueWithProvider", &[&t.resolve(name(provider))]).into_owned(),
+        href: links.to_provider(&provider.alias),
+    };
+    offered.iter().map(button).collect()
+}
+
+fn is_offered(realm: &RealmView, provider: &IdentityProvider, signed_in: Option<&User>) -> bool {
+    if !is_running(realm, provider) || is_link_only(provider) || provider.hide_on_login == Some(true) {
+        return false;
+    }
+    let has_organizations = organizations::are_enabled(realm);
+    let is_public = has_organizations && !is_on(provider, HIDE_WHEN_UNKNOWN);
+    let Some(user) = signed_in else {
+        return is_public || (!has_organizations && provider.organization_id.is_none());
+    };
+    let is_member = provider.organization_id.as_ref().is_some_and(|id| user.membership(id).is_some());
+    user.federated_identities().any(|link| link.identity_provider == provider.alias)
+        || (is_member && is_public && is_on(provider, SHOW_WHEN_LINKED_ELSEWHERE))
+}

@@ -1,0 +1,163 @@
+//! `/broker/{alias}/login`: sends the browser to an identity provider, and the redirects that lead there.
+
+use axum::{extract::Path, response::Response};
+use http::StatusCode;
+use keyraft_crypto::{digest, encoding};
+use keyraft_federation::upstream::{AuthorizationRequest, Exchange, UpstreamError};
+use keyraft_model::IdentityProvider;
+use keyraft_web::{
+    extract::{query_value, segment},
+    page::redirect,
+};
+
+use super::{
+    Purpose, failure, forwarding,
+    pending::{self, Pending},
+    providers,
+};
+use crate::{
+    auth_context::AuthContext, auth_session, extractors::ResumedLogin, flow::FlowFailure,
+    protocol::AbortReason, view,
+};
+
+/// The note of an authentication session whose user has asked to link an account. It holds [`AuthContext::linker`].
+const LINKER: &str = "broker-linker";
+
+/// The maximum characters of a `login_hint`, as at the authorization endpoint.
+const MAX_LOGIN_HINT: usize = 255;
+
+impl AuthContext {
+    /// Redirects to the broker login endpoint of a provider. A typed username becomes the `login_hint` of a sign-in.
+    pub(crate) fn redirect_to_provider(&mut self, alias: &str, purpose: Purpose) -> Response {
+        let mut url = self.provider_login_url(alias);
+        if purpose == Purpose::Link {
+            let linker = self.linker(alias);
+            self.auth_session.notes.insert(LINKER.to_owned(), linker);
+            url.push_str("&link=true");
+        }
+        let typed = Some(self.auth_session.attempted.as_str());
+        let typed = typed.filter(|name| purpose == Purpose::SignIn && is_login_hint(name));
+        if let Some(hint) = typed.or(self.request.login_hint.as_deref()) {
+            url.push_str("&login_hint=");
+            url.push_str(&query_value(hint));
+        }
+        self.save_auth_session();
+        self.with_cookies(redirect(StatusCode::SEE_OTHER, &url))
+    }
+
+    /// The URL of the broker login endpoint of a provider, for a link on a page.
+    pub(crate) fn provider_login_url(&self, alias: &str) -> String {
+        self.links().to_provider(alias)
+    }
+
+    /// Responds to a flow that asks for a redirect to a provider.
+    pub(crate) async fn follow_redirector(&mut self, alias: &str) -> Response {
+        // A broker flow would lose the answer that it runs for, and the local login must not stand in for the provider.
+        let usable =
+            providers::find(&self.browser.realm, alias).filter(|_| !self.auth_session.binding.is_brokered());
+        let Some(provider) = usable else {
+            return self
+                .refuse(&FlowFailure::NotBuilt(format!("identity-provider-redirector ({alias})")))
+                .await;
+        };
+        if !self.may_leave_for(&provider) {
+            return self.abort(AbortReason::LoginRequired).await;
+        }
+        self.redirect_to_provider(alias, Purpose::SignIn)
+    }
+
+    /// Whether the request allows a redirect to the provider: with `prompt=none`, the provider must accept that too.
+    fn may_leave_for(&self, provider: &IdentityProvider) -> bool {
+        !self.request.silent
+            || (providers::is_on(provider, "acceptsPromptNoneForwardFromClient")
+                && auth_session::fits(&self.request))
+    }
+
+    /// Returns a digest of the user, their session and the provider to link.
+    fn linker(&self, alias: &str) -> String {
+        let user = self.user.as_ref().map(|user| user.user.id.as_str());
+        let session = self.identity.as_ref().map(|identity| identity.session.sid.as_str());
+        encoding::base64url(&digest::sha256(format!("{:?}", (user, session, alias)).as_bytes())[..16])
+    }
+
+    /// Returns [`AuthContext::linker`] if this user asked in this session to link this provider.
+    pub(super) fn current_linker(&self, alias: &str) -> Option<String> {
+        Some(self.linker(alias)).filter(|linker| self.auth_session.notes.get(LINKER) == Some(linker))
+    }
+
+    /// Ends the request to link an account.
+    pub(super) fn forget_linker(&mut self) {
+        self.auth_session.notes.remove(LINKER);
+    }
+
+    /// The URL to which a provider returns the browser.
+    pub(super) fn broker_endpoint(&self, alias: &str) -> String {
+        format!(
+            "{}/broker/{}/endpoint",
+            self.browser.origin.issuer(&self.browser.realm.settings),
+            segment(alias)
+        )
+    }
+}
+
+/// `GET` and `POST`: redirects to the provider's authorization endpoint.
+pub(crate) async fn start(Path((_, alias)): Path<(String, String)>, resumed: ResumedLogin) -> Response {
+    let ResumedLogin { mut cx, query } = resumed;
+    // Prevents login CSRF: only a page of this tab knows the code.
+    if !cx.is_tab_code(query.filled("session_code")) {
+        return failure::page(
+            &cx,
+            &alias,
+            StatusCode::BAD_REQUEST,
+            "invalidRequestMessage",
+            "wrong session code",
+        );
+    }
+    let linker = cx.current_linker(&alias).filter(|_| query.has("link"));
+    if query.has("link") && linker.is_none() {
+        return failure::link_expired(&cx, &alias);
+    }
+    let provider = providers::find(&cx.browser.realm, &alias);
+    let Some(provider) = provider.filter(|provider| linker.is_some() || !providers::is_link_only(provider))
+    else {
+        let reason = "the identity provider is unknown, disabled, not supported or only for linking";
+        return failure::page(&cx, &alias, StatusCode::BAD_GATEWAY, failure::NOT_SENT, reason);
+    };
+    if !cx.may_leave_for(&provider) {
+        return cx.abort(AbortReason::LoginRequired).await;
+    }
+    let login_hint = query.get("login_hint").filter(|hint| is_login_hint(hint)).map(str::to_owned);
+    let pending = Pending::new(&cx, linker, login_hint);
+    Box::pin(send(&mut cx, &provider, &pending)).await
+}
+
+/// Sets the cookie of a new request, and redirects to the provider.
+pub(super) async fn send(cx: &mut AuthContext, provider: &IdentityProvider, pending: &Pending) -> Response {
+    let state = pending::new_state(&cx.tab_id);
+    let (redirect_uri, nonce, code_verifier) =
+        (cx.broker_endpoint(&provider.alias), pending.nonce(), pending.code_verifier());
+    let locale = view::texts(cx).lang().to_owned();
+    let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
+    let request = AuthorizationRequest {
+        exchange: Exchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        state: &state,
+        parameters: &parameters,
+        locale: &locale,
+    };
+    let url = match cx.core().upstream_authorization_url(&cx.browser.realm, provider, request).await {
+        Ok(url) => url,
+        Err(error @ UpstreamError::Unreachable(_)) => return failure::upstream(cx, provider, &error).await,
+        Err(error) => {
+            let reason = error.to_string();
+            return failure::page(cx, &provider.alias, StatusCode::BAD_GATEWAY, failure::NOT_SENT, &reason);
+        }
+    };
+    if pending.remember(cx, provider, &state).is_none() {
+        return view::error(cx, StatusCode::BAD_REQUEST, "requestTooLargeMessage");
+    }
+    cx.with_cookies(redirect(StatusCode::SEE_OTHER, &url))
+}
+
+fn is_login_hint(text: &str) -> bool {
+    (1..=MAX_LOGIN_HINT).contains(&text.chars().count())
+}
