@@ -11,6 +11,7 @@
 
 mod account;
 mod branding;
+mod brokering;
 mod client_access;
 mod console;
 mod email_sign_in;

@@ -36,6 +36,18 @@ async fn login_page_with_every_language_is_small_too() -> Result<()> {
     check_weight(settings, "#kc-locale select").await
 }
 
+#[tokio::test]
+async fn login_page_with_passkeys_and_three_identity_providers_is_small_too() -> Result<()> {
+    let provider =
+        |id| json!({ "alias": id, "providerId": id, "config": { "clientId": "c", "clientSecret": "s" } });
+    let settings = json!({
+        "rememberMe": true, "resetPasswordAllowed": true,
+        "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+        "identityProviders": (["google", "github", "microsoft"].map(provider)),
+    });
+    check_weight(settings, "#social-microsoft").await
+}
+
 /// Checks the first page of a realm with these settings, which must show `form`.
 async fn check_weight(settings: Value, form: &str) -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;

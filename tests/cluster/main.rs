@@ -11,6 +11,7 @@
 mod abuse_limits;
 mod account;
 mod branding;
+mod brokering;
 mod browser;
 mod clock;
 mod console;

@@ -1,5 +1,9 @@
 //! Identity brokering against a scripted provider, and the helpers of a brokered login.
 
+mod answers;
+mod post_login;
+mod sign_in;
+
 use anyhow::{Result, bail, ensure};
 use http::Method;
 use keyraft_harness::{Agent, Answer, Person, Realm, provider::Provider};

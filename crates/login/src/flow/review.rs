@@ -307,7 +307,7 @@ impl<'a> Trial<'a> {
                     self.passes.push(verified);
                 }
                 Ok(Step::Redirect(_)) if facts.is_interactive => {
-                    self.passes.push(vec![crate::broker::ANSWER])
+                    self.passes.push(vec![crate::broker::ANSWER]);
                 }
                 Ok(Step::Redirect(_)) => self.fail(not_built(Authenticator::IdentityProviderRedirector)),
                 Ok(Step::Ask(prompt)) => {
