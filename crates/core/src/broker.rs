@@ -2,6 +2,7 @@
 
 pub(crate) mod logins;
 pub mod mappers;
+pub mod organizations;
 mod sessions;
 mod upstream;
-mod users;
+pub mod users;

@@ -81,6 +81,7 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
     match authenticator {
         A::OtpForm
         | A::PasswordForm
+        | A::Organization
         | A::UsernameForm
         | A::UsernamePasswordForm
         | A::EmailCode
@@ -111,7 +112,7 @@ pub(crate) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> R
         A::ChooseUser => choose_user::challenge,
         A::OtpForm | A::ConditionalOtpForm => otp_form::challenge,
         A::PasswordForm => password_form::challenge,
-        A::UsernameForm => username_form::challenge,
+        A::Organization | A::UsernameForm => username_form::challenge,
         _ => username_password_form::challenge,
     };
     view::step(cx, prompt, notice, page)
@@ -127,11 +128,12 @@ pub(crate) async fn verify(
     match prompt.authenticator {
         A::ChooseUser => Box::pin(choose_user::verify(cx, prompt, form)).await,
         A::OtpForm | A::ConditionalOtpForm => otp_form::verify(cx, prompt, form).await,
-        A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm
+        A::Organization | A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm
             if webauthn::passkey::is_posted(cx, form) =>
         {
             Box::pin(webauthn::passkey::verify(cx, prompt, form)).await
         }
+        A::Organization => Box::pin(organization::verify(cx, prompt, form)).await,
         A::PasswordForm => password_form::verify(cx, prompt, form).await,
         A::RegistrationForm => Box::pin(registration_form::verify(cx, prompt, form)).await,
         A::UsernameForm => username_form::verify(cx, prompt, form).await,

@@ -16,6 +16,7 @@ use crate::{
     actions,
     auth_context::AuthContext,
     auth_session::{FlowBinding, FollowedLink},
+    authenticators::organization,
     consent,
     flow::{FlowFailure, Step},
     invited,
@@ -77,6 +78,12 @@ impl AuthContext {
                     Ok(self.abort(AbortReason::InteractionRequired).await)
                 }
                 _ if self.request.silent => Ok(self.abort(AbortReason::LoginRequired).await),
+                Authenticator::Organization if notice == Notice::None => {
+                    match Box::pin(organization::follow_hint(self)).await? {
+                        Some(redirect) => Ok(redirect),
+                        None => self.page(&prompt, notice).await,
+                    }
+                }
                 _ => self.page(&prompt, notice).await,
             },
             // Boxed, so that requests that only show a page do not carry this large future.
@@ -131,6 +138,9 @@ impl AuthContext {
         // A browser flow without levels cannot step up. It ends at level 1, and `acr` reports that.
         if self.completion.is_below(required) {
             return Ok(self.refuse(&FlowFailure::LevelNotReached).await);
+        }
+        if let Some(page) = organization::choice::page(self, &user) {
+            return Ok(page);
         }
         if consent::is_due(self, &user).await? {
             if self.request.silent {

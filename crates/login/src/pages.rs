@@ -19,6 +19,7 @@ mod recovery_codes;
 mod registration;
 mod reset_password;
 mod select_authenticator;
+mod select_organization;
 mod sign_in;
 mod sign_out;
 mod terms;
@@ -43,6 +44,7 @@ pub use recovery_codes::{ConfigureRecoveryCodesPage, RecoveryCodePage};
 pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;
 pub use select_authenticator::{Alternative, SelectAuthenticatorPage};
+pub use select_organization::SelectOrganizationPage;
 pub use sign_in::{
     PasswordPage, ProviderButton, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials,
 };

@@ -169,6 +169,16 @@ pub trait Protocol: Send + Sync {
     /// Returns the aliases of the organizations that the request names.
     fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String>;
 
+    /// Whether the request asks for one of the user's organizations without naming it.
+    fn asks_for_one_organization(&self, _: &Browser, _: &LoginRequest) -> bool {
+        false
+    }
+
+    /// Returns such a request with the organization that the user chose.
+    fn for_organization(&self, _: &Browser, request: &LoginRequest, _alias: &str) -> LoginRequest {
+        request.clone()
+    }
+
     /// Returns the details of the client's request for login events.
     fn event_details(&self, request: &LoginRequest) -> EventDetails;
 

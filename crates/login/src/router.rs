@@ -1,28 +1,20 @@
 //! The routes of the login endpoints.
 
-use axum::{
-    Router,
-    extract::State,
-    response::{IntoResponse as _, Response},
-    routing::{MethodRouter, get, post},
-};
+use axum::{Router, extract::State, response::{IntoResponse as _, Response}, routing::{MethodRouter, get, post}};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_web::{failure, page::NO_STORE};
 
-use crate::{
-    action_link, auth_context::AuthContext, authenticate, authenticators::email_link, broker,
-    browser_request::BrowserRequest, consent, login::Login, registration, required_action, reset_credentials,
-    switch_user, view,
-};
+use crate::{action_link, auth_context::AuthContext, authenticate, authenticators::{email_link, organization}, broker, browser_request::BrowserRequest, consent, login::Login, registration, required_action, reset_credentials, switch_user, view};
 
 /// Returns the routes below `/realms/{realm}/login-actions`, and those of a brokered login.
 pub fn router(login: Login) -> Router {
-    let routes: [(&str, MethodRouter<Login>); 11] = [
+    let routes: [(&str, MethodRouter<Login>); _] = [
         ("authenticate", get(authenticate::show).post(authenticate::submit)),
         ("first-broker-login", get(authenticate::show).post(authenticate::submit)),
         ("post-broker-login", get(authenticate::show).post(authenticate::submit)),
         ("required-action", get(required_action::show).post(required_action::submit)),
         ("consent", post(consent::submit)),
+        (organization::choice::ENDPOINT, post(organization::choice::submit)),
         ("restart", get(restart)),
         ("switch-user", post(switch_user::submit)),
         ("reset-credentials", get(reset_credentials::show).post(reset_credentials::submit)),

@@ -8,6 +8,7 @@
 pub mod action_id;
 pub mod admin_event;
 pub mod branding;
+pub mod claim_path;
 pub mod client;
 pub mod client_attribute;
 pub mod client_policy;

@@ -32,6 +32,29 @@ pub struct Organization {
     pub extra: JsonObject,
 }
 
+impl Organization {
+    /// The most specific of its domains that an email address belongs to.
+    pub fn domain_of(&self, email: &str) -> Option<&str> {
+        let domains = self.domains.iter().map(|domain| domain.name.as_str());
+        domains.filter(|domain| is_in_domain(email, domain)).max_by_key(|domain| specificity(domain))
+    }
+}
+
+/// Whether an email address belongs to a domain, in any letter case. `*.example.org` includes its subdomains.
+pub fn is_in_domain(email: &str, domain: &str) -> bool {
+    let Some((_, host)) = email.rsplit_once('@') else { return false };
+    let (host, domain) = (host.to_lowercase(), domain.to_lowercase());
+    match domain.strip_prefix("*.") {
+        Some(base) => host.strip_suffix(base).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
+        None => domain == host,
+    }
+}
+
+/// The rank of a domain among those that match one address: its number of labels.
+pub fn specificity(domain: &str) -> usize {
+    domain.split('.').count()
+}
+
 /// An email domain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

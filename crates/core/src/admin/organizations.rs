@@ -151,7 +151,7 @@ impl Core {
         let audit = audit_membership(actor, view, Operation::Create, organization, "members");
         self.write_audited(&audit, async |tx| {
             let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
-            join(&tx, view, id, found).await
+            join(&tx, view, id, found, false).await
         })
         .await
     }
@@ -311,18 +311,19 @@ fn audit_membership(
 }
 
 /// Adds a user who is not yet a member as an unmanaged member, whose account outlives the organization.
-async fn join(
+pub(crate) async fn join(
     tx: &Tx,
     view: &RealmView,
     id: &OrganizationId,
     mut found: Versioned<User>,
+    managed: bool,
 ) -> Result<(), Error> {
     let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
     organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(WHAT))?;
     if found.value.membership(id).is_some() {
         return Err(Error::Conflict { what: "member", name: found.value.username });
     }
-    let membership = Membership { id: id.clone(), managed: false };
+    let membership = Membership { id: id.clone(), managed };
     organizations::join(tx, realm, &found.value.id, &membership).await?;
     found.value.organizations.push(membership);
     users::update(tx, realm, &found.value, found.ver, unique_email).await?;

@@ -3,29 +3,99 @@
 use std::sync::Arc;
 
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{IdentityProvider, User, UserId};
+use keyraft_model::{FederatedIdentity, GroupId, IdentityProvider, RoleId, User, UserId, text};
+use keyraft_store::{Tx, role_lists, users};
 
-use crate::{Core, Error, RealmView, UserRecord};
+use super::mappers::{Granted, Mappers, SyncMode};
+use crate::{
+    Core, Error, RealmView, RolesOf, UserRecord,
+    admin::{
+        merge::{fits, invalid},
+        organizations,
+    },
+    realm::{federation, user_profile},
+    storage::read::is_unstorable,
+};
+
+pub use super::organizations::fits_organization;
+
+/// The maximum length of a username, a name, an email address and an id at a provider, in characters.
+const MAX_NAME: usize = 255;
+
+/// The roles and groups to add to a user and to remove.
+#[derive(Debug, Default)]
+struct Grants {
+    roles: Changes<RoleId>,
+    groups: Changes<GroupId>,
+}
+
+#[derive(Debug, Default)]
+struct Changes<T> {
+    add: Vec<T>,
+    remove: Vec<T>,
+}
+
+impl<T: PartialEq> Changes<T> {
+    fn push(&mut self, id: Option<T>, is_added: bool) {
+        let list = if is_added { &mut self.add } else { &mut self.remove };
+        if let Some(id) = id.filter(|id| !list.contains(id)) {
+            list.push(id);
+        }
+    }
+
+    /// Keeps the changes that make a difference. Anything that one mapper adds, no other removes.
+    fn reduce(&mut self, held: &[T]) -> bool {
+        self.remove.retain(|id| held.contains(id) && !self.add.contains(id));
+        self.add.retain(|id| !held.contains(id));
+        !self.add.is_empty() || !self.remove.is_empty()
+    }
+}
+
+impl Grants {
+    async fn write(&self, tx: &Tx, realm: &RealmView, user: &UserId) -> Result<(), keyraft_store::Error> {
+        role_lists::add(tx, &realm.id, RolesOf::User(user), &self.roles.add).await?;
+        role_lists::remove(tx, &realm.id, RolesOf::User(user), &self.roles.remove).await?;
+        for group in &self.groups.add {
+            users::join_group(tx, &realm.id, user, group).await?;
+        }
+        for group in &self.groups.remove {
+            users::leave_group(tx, &realm.id, user, group).await?;
+        }
+        Ok(())
+    }
+}
 
 impl Core {
     /// Returns the user who is linked to an account at a provider. It is never a service account.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Conflict`] if several users are; [`Error::Unavailable`].
     pub async fn brokered_user(
         &self,
         realm: &RealmView,
         alias: &str,
         subject: &str,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        todo!()
+        // The query takes an empty value for a wildcard.
+        if alias.is_empty() || subject.is_empty() || is_unstorable(subject) {
+            return Ok(None);
+        }
+        match users::federated_identities::linked(&self.store, &realm.id, alias, subject, 2).await?.as_slice()
+        {
+            [] => Ok(None),
+            [id] => {
+                Ok(self.user(realm, id).await?.filter(|found| found.user.service_account_client.is_none()))
+            }
+            _ => Err(conflict(alias)),
+        }
     }
 
-    /// Creates the user of a first login, with default and mapped roles and groups, `trustEmail` applied, and the link, in one
-    /// transaction. `reviewed` is [`super::mappers::propose_user`] after the review.
+    /// Creates the user of a first login, with default and mapped roles and groups, `trustEmail` applied, and the link, in
+    /// one transaction. `reviewed` is [`super::mappers::propose_user`] after the review.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if the username, the address or the account at the provider is taken; [`Error::Unavailable`].
+    /// [`Error::Conflict`] (`username`, `email`, `link`) if one is taken; [`Error::Invalid`] for a name that is missing or
+    /// too long; [`Error::Unavailable`].
     pub async fn create_brokered_user(
         &self,
         realm: &RealmView,
@@ -33,13 +103,44 @@ impl Core {
         identity: &BrokeredIdentity,
         reviewed: User,
     ) -> Result<Arc<UserRecord>, Error> {
-        todo!()
+        let mut user = User {
+            id: UserId::random(),
+            enabled: true,
+            created_timestamp: self.sessions.view().await?.now().0,
+            email_verified: is_vouched_for(provider, identity, reviewed.email.as_deref()),
+            ..reviewed
+        };
+        for action in realm.required_actions.iter().filter(|action| action.enabled && action.default_action) {
+            if !user.required_actions.contains(&action.alias) {
+                user.required_actions.push(action.alias.clone());
+            }
+        }
+        user.add_federated_identity(&link(provider, identity)?);
+        check_names(&user)?;
+        let mappers = Mappers::of(&realm.settings, provider)?;
+        let mut grants = self.mapped_grants(realm, provider, mappers.grants(&identity.claims, true)).await?;
+        grants.roles.push(Some(realm.default_role.clone()), true);
+        grants.roles.push(self.read_token_role(realm, provider).await?, true);
+        for group in &realm.default_groups {
+            grants.groups.push(Some(group.clone()), true);
+        }
+        self.is_free(realm, &user_profile::values_of(&user), None).await?;
+        let (user, grants) = (&user, &grants);
+        self.write(async |tx| {
+            require_unlinked(&tx, realm, provider, identity, &user.id).await?;
+            users::insert(&tx, &realm.id, user, !realm.duplicate_emails_allowed).await?;
+            grants.write(&tx, realm, &user.id).await?;
+            Ok::<_, Error>(())
+        })
+        .await?;
+        self.existing_user(realm, &user.id).await
     }
 
-    /// Links an existing user, who has proved to own both accounts. `replaces` allows it to replace the user's link to this provider.
+    /// Links an existing user, who has proved to own both accounts, and updates them as a later login does. `replaces`
+    /// allows it to replace the user's link to this provider.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if either account has another link; [`Error::Unavailable`].
+    /// [`Error::Conflict`] (`link`) if either account has another link; as [`Core::sync_brokered_user`].
     pub async fn link_brokered_user(
         &self,
         realm: &RealmView,
@@ -48,13 +149,36 @@ impl Core {
         user: &UserId,
         replaces: bool,
     ) -> Result<Arc<UserRecord>, Error> {
-        todo!()
+        Mappers::of(&realm.settings, provider)?;
+        let link = &link(provider, identity)?;
+        let read_token = &Vec::from_iter(self.read_token_role(realm, provider).await?);
+        self.write(async |tx| {
+            require_unlinked(&tx, realm, provider, identity, user).await?;
+            let found = users::find(&tx, &realm.id, user).await?;
+            let mut found = found
+                .filter(|found| found.value.service_account_client.is_none())
+                .ok_or(Error::NotFound("user"))?;
+            let is_other = |old: FederatedIdentity| {
+                old.identity_provider == provider.alias && old.user_id != link.user_id
+            };
+            if !replaces && found.value.federated_identities().any(is_other) {
+                return Err(conflict(&provider.alias));
+            }
+            found.value.remove_federated_identity(&provider.alias);
+            found.value.add_federated_identity(link);
+            users::update(&tx, &realm.id, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            role_lists::add(&tx, &realm.id, RolesOf::User(user), read_token).await?;
+            Ok(())
+        })
+        .await?;
+        self.sync_brokered_user(realm, provider, identity, user).await
     }
 
     /// Updates a linked user at a later login, according to the sync modes. It writes only if something changes.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if the new address is taken; [`Error::Invalid`] for a mapper that does not run; [`Error::Unavailable`].
+    /// [`Error::Conflict`] (`username`, `email`) if a new one is taken; [`Error::Invalid`] for a mapper that does not run or
+    /// a name that is too long; [`Error::Unavailable`].
     pub async fn sync_brokered_user(
         &self,
         realm: &RealmView,
@@ -62,6 +186,177 @@ impl Core {
         identity: &BrokeredIdentity,
         user: &UserId,
     ) -> Result<Arc<UserRecord>, Error> {
-        todo!()
+        let mappers = Mappers::of(&realm.settings, provider)?;
+        let stored = self.existing_user(realm, user).await?;
+        // Roles and groups come first, so that a conflict in the profile does not keep a revoked one.
+        let mut grants = self.mapped_grants(realm, provider, mappers.grants(&identity.claims, false)).await?;
+        let changed = [grants.roles.reduce(&stored.roles), grants.groups.reduce(&stored.groups)];
+        if changed.contains(&true) {
+            self.write(async |tx| grants.write(&tx, realm, user).await).await?;
+        }
+        let update = |user: &mut User| update_profile(realm, provider, &mappers, identity, user);
+        let mut updated = stored.user.clone();
+        update(&mut updated);
+        if updated != stored.user && !federation::is_read_only(realm, &stored.user) {
+            check_names(&updated)?;
+            if (&updated.username, &updated.email) != (&stored.user.username, &stored.user.email) {
+                self.is_free(realm, &user_profile::values_of(&updated), Some(user)).await?;
+            }
+            self.change_user(realm, user, update).await?;
+        }
+        self.existing_user(realm, user).await
     }
+
+    /// Makes a user a member of the provider's organization. Only a new user is managed, because a managed member is
+    /// deleted with their membership.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn add_brokered_member(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        user: &UserId,
+        is_new: bool,
+    ) -> Result<(), Error> {
+        let Some(organization) = super::organizations::of_provider(realm, provider) else { return Ok(()) };
+        self.write(async |tx| {
+            let found = users::find(&tx, &realm.id, user).await?.ok_or(Error::NotFound("user"))?;
+            if found.value.membership(&organization.id).is_some() {
+                return Ok(());
+            }
+            organizations::join(&tx, realm, &organization.id, found, is_new).await
+        })
+        .await
+    }
+
+    async fn existing_user(&self, realm: &RealmView, id: &UserId) -> Result<Arc<UserRecord>, Error> {
+        self.user(realm, id).await?.ok_or(Error::NotFound("user"))
+    }
+
+    /// Resolves the names in mappers. As in Keycloak, one that names nothing is skipped.
+    async fn mapped_grants(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        named: Vec<(&Granted, bool)>,
+    ) -> Result<Grants, Error> {
+        let mut grants = Grants::default();
+        for (granted, is_added) in named {
+            let (role, group) = match granted {
+                Granted::Role(name) => (self.role_by_qualified_name(realm, name).await?, None),
+                Granted::Group(path) => (None, realm.groups.find_by_path(path)),
+                Granted::OrganizationGroup(path) => {
+                    let path = format!("/{}", path.trim_start_matches('/'));
+                    let mut groups =
+                        provider.organization_id.iter().flat_map(|id| organizations::groups_of(realm, id));
+                    (None, groups.find(|group| realm.organization_groups.path(&group.id) == path))
+                }
+            };
+            if role.is_none() && group.is_none() {
+                tracing::warn!(
+                    provider = provider.alias,
+                    ?granted,
+                    "a mapper's role or group does not exist"
+                );
+            }
+            grants.roles.push(role, is_added);
+            grants.groups.push(group.map(|group| group.id.clone()), is_added);
+        }
+        Ok(grants)
+    }
+
+    async fn read_token_role(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+    ) -> Result<Option<RoleId>, Error> {
+        if provider.add_read_token_role_on_create != Some(true) {
+            return Ok(None);
+        }
+        let client = self.client(realm, "broker").await?;
+        let role = client.and_then(|client| realm.roles.find_by_name(Some(&client.client.id), "read-token"));
+        Ok(role.map(|role| role.id.clone()))
+    }
+}
+
+/// Applies the provider's sync mode and its mappers to the fields and attributes of a linked user.
+fn update_profile(
+    realm: &RealmView,
+    provider: &IdentityProvider,
+    mappers: &Mappers<'_>,
+    identity: &BrokeredIdentity,
+    user: &mut User,
+) {
+    let (before, is_forced) = (user.email.clone(), mappers.mode == SyncMode::Force);
+    if is_forced {
+        user.first_name = identity.first_name.clone().or(user.first_name.take());
+        user.last_name = identity.last_name.clone().or(user.last_name.take());
+        user.email = identity.email.clone().or(user.email.take());
+        let stored = user.federated_identities().find(|link| link.identity_provider == provider.alias);
+        if let Some(stored) = stored.filter(|link| link.user_name.as_ref() != Some(&identity.username)) {
+            user.remove_federated_identity(&provider.alias);
+            user.add_federated_identity(&FederatedIdentity {
+                user_name: Some(identity.username.clone()),
+                ..stored
+            });
+        }
+    }
+    mappers.update(&realm.settings, &identity.claims, user);
+    user.email = user.email.take().map(|email| text::lower(email.trim())).filter(|email| !email.is_empty());
+    let is_stated =
+        provider.trust_email == Some(true) && identity.email.is_some() && identity.email_verified.is_some();
+    if user.email != before || (is_forced && is_stated) {
+        user.email_verified = is_vouched_for(provider, identity, user.email.as_deref());
+    }
+}
+
+/// Whether `email` is the address that a trusted provider sent, and the provider did not call it unverified.
+fn is_vouched_for(provider: &IdentityProvider, identity: &BrokeredIdentity, email: Option<&str>) -> bool {
+    let is_same =
+        email.zip(identity.email.as_deref()).is_some_and(|(a, b)| text::lower(a) == text::lower(b.trim()));
+    is_same && provider.trust_email == Some(true) && identity.email_verified != Some(false)
+}
+
+fn link(provider: &IdentityProvider, identity: &BrokeredIdentity) -> Result<FederatedIdentity, Error> {
+    if identity.subject.is_empty() {
+        return Err(invalid("userId", "the identity provider sent no id"));
+    }
+    fits("userId", &identity.subject, MAX_NAME)?;
+    fits("userName", &identity.username, MAX_NAME)?;
+    Ok(FederatedIdentity {
+        identity_provider: provider.alias.clone(),
+        user_id: Some(identity.subject.clone()),
+        user_name: Some(identity.username.clone()),
+        ..FederatedIdentity::default()
+    })
+}
+
+fn check_names(user: &User) -> Result<(), Error> {
+    if user.username.trim().is_empty() {
+        return Err(invalid("username", "the username is missing"));
+    }
+    fits("username", &user.username, MAX_NAME)?;
+    let optional = [("email", &user.email), ("firstName", &user.first_name), ("lastName", &user.last_name)];
+    optional
+        .into_iter()
+        .try_for_each(|(name, value)| fits(name, value.as_deref().unwrap_or_default(), MAX_NAME))
+}
+
+/// Refuses an account at a provider that is linked to anyone but `own`. Transactions are serializable, so of two
+/// concurrent first logins one fails here.
+async fn require_unlinked(
+    tx: &Tx,
+    realm: &RealmView,
+    provider: &IdentityProvider,
+    identity: &BrokeredIdentity,
+    own: &UserId,
+) -> Result<(), Error> {
+    let linked =
+        users::federated_identities::linked(tx, &realm.id, &provider.alias, &identity.subject, 2).await?;
+    if linked.iter().all(|user| user == own) { Ok(()) } else { Err(conflict(&provider.alias)) }
+}
+
+fn conflict(alias: &str) -> Error {
+    Error::Conflict { what: "link", name: alias.to_owned() }
 }

@@ -20,7 +20,9 @@ pub(super) fn authenticate(context: &mut Context<'_>) -> Outcome {
     if context.facts.level > level {
         return Outcome::Attempted;
     }
-    // Keycloak goes on to the organization step here; all that this step can do to a session is to refuse it.
+    // Keycloak goes on to the organization step here; for a session, that step checks the membership and offers a choice.
+    context.completion.offers_organizations =
+        context.tree.steps_of(Authenticator::Organization).next().is_some();
     let mut organization_steps = context.tree.steps_of(Authenticator::Organization);
     context.completion.requires_membership |= session.is_for_organization
         && organization_steps.any(|step| organization::requires_membership(step.config, context.facts.realm));

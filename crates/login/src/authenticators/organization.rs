@@ -1,24 +1,113 @@
-//! `organization`: enforces `requiresUserMembership`.
+//! `organization`: asks for the username first, and sends the users of an organization to its identity provider.
 //!
-//! Keycloak asks for the username here and checks the membership at once. Keyraft leaves the username to the next
-//! alternative and checks when the flow has succeeded, so that only an authenticated user learns the result.
+//! Keycloak checks `requiresUserMembership` and offers the choice among organizations right after the username. Keyraft
+//! does both when the flow has succeeded, so that only an authenticated user learns their memberships.
 
+pub(crate) mod choice;
+
+use std::sync::Arc;
+
+use axum::response::Response;
 use keyraft_core::{
-    RealmView, UserRecord,
-    admin::{flows::providers::Config, organizations},
+    Error, RealmView, UserRecord,
+    admin::{
+        flows::providers::{Authenticator, Config},
+        organizations,
+    },
+    broker::organizations::home_provider,
+};
+use keyraft_model::{Organization, credential_type};
+use keyraft_web::Fields;
+
+use super::username_form;
+use crate::{
+    auth_context::AuthContext,
+    broker::Purpose,
+    flow::{Context, FlowFailure, Outcome, Prompt, Step, tree::NodeId},
+    view::Notice,
 };
 
-use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
+/// The credentials with which a user signs in here instead of at their organization's provider.
+const FIRST_FACTORS: [&str; 2] = [credential_type::PASSWORD, credential_type::WEBAUTHN_PASSWORDLESS];
 
+/// The maximum length in bytes of a typed name that is passed to a provider as `login_hint`.
+const MAX_HINT: usize = 255;
+
+/// The answer only identifies the user, so the step never passes its flow.
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Outcome {
-    context.completion.requires_membership |= requires_membership(context.config(node), context.facts.realm);
-    Outcome::Attempted
+    let realm = context.facts.realm;
+    context.completion.requires_membership |= requires_membership(context.config(node), realm);
+    context.completion.offers_organizations = true;
+    let asks = !context.take_answer(node) && !context.is_user_known && context.facts.is_interactive;
+    if asks && has_organizations(realm) { Outcome::Challenge } else { Outcome::Attempted }
+}
+
+pub(super) async fn verify(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    let typed = username_form::take_username(cx, form);
+    if typed.is_empty() {
+        return cx.page(prompt, Notice::WrongUser).await.map(Some);
+    }
+    let user = cx.find_user(&typed).await?;
+    if let Some(redirect) = route(cx, user.as_deref(), &typed).await? {
+        return Ok(Some(redirect));
+    }
+    cx.record_success(&prompt.execution, user.as_ref(), "").await?;
+    // Scripts that were written for the combined form post the password too.
+    match cx.step().await? {
+        Ok(Step::Ask(next))
+            if form.has("password") && next.authenticator == Authenticator::UsernamePasswordForm =>
+        {
+            Box::pin(super::verify(cx, &next, form)).await
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Redirects to the provider of the user in `login_hint`, if there is one. Everyone else sees the page.
+pub(crate) async fn follow_hint(cx: &mut AuthContext) -> Result<Option<Response>, Error> {
+    let Some(hint) = cx.request.login_hint.clone() else { return Ok(None) };
+    let user = cx.find_user(&hint).await?;
+    route(cx, user.as_deref(), hint.trim()).await
+}
+
+async fn route(
+    cx: &mut AuthContext,
+    user: Option<&UserRecord>,
+    typed: &str,
+) -> Result<Option<Response>, Error> {
+    let realm = Arc::clone(&cx.browser.realm);
+    let Some(provider) = home_provider(&realm, user.map(|user| &user.user), typed, requested(cx, &realm))
+    else {
+        return Ok(None);
+    };
+    if let Some(user) = user {
+        let held = cx.core().credential_summaries(&realm.id, &user.user.id).await?;
+        if held.iter().any(|held| FIRST_FACTORS.contains(&held.kind.as_str())) {
+            return Ok(None);
+        }
+    }
+    cx.request.login_hint = Some(typed.to_owned()).filter(|typed| typed.len() <= MAX_HINT);
+    Ok(Some(cx.redirect_to_provider(&provider.alias, Purpose::SignIn)))
+}
+
+/// Returns the organization that the client's request names, if it names exactly one.
+pub(crate) fn requested<'a>(cx: &AuthContext, realm: &'a RealmView) -> Option<&'a Organization> {
+    match cx.protocol().organizations(&cx.browser, &cx.request).as_slice() {
+        [alias] => realm.organizations.find_by_alias(alias),
+        _ => None,
+    }
+}
+
+fn has_organizations(realm: &RealmView) -> bool {
+    organizations::are_enabled(realm) && realm.organizations.iter().next().is_some()
 }
 
 pub(super) fn requires_membership(config: Config<'_>, realm: &RealmView) -> bool {
-    config.flag("requiresUserMembership")
-        && organizations::are_enabled(realm)
-        && realm.organizations.iter().next().is_some()
+    config.flag("requiresUserMembership") && has_organizations(realm)
 }
 
 /// Checks that the user is a member of every organization in `aliases`, and of at least one that is enabled.

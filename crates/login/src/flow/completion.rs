@@ -26,6 +26,8 @@ pub struct Completion {
     pub forces_login: bool,
     /// Whether the user must be a member of an organization.
     pub requires_membership: bool,
+    /// Whether a member of several organizations may choose one.
+    pub offers_organizations: bool,
     /// The limits on the user's number of sessions.
     pub session_limits: Vec<SessionLimits>,
 }

@@ -322,6 +322,15 @@ impl<'a> Context<'a> {
         by_choice.or(by_answer).or_else(first).ok_or_else(|| nodes[origin].not_built())
     }
 
+    /// Records the answer to a step that does not pass its flow, and returns whether there is one.
+    pub(crate) fn take_answer(&mut self, step: NodeId) -> bool {
+        let is_answered = self.progress.passed.contains_key(self.tree.nodes[step].id);
+        if is_answered {
+            self.accept(step);
+        }
+        is_answered
+    }
+
     /// Records the answer to a step.
     fn accept(&mut self, step: NodeId) {
         self.status[step] = Status::Success;

@@ -48,7 +48,8 @@ pub(crate) fn step(
         reset: reset.as_deref(),
         register: register.as_deref(),
         notice: to_page_notice(&t, notice, cx, reset.as_deref()),
-        has_other_way: offered(prompt).any(|(id, _)| *id != prompt.execution),
+        has_other_way: prompt.authenticator != Authenticator::Organization
+            && offered(prompt).any(|(id, _)| *id != prompt.execution),
     };
     page(cx, form)
 }

@@ -101,6 +101,24 @@ impl Protocol for OpenIdConnect {
         named.map(|(_, alias)| alias.to_owned()).collect()
     }
 
+    fn asks_for_one_organization(&self, browser: &Browser, request: &LoginRequest) -> bool {
+        Continuation::from_bytes(&request.continuation).is_some_and(|continuation| {
+            continuation.scope.split(' ').any(|word| is_open_choice(browser, word))
+        })
+    }
+
+    fn for_organization(&self, browser: &Browser, request: &LoginRequest, alias: &str) -> LoginRequest {
+        let chosen = Continuation::from_bytes(&request.continuation).and_then(|mut continuation| {
+            let name = |word| {
+                if is_open_choice(browser, word) { format!("{word}:{alias}") } else { word.to_owned() }
+            };
+            let words: Vec<String> = continuation.scope.split(' ').map(name).collect();
+            continuation.scope = words.join(" ");
+            continuation.to_bytes().ok()
+        });
+        LoginRequest { continuation: chosen.unwrap_or_default(), ..request.clone() }
+    }
+
     fn browser_flow(&self, request: &LoginRequest) -> Option<String> {
         Continuation::from_bytes(&request.continuation)?.flow
     }
@@ -302,6 +320,14 @@ fn realm_request_of(browser: &Browser) -> RealmRequest {
         headers: HeaderMap::new(),
         id: None,
     }
+}
+
+/// Whether a scope value is an organization scope without an alias. A default scope was not asked for.
+fn is_open_choice(browser: &Browser, word: &str) -> bool {
+    let (realm, defaults) = (&browser.realm, &browser.client.client.default_client_scopes);
+    realm
+        .scopes_of(&realm.organization_scopes)
+        .any(|scope| scope.name == word && !defaults.contains(&scope.id))
 }
 
 fn client_session(

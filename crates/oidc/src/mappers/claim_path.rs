@@ -27,15 +27,7 @@ pub(super) enum Reserved {
 
 impl ClaimPath {
     pub(super) fn parse(text: &str) -> Self {
-        let (mut segments, mut rest) = (Vec::new(), text);
-        while let Some(end) = first_end(rest) {
-            segments.push(unescaped(&rest[..end]));
-            rest = &rest[end + 1..];
-        }
-        if !rest.is_empty() {
-            segments.push(unescaped(rest));
-        }
-        Self(segments)
+        Self(keyraft_model::claim_path::split(text))
     }
 
     pub(super) fn segments(&self) -> &[String] {
@@ -70,28 +62,6 @@ impl ClaimPath {
 /// The text with `${client_id}` filled in.
 pub(super) fn filled<'a>(text: &'a str, client_id: &str) -> Cow<'a, str> {
     if text.contains(CLIENT_ID) { text.replace(CLIENT_ID, client_id).into() } else { text.into() }
-}
-
-/// Returns the end of the first name: a dot that is not at the start.
-fn first_end(text: &str) -> Option<usize> {
-    let mut chars = text.char_indices();
-    while let Some((at, c)) = chars.next() {
-        match c {
-            '.' => return (at > 0).then_some(at),
-            '\\' => drop(chars.next()?),
-            _ => {}
-        }
-    }
-    None
-}
-
-fn unescaped(text: &str) -> String {
-    let mut chars = text.chars();
-    std::iter::from_fn(|| match chars.next()? {
-        '\\' => Some(chars.next().unwrap_or('\\')),
-        c => Some(c),
-    })
-    .collect()
 }
 
 impl Reserved {

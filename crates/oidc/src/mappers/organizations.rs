@@ -28,20 +28,6 @@ impl Details {
     }
 }
 
-/// The most specific of an organization's domains that an email address belongs to.
-fn matching_domain<'a>(organization: &'a Organization, email: &str) -> Option<&'a str> {
-    let host = email.rsplit_once('@')?.1.to_lowercase();
-    let matches = |domain: &&str| {
-        let domain = domain.to_lowercase();
-        match domain.strip_prefix("*.") {
-            Some(base) => host.strip_suffix(base).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
-            None => domain == host,
-        }
-    };
-    let domains = organization.domains.iter().map(|domain| domain.name.as_str());
-    domains.filter(matches).max_by_key(|domain| domain.split('.').count())
-}
-
 /// Organizations by their aliases, each with the configured details. `email` is the user's email address.
 pub(super) fn described<'a>(
     memberships: &[&'a Organization],
@@ -58,7 +44,7 @@ pub(super) fn described<'a>(
         if details.id {
             members.put("id", Claim::Text(one.id.as_str().into()));
         }
-        if let Some(domain) = email.filter(|_| details.domain).and_then(|email| matching_domain(one, email)) {
+        if let Some(domain) = email.filter(|_| details.domain).and_then(|email| one.domain_of(email)) {
             members.put("domain", Claim::Text(domain.into()));
         }
         all.put(one.alias.as_str(), Claim::Object(members));

@@ -1,0 +1,83 @@
+//! Routes users to the identity providers of their organizations.
+
+use keyraft_model::{
+    IdentityProvider, Organization, User,
+    organization::{is_in_domain, specificity},
+};
+
+use crate::{RealmView, admin::organizations};
+
+/// The key of the organization's domain whose users a provider serves.
+const DOMAIN: &str = "kc.org.domain";
+/// The value of [`DOMAIN`] for all of the organization's domains.
+const ANY: &str = "ANY";
+
+/// Returns the organization of a provider, if it and organizations are enabled.
+pub fn of_provider<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Option<&'a Organization> {
+    let organization = realm.organizations.find(provider.organization_id.as_ref()?)?;
+    (organization.enabled && organizations::are_enabled(realm)).then_some(organization)
+}
+
+/// Whether a provider that serves a domain of its organization may create a user with this address.
+pub fn fits_organization(realm: &RealmView, provider: &IdentityProvider, email: Option<&str>) -> bool {
+    let has_domain = provider.config(DOMAIN).is_some_and(|domain| !domain.is_empty());
+    let organization = of_provider(realm, provider).filter(|own| has_domain && !own.domains.is_empty());
+    organization.is_none_or(|own| email.is_some_and(|email| serves(own, provider, email)))
+}
+
+/// Returns the enabled organization with the most specific domain for an address.
+pub fn of_email<'a>(realm: &'a RealmView, email: &str) -> Option<&'a Organization> {
+    let enabled = realm.organizations.iter().filter(|organization| organization.enabled);
+    let matching = enabled.filter_map(|organization| Some((organization, organization.domain_of(email)?)));
+    matching.max_by_key(|(_, domain)| specificity(domain)).map(|(organization, _)| organization)
+}
+
+/// Returns the provider at which a user signs in who has no credential here, or who has no account yet.
+///
+/// That is the only provider that a managed member is linked to in their organization, or else the provider that the
+/// domain of the typed or the stored address redirects to. `requested` limits both to one organization.
+pub fn home_provider(
+    realm: &RealmView,
+    user: Option<&User>,
+    typed: &str,
+    requested: Option<&Organization>,
+) -> Option<IdentityProvider> {
+    let usable = |organization: &Organization| {
+        let is_allowed =
+            organization.enabled && requested.is_none_or(|requested| requested.id == organization.id);
+        let all = organizations::identity_providers_of(realm, &organization.id);
+        all.filter(|provider| is_allowed && provider.is_enabled() && provider.link_only != Some(true))
+            .collect::<Vec<_>>()
+    };
+    if let Some(user) = user {
+        let managing = user.organizations.iter().filter(|membership| membership.managed);
+        let providers =
+            managing.filter_map(|membership| realm.organizations.find(&membership.id)).flat_map(usable);
+        let mut linked: Vec<_> = providers
+            .filter(|provider| {
+                user.federated_identities().any(|link| link.identity_provider == provider.alias)
+            })
+            .collect();
+        if linked.len() == 1 {
+            return linked.pop();
+        }
+    }
+    let email = if typed.contains('@') { typed } else { user?.email.as_deref()? };
+    let organization = requested.or_else(|| of_email(realm, email))?;
+    usable(organization).into_iter().find(|provider| redirects(organization, provider, email))
+}
+
+/// Whether an address is in the domain that a provider serves.
+fn serves(organization: &Organization, provider: &IdentityProvider, email: &str) -> bool {
+    let served = provider.config(DOMAIN);
+    organization.domain_of(email).is_some_and(|domain| served == Some(ANY) || served == Some(domain))
+}
+
+/// Whether a provider redirects the users with this address.
+fn redirects(organization: &Organization, provider: &IdentityProvider, email: &str) -> bool {
+    let mode = provider.config("kc.org.broker.redirect.mode.email-matches");
+    let mut excluded = provider.config("kc.org.excluded.domains").unwrap_or_default().split(',');
+    mode.is_some_and(|mode| mode.eq_ignore_ascii_case("true"))
+        && serves(organization, provider, email)
+        && !excluded.any(|domain| is_in_domain(email, domain.trim()))
+}

@@ -1,0 +1,51 @@
+//! Lets a member of several organizations choose the one that the client's tokens are for.
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::UserRecord;
+use keyraft_model::Organization;
+use keyraft_web::Page;
+
+use crate::{auth_context::AuthContext, extractors::FormSubmission, pages::SelectOrganizationPage, view};
+
+/// The endpoint below `login-actions` that takes the choice.
+pub(crate) const ENDPOINT: &str = "select-organization";
+
+/// Returns the page if the client asks for one organization and the user has several.
+pub(crate) fn page(cx: &mut AuthContext, user: &UserRecord) -> Option<Response> {
+    let is_asked = cx.completion.offers_organizations
+        && !cx.request.silent
+        && options(cx, user).len() > 1
+        && cx.protocol().asks_for_one_organization(&cx.browser, &cx.request);
+    if !is_asked {
+        return None;
+    }
+    cx.save_auth_session();
+    let t = view::texts(cx);
+    let client = view::client_name(&cx.browser, &t);
+    let page = SelectOrganizationPage {
+        t: &t,
+        frame: &view::frame(cx, &t, &client),
+        action: &cx.url(ENDPOINT, None, true),
+        organizations: &options(cx, user),
+    };
+    Some(cx.with_cookies(Page::new(&page, &t).into_response()))
+}
+
+/// `POST`: narrows the client's request to the chosen organization. Any other answer shows the current step again.
+pub(crate) async fn submit(FormSubmission { mut resumed, form }: FormSubmission) -> Response {
+    let cx = &mut resumed.cx;
+    if let (Some(user), Some(alias)) = (cx.user.clone(), form.get("kc.org"))
+        && cx.is_session_code(resumed.query.filled("session_code"))
+        && !cx.is_unauthenticated()
+        && options(cx, &user).iter().any(|organization| organization.alias == alias)
+    {
+        cx.request = cx.protocol().for_organization(&cx.browser, &cx.request, alias);
+    }
+    resumed.respond(Ok(None)).await
+}
+
+fn options<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<&'a Organization> {
+    let mut own = cx.browser.realm.organizations.of_user(&user.user);
+    own.retain(|organization| organization.enabled);
+    own
+}
