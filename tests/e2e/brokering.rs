@@ -1,6 +1,8 @@
 //! Identity brokering against a scripted provider, and the helpers of a brokered login.
 
 mod answers;
+mod mappers;
+mod organizations;
 mod post_login;
 mod sign_in;
 

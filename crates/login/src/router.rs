@@ -1,10 +1,25 @@
 //! The routes of the login endpoints.
 
-use axum::{Router, extract::State, response::{IntoResponse as _, Response}, routing::{MethodRouter, get, post}};
+use axum::{
+    Router,
+    extract::State,
+    response::{IntoResponse as _, Response},
+    routing::{MethodRouter, get, post},
+};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_web::{failure, page::NO_STORE};
 
-use crate::{action_link, auth_context::AuthContext, authenticate, authenticators::{email_link, organization}, broker, browser_request::BrowserRequest, consent, login::Login, registration, required_action, reset_credentials, switch_user, view};
+use crate::{
+    action_link,
+    auth_context::AuthContext,
+    authenticate,
+    authenticators::{email_link, organization},
+    broker,
+    browser_request::BrowserRequest,
+    consent,
+    login::Login,
+    registration, required_action, reset_credentials, switch_user, view,
+};
 
 /// Returns the routes below `/realms/{realm}/login-actions`, and those of a brokered login.
 pub fn router(login: Login) -> Router {

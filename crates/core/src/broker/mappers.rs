@@ -242,7 +242,7 @@ pub fn session_notes(
                     let claim =
                         claims::find(&identity.claims, &path).filter(|claim| expected.accepts(claim))?;
                     Some((path, claim.as_str()?.to_owned()))
-                }))
+                }));
             }
             _ => {}
         }

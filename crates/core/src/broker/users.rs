@@ -133,7 +133,7 @@ impl Core {
             Ok::<_, Error>(())
         })
         .await?;
-        self.existing_user(realm, &user.id).await
+        self.reload_user(realm, &user.id).await
     }
 
     /// Links an existing user, who has proved to own both accounts, and updates them as a later login does. `replaces`
@@ -187,7 +187,7 @@ impl Core {
         user: &UserId,
     ) -> Result<Arc<UserRecord>, Error> {
         let mappers = Mappers::of(&realm.settings, provider)?;
-        let stored = self.existing_user(realm, user).await?;
+        let stored = self.reload_user(realm, user).await?;
         // Roles and groups come first, so that a conflict in the profile does not keep a revoked one.
         let mut grants = self.mapped_grants(realm, provider, mappers.grants(&identity.claims, false)).await?;
         let changed = [grants.roles.reduce(&stored.roles), grants.groups.reduce(&stored.groups)];
@@ -204,7 +204,7 @@ impl Core {
             }
             self.change_user(realm, user, update).await?;
         }
-        self.existing_user(realm, user).await
+        self.reload_user(realm, user).await
     }
 
     /// Makes a user a member of the provider's organization. Only a new user is managed, because a managed member is
@@ -230,7 +230,7 @@ impl Core {
         .await
     }
 
-    async fn existing_user(&self, realm: &RealmView, id: &UserId) -> Result<Arc<UserRecord>, Error> {
+    async fn reload_user(&self, realm: &RealmView, id: &UserId) -> Result<Arc<UserRecord>, Error> {
         self.user(realm, id).await?.ok_or(Error::NotFound("user"))
     }
 

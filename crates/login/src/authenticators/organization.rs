@@ -14,7 +14,7 @@ use keyraft_core::{
         flows::providers::{Authenticator, Config},
         organizations,
     },
-    broker::organizations::home_provider,
+    broker::organizations::{home_provider, of_email},
 };
 use keyraft_model::{Organization, credential_type};
 use keyraft_web::Fields;
@@ -29,9 +29,6 @@ use crate::{
 
 /// The credentials with which a user signs in here instead of at their organization's provider.
 const FIRST_FACTORS: [&str; 2] = [credential_type::PASSWORD, credential_type::WEBAUTHN_PASSWORDLESS];
-
-/// The maximum length in bytes of a typed name that is passed to a provider as `login_hint`.
-const MAX_HINT: usize = 255;
 
 /// The answer only identifies the user, so the step never passes its flow.
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Outcome {
@@ -90,12 +87,18 @@ async fn route(
             return Ok(None);
         }
     }
-    cx.request.login_hint = Some(typed.to_owned()).filter(|typed| typed.len() <= MAX_HINT);
     Ok(Some(cx.redirect_to_provider(&provider.alias, Purpose::SignIn)))
 }
 
+/// Returns the organization that the request or the domain of the typed address names. It says nothing about accounts.
+pub(crate) fn known(cx: &AuthContext) -> Option<&Organization> {
+    let realm = &cx.browser.realm;
+    has_organizations(realm)
+        .then(|| requested(cx, realm).or_else(|| of_email(realm, &cx.auth_session.attempted)))?
+}
+
 /// Returns the organization that the client's request names, if it names exactly one.
-pub(crate) fn requested<'a>(cx: &AuthContext, realm: &'a RealmView) -> Option<&'a Organization> {
+fn requested<'a>(cx: &AuthContext, realm: &'a RealmView) -> Option<&'a Organization> {
     match cx.protocol().organizations(&cx.browser, &cx.request).as_slice() {
         [alias] => realm.organizations.find_by_alias(alias),
         _ => None,

@@ -5,10 +5,12 @@ use keyraft_core::{
     admin::{identity_providers, organizations},
 };
 use keyraft_federation::upstream;
-use keyraft_model::{IdentityProvider, User};
+use keyraft_model::{IdentityProvider, Organization, User};
 use keyraft_web::Messages;
 
-use crate::{auth_context::AuthContext, auth_session::FlowBinding, pages::ProviderButton};
+use crate::{
+    auth_context::AuthContext, auth_session::FlowBinding, authenticators::organization, pages::ProviderButton,
+};
 
 /// The position of a provider without a `guiOrder`, as in Keycloak.
 const LAST: i64 = 10_000;
@@ -46,15 +48,16 @@ pub(crate) fn name(provider: &IdentityProvider) -> &str {
 
 /// Returns the buttons of a login page: for a signed-in user their own providers, and otherwise the public ones.
 ///
-/// Prevents user enumeration: a typed username never changes the buttons.
+/// Prevents user enumeration: of a typed name, only the email domain changes the buttons.
 pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
     let realm = &cx.browser.realm;
     // A brokered login would accept no invitation.
     let is_entry = matches!(cx.auth_session.binding, FlowBinding::SignIn | FlowBinding::Registration)
         && cx.request.invitation.is_none();
     let signed_in = cx.continued().and(cx.user.as_deref()).map(|user| &user.user);
+    let known = organization::known(cx);
     let mut offered = identity_providers::all(&realm.settings);
-    offered.retain(|provider| is_entry && is_offered(realm, provider, signed_in));
+    offered.retain(|provider| is_entry && is_offered(realm, provider, signed_in, known));
     if offered.is_empty() {
         return Vec::new();
     }
@@ -70,12 +73,18 @@ pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
     offered.iter().map(button).collect()
 }
 
-fn is_offered(realm: &RealmView, provider: &IdentityProvider, signed_in: Option<&User>) -> bool {
+fn is_offered(
+    realm: &RealmView,
+    provider: &IdentityProvider,
+    signed_in: Option<&User>,
+    known: Option<&Organization>,
+) -> bool {
     if !is_running(realm, provider) || is_link_only(provider) || provider.hide_on_login == Some(true) {
         return false;
     }
     let has_organizations = organizations::are_enabled(realm);
-    let is_public = has_organizations && !is_on(provider, HIDE_WHEN_UNKNOWN);
+    let is_known = known.is_some_and(|known| provider.belongs_to(&known.id));
+    let is_public = has_organizations && (is_known || !is_on(provider, HIDE_WHEN_UNKNOWN));
     let Some(user) = signed_in else {
         return is_public || (!has_organizations && provider.organization_id.is_none());
     };

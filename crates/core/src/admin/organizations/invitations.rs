@@ -336,7 +336,7 @@ impl Core {
             let found: Option<Versioned<User>> = users::find(&tx, realm, user).await?;
             // An invitation is valid only for the user with the invited email address.
             let found = found.filter(|found| found.value.email.as_ref() == Some(&invitation.email));
-            join(&tx, view, organization, found.ok_or(Error::NotFound(INVITATION))?).await
+            join(&tx, view, organization, found.ok_or(Error::NotFound(INVITATION))?, false).await
         })
         .await
     }
