@@ -11,6 +11,7 @@ mod authenticate;
 mod data;
 mod devices;
 mod dispatch;
+mod links;
 mod outcome;
 mod pages;
 mod place;

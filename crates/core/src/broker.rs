@@ -1,8 +1,12 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
+pub mod links;
 pub(crate) mod logins;
 pub mod mappers;
+mod tokens;
 pub mod organizations;
-mod sessions;
+pub(crate) mod sessions;
 mod upstream;
 pub mod users;
+
+pub use self::{sessions::UpstreamLogoutError, tokens::BrokerTokenError};

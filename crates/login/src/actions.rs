@@ -7,6 +7,7 @@ mod configure_recovery_codes;
 mod configure_totp;
 mod delete_account;
 pub(crate) mod delete_credential;
+pub(crate) mod idp_link;
 pub(crate) mod pages;
 pub(crate) mod terms;
 pub(crate) mod update_email;
@@ -88,6 +89,7 @@ pub(crate) async fn prepare(
         Action::UpdateEmail => Box::pin(update_email::prepare(cx, user)).await,
         Action::DeleteAccount => Box::pin(delete_account::prepare(cx, user)).await,
         Action::DeleteCredential => Box::pin(delete_credential::prepare(cx)).await,
+        Action::IdpLink => Box::pin(idp_link::prepare(cx, user)).await,
         Action::UpdateLocale => Ok(Prepared::NotNeeded),
         Action::UpdateProfile | Action::VerifyProfile if cx.browser.realm.profile().defect.is_some() => {
             let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
@@ -186,7 +188,7 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
     {
         names.insert(action_id::UPDATE_PASSWORD.into());
     }
-    // These have no page of their own to show, except that a client can name a credential to delete.
+    // These have no page of their own to show, except that a client can name a credential or a provider.
     names.retain(|name| Action::parse(name).is_none_or(Action::is_assignable));
     update_email::trigger(cx, user, &mut names);
     // A link that signs nobody in runs only its own actions, whichever request it is combined with.
@@ -236,6 +238,7 @@ pub(crate) async fn submit(
         Action::UpdateEmail => Box::pin(update_email::submit(cx, user, form)).await?,
         Action::DeleteAccount => Box::pin(delete_account::submit(cx, user, form)).await?,
         Action::DeleteCredential => Box::pin(delete_credential::submit(cx, user)).await?,
+        Action::IdpLink => Box::pin(idp_link::submit(cx, user)).await?,
         Action::UpdateLocale => ActionOutcome::Completed,
     };
     if matches!(done, ActionOutcome::Completed) {

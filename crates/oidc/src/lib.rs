@@ -9,6 +9,7 @@ mod audience;
 pub mod authorize;
 mod backchannel;
 pub mod bearer;
+mod broker;
 pub mod client_auth;
 pub mod client_descriptions;
 mod client_home;

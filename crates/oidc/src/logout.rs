@@ -7,24 +7,21 @@
 mod confirm;
 mod finish;
 mod legacy;
+mod upstream;
 
 use std::sync::Arc;
 
-use axum::{
-    extract::State,
-    response::{IntoResponse, Response},
-};
+use axum::{extract::State, response::Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::ClientView;
 use keyraft_login::identity;
 use keyraft_model::{Client, EventType, UnixMs, client_attribute};
 use keyraft_web::{CookieJar, Fields, Form, Query};
-use keyraft_wire::oauth::{ErrorCode, Params, RedirectUris, redirect_uri};
+use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri};
 
 use crate::{
     Oidc,
-    error_response::ErrorResponse,
     events::{details, event},
     pages::{self, ErrorMessage},
     realm_request::RealmRequest,
@@ -32,6 +29,7 @@ use crate::{
 };
 
 pub(crate) use confirm::{confirm, confirm_directly};
+pub(crate) use upstream::{from_upstream, logout_response};
 
 /// An error of the logout endpoint. It is always shown on a page, because the redirect URI is not validated.
 #[derive(Debug, thiserror::Error)]
@@ -100,6 +98,8 @@ struct LogoutRequest {
     next: Option<String>,
     state: Option<String>,
     hint: Option<Arc<Token>>,
+    /// The identity provider that started the logout, and is therefore not asked to sign out.
+    initiating_idp: Option<String>,
 }
 
 /// The browser that signs out, and its session.
@@ -142,16 +142,6 @@ async fn log_out(oidc: &Oidc, req: &RealmRequest, query: &Fields, params: &Param
         error.emit_event(oidc, req, params);
         error.respond(req, query)
     }))
-}
-
-/// Rejects a back-channel logout from an upstream identity provider: none is supported, so its token cannot be
-/// verified.
-pub(crate) async fn from_upstream(_: RealmRequest, Form(form): Form) -> Response {
-    let description = match form.get("logout_token") {
-        None => "No logout token",
-        Some(_) => "The decode of the logoutToken failed",
-    };
-    ErrorResponse::bad_request(ErrorCode::InvalidRequest, description).into_response()
 }
 
 /// Adds the `Cache-Control` header that Keycloak sends with every response here.
@@ -211,6 +201,7 @@ impl LogoutRequest {
             state: params.standard("state").map(str::to_owned),
             client,
             hint,
+            initiating_idp: params.standard("initiating_idp").map(str::to_owned),
         })
     }
 }

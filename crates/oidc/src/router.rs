@@ -6,7 +6,7 @@ use axum::routing::{any, get, options, post};
 use crate::cors::{self, allow, preflight};
 use crate::realm_request::RealmRequest;
 use crate::{
-    Oidc, authorize, client_home, device, discovery, introspection, jwks, logout, par, realm_info,
+    Oidc, authorize, broker, client_home, device, discovery, introspection, jwks, logout, par, realm_info,
     revocation, session_iframe, token, unbuilt, userinfo,
 };
 
@@ -35,6 +35,12 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/device/status", get(device::page::status))
         .route("/realms/{realm}/clients/{client_id}/redirect", get(client_home::redirect))
         .route("/realms/{realm}/clients/{client_id}/redirect/", get(client_home::redirect))
+        .route(
+            "/realms/{realm}/broker/{alias}/token",
+            public(get(broker::token::get).post(broker::token::post), cors::GET),
+        )
+        .route("/realms/{realm}/broker/{alias}/link", get(broker::link::get))
+        .route("/realms/{realm}/broker/{alias}/endpoint/logout_response", get(logout::logout_response))
         .route("/realms/{realm}/{*rest}", any(unbuilt::unknown))
         .method_not_allowed_fallback(unbuilt::wrong_method)
         .with_state(oidc)

@@ -30,6 +30,8 @@ mod tx;
 pub mod admin_events;
 pub mod branding_images;
 pub mod broker_logins;
+pub mod broker_sessions;
+pub mod broker_tokens;
 pub mod changes;
 pub mod client_scopes;
 pub mod clients;
@@ -76,6 +78,8 @@ pub fn statements() -> Vec<Sql> {
         admin_events::ALL,
         branding_images::ALL,
         broker_logins::ALL,
+        broker_sessions::ALL,
+        broker_tokens::ALL,
         changes::ALL,
         client_scopes::ALL,
         clients::ALL,

@@ -51,6 +51,7 @@ const FILES: &[(&str, &str)] = &[
     ("0013", include_str!("../../../migrations/0013_revisions.sql")),
     ("0014", include_str!("../../../migrations/0014_branding_images.sql")),
     ("0015", include_str!("../../../migrations/0015_broker_logins.sql")),
+    ("0016", include_str!("../../../migrations/0016_broker_tokens.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

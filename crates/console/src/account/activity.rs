@@ -76,6 +76,12 @@ async fn subject(signed_in: &SignedInUser<'_>, event: &Event) -> Result<String, 
             detail("granted_client").or(event.client_id.as_deref())
         }
         Some(EventType::RevokeGrant) => detail("revoked_client"),
+        Some(EventType::FederatedIdentityLink | EventType::RemoveFederatedIdentity) => {
+            let alias = detail("identity_provider").unwrap_or_default();
+            let provider = account.realm.identity_provider(alias);
+            let name = provider.as_ref().map_or(alias, keyraft_core::broker::links::display_name);
+            return Ok(t.resolve(name).into_owned());
+        }
         Some(EventType::UpdatePassword) => return Ok(t.get("password").into_owned()),
         Some(EventType::UpdateTotp | EventType::RemoveTotp) => {
             return Ok(t.get("otp-display-name").into_owned());

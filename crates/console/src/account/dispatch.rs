@@ -9,7 +9,7 @@ use keyraft_web::{Fields, csrf};
 use super::{
     activity, applications,
     authenticate::{PageRequest, authenticate, unavailable},
-    data, devices,
+    data, devices, links,
     outcome::Outcome,
     place::Place,
     profile, security,
@@ -56,7 +56,10 @@ async fn submit(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response,
         return Ok(signed_in.redirect(Some(Outcome::OUT_OF_DATE)));
     }
     match signed_in.place {
-        Place::Security => security::rename(signed_in, form).await,
+        Place::Security => match form.get("unlink") {
+            Some(alias) => links::remove(signed_in, alias).await,
+            None => security::rename(signed_in, form).await,
+        },
         Place::Devices => devices::sign_out(signed_in, form).await,
         Place::Applications => applications::revoke(signed_in, form).await,
         Place::Profile => profile::save(signed_in, form).await,

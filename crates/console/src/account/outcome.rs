@@ -24,8 +24,10 @@ impl Outcome {
     pub(super) const UNCHANGED: Self = Self("accountUnchanged", Tone::Warning);
     pub(super) const FAILED: Self = Self("accountActionFailed", Tone::Error);
     pub(super) const OUT_OF_DATE: Self = Self("accountOutOfDate", Tone::Error);
+    pub(super) const LINK_IS_MANAGED: Self = Self("federatedIdentityBoundOrganization", Tone::Error);
+    pub(super) const LINK_IS_LAST: Self = Self("federatedIdentityRemovingLastProviderMessage", Tone::Error);
 
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::UPDATED,
         Self::DEVICE_SIGNED_OUT,
         Self::OTHERS_SIGNED_OUT,
@@ -33,6 +35,8 @@ impl Outcome {
         Self::UNCHANGED,
         Self::FAILED,
         Self::OUT_OF_DATE,
+        Self::LINK_IS_MANAGED,
+        Self::LINK_IS_LAST,
     ];
 
     /// Returns the result that an authorization response reports, if it is more than a login.
@@ -56,6 +60,11 @@ impl Outcome {
         let found = Self::ALL.into_iter().find(|outcome| outcome.0 == stored);
         cookies.clear(COOKIE);
         found
+    }
+
+    /// The message key.
+    pub(super) fn key(self) -> &'static str {
+        self.0
     }
 
     pub(super) fn notice(self, t: &Messages) -> Notice<'_> {

@@ -23,6 +23,9 @@ impl Place {
         match path.trim_end_matches('/') {
             "account-security"
             | "account-security/signing-in"
+            | "account-security/linked-accounts"
+            | "security/linked-accounts"
+            | "identity"
             | "security/signingin"
             | "password"
             | "totp" => Self::Security,

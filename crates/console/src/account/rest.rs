@@ -6,6 +6,7 @@
 
 mod applications;
 mod credentials;
+mod links;
 mod profile;
 mod sessions;
 
@@ -19,7 +20,7 @@ use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
 use serde_json::{Value, json};
 
-use super::service::{Account, READS_PROFILE};
+use super::service::Account;
 use super::{ACCOUNT, DISABLED_MESSAGE};
 
 /// The methods that a CORS preflight response allows.
@@ -170,11 +171,9 @@ async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
         ("GET" | "HEAD", ["applications", id, "consent"]) => applications::consent(cx, id).await,
         ("POST" | "PUT", ["applications", id, "consent"]) => applications::grant(cx, id).await,
         ("DELETE", ["applications", id, "consent"]) => applications::revoke(cx, id).await,
-        // Always empty: this release has no login through identity providers.
-        ("GET" | "HEAD", ["linked-accounts"]) => {
-            cx.account.require(READS_PROFILE)?;
-            Ok(Reply::UncachedJson(json!([])))
-        }
+        ("GET" | "HEAD", ["linked-accounts"]) => links::list(cx),
+        ("GET" | "HEAD", ["linked-accounts", _]) => links::link_uri(cx),
+        ("DELETE", ["linked-accounts", alias]) => links::remove(cx, alias).await,
         ("GET" | "HEAD", ["groups"]) => profile::groups(cx).await,
         ("GET" | "HEAD", ["organizations"]) => profile::organizations(cx),
         ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(cx)),

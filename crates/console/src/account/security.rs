@@ -8,6 +8,7 @@ use keyraft_model::{Credential, UnixMs, credential_type};
 use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone, time};
 
 use super::{
+    links::{self, LinkRow},
     outcome::Outcome,
     pages::{Button, NavBar, Renaming, Row, Status},
     profile,
@@ -29,6 +30,7 @@ struct SecurityPage<'a> {
     bar: &'a NavBar,
     notice: Option<Notice<'a>>,
     sections: &'a [Section],
+    links: &'a [LinkRow],
 }
 
 struct Section {
@@ -74,13 +76,14 @@ pub(super) async fn rename(signed_in: &SignedInUser<'_>, form: &Fields) -> Resul
 async fn render(signed_in: &SignedInUser<'_>, edit: Option<Edit<'_>>) -> Result<Response, Error> {
     let (t, containers) = (&signed_in.t, signed_in.account.containers().await?);
     let sections = Builder { signed_in, containers: &containers, edit }.sections();
+    let links = &links::rows(signed_in).await?;
     let (notice, status) = if edit.is_some_and(|edit| edit.rejected.is_some()) {
         (Some(Notice::new(Tone::Error, t.get("accountNotSaved"))), StatusCode::BAD_REQUEST)
     } else {
         (signed_in.notice(), StatusCode::OK)
     };
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(&SecurityPage { t, frame, bar, notice, sections: &sections }, t).status(status)
+        Page::new(&SecurityPage { t, frame, bar, notice, sections: &sections, links }, t).status(status)
     }))
 }
 

@@ -6,6 +6,7 @@
 pub(super) mod activity;
 pub(super) mod applications;
 pub(super) mod credentials;
+mod links;
 pub(super) mod profile;
 
 use std::sync::Arc;

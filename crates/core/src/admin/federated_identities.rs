@@ -131,7 +131,7 @@ impl Core {
         Ok(users::federated_identities::linked(&self.store, &realm.id, provider, subject, max).await?)
     }
 
-    /// Removes all federated identities at an identity provider.
+    /// Removes all federated identities at an identity provider, and ends the sessions that came from it.
     pub(crate) async fn remove_federated_identities(
         &self,
         realm: &RealmView,
@@ -140,7 +140,7 @@ impl Core {
         loop {
             let linked = self.users_by_federated_identity(realm, provider, "", BATCH).await?;
             if linked.is_empty() {
-                return Ok(());
+                return Box::pin(self.end_sessions_of_provider(realm, provider)).await;
             }
             for user in linked {
                 self.change_user(realm, &user, |user| user.remove_federated_identity(provider)).await?;

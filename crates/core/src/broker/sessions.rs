@@ -1,10 +1,26 @@
 //! Keeps what a brokered session needs later: the provider's tokens, and its session id for logout.
+//!
+//! Both are rows in the database, not session notes, which mappers can read and every node holds in memory.
 
-use keyraft_cluster::session::UserSession;
+mod inbound;
+mod outbound;
+
+use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::IdentityProvider;
+use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
+use keyraft_store::broker_sessions::{self, Key, Upstream};
 
+pub use self::inbound::UpstreamLogoutError;
 use crate::{Core, Error, RealmView};
+
+/// The session note that names the provider of a brokered session.
+const PROVIDER_NOTE: &str = "identity_provider";
+/// The purpose of the key that seals ID tokens.
+const PURPOSE: &str = "broker session";
+const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
+/// The shortest and the longest time between two checks of a row.
+const MIN_CHECK: DurationMs = DurationMs::from_secs(60);
+const MAX_CHECK: DurationMs = DurationMs::from_secs(30 * 24 * 3600);
 
 impl Core {
     /// Records a brokered login once its session exists, and stores the tokens if the provider's `storeToken` says so.
@@ -18,6 +34,119 @@ impl Core {
         identity: &BrokeredIdentity,
         session: &UserSession,
     ) -> Result<(), Error> {
-        todo!()
+        let key = &key_of(session, &provider.alias);
+        let is_sent = provider.config("sendIdTokenOnLogout").is_none_or(is_true);
+        let id_token = identity.tokens.get("id_token").filter(|_| is_sent);
+        let sealed = id_token.map(|token| self.keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes()));
+        let upstream = Upstream {
+            subject: &identity.subject,
+            sid: identity.session_id.as_deref().unwrap_or_default(),
+            sealed: sealed.as_deref().unwrap_or_default(),
+        };
+        let check = next_check(session.last_use, session.expires);
+        self.write(async |tx| broker_sessions::put(&tx, key, upstream, check).await).await?;
+        self.store_broker_tokens(realm, provider, identity, &session.user).await
+    }
+
+    /// Ends the sessions that came from a provider, which is being deleted. As in Keycloak, no client is notified.
+    pub(crate) async fn end_sessions_of_provider(&self, realm: &RealmView, alias: &str) -> Result<(), Error> {
+        loop {
+            let keys = &broker_sessions::of_provider(&self.store, &realm.id, alias).await?;
+            if keys.is_empty() {
+                return Ok(());
+            }
+            for (sid, kind) in self.active_among(realm, keys, &BOTH_KINDS).await? {
+                self.sessions.end(&sid, kind).await?;
+            }
+            self.write(async |tx| {
+                for key in keys {
+                    broker_sessions::delete(&tx, key).await?;
+                }
+                Ok::<_, keyraft_store::Error>(())
+            })
+            .await?;
+        }
+    }
+
+    /// Returns the active sessions of these rows.
+    async fn active_among(
+        &self,
+        realm: &RealmView,
+        keys: &[Key],
+        kinds: &[Kind],
+    ) -> Result<Vec<(String, Kind)>, Error> {
+        let mut active = Vec::new();
+        for key in keys {
+            for kind in kinds {
+                if self.sessions.find(realm, &key.sid, *kind).await?.is_some() {
+                    active.push((key.sid.clone(), *kind));
+                }
+            }
+        }
+        Ok(active)
+    }
+}
+
+/// Runs one round of the job that deletes the rows of ended sessions.
+pub(crate) async fn prune(core: Core) -> Result<(), Error> {
+    let now = core.sessions.view().await?.now();
+    while core.job_lease.is_held() {
+        let mut checked = Vec::new();
+        for key in broker_sessions::due(&core.store, now).await? {
+            let mut expires = None;
+            for kind in BOTH_KINDS {
+                let session = core.sessions.view_of(&key.sid, kind).await?.session(&key.sid, kind);
+                expires = expires.max(session.map(|session| session.expires));
+            }
+            checked.push((key, expires.map(|expires| next_check(now, expires))));
+        }
+        if checked.is_empty() {
+            break;
+        }
+        let checked = &checked;
+        core.write(async |tx| {
+            for (key, next) in checked {
+                match next {
+                    Some(next) => broker_sessions::postpone(&tx, key, *next).await?,
+                    None => broker_sessions::delete(&tx, key).await?,
+                }
+            }
+            Ok::<_, keyraft_store::Error>(())
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Returns the time at which to check a session that expires then, unless it is used again.
+fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
+    expires.clamp(now.plus(MIN_CHECK), now.plus(MAX_CHECK))
+}
+
+fn key_of(session: &UserSession, alias: &str) -> Key {
+    let (realm, user) = (session.realm.clone(), session.user.clone());
+    Key { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
+}
+
+/// Binds a sealed ID token to its row.
+fn aad(key: &Key) -> Vec<u8> {
+    serde_json::json!([key.realm, key.user, key.sid, key.alias]).to_string().into_bytes()
+}
+
+fn is_true(text: &str) -> bool {
+    text.eq_ignore_ascii_case("true")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn next_check_follows_the_expiry_within_bounds() {
+        let now = UnixMs(1_000_000);
+
+        assert_eq!(next_check(now, UnixMs(9_000_000)), UnixMs(9_000_000));
+        assert_eq!(next_check(now, UnixMs(0)), now.plus(MIN_CHECK));
+        assert_eq!(next_check(now, UnixMs(i64::MAX)), now.plus(MAX_CHECK));
     }
 }

@@ -51,13 +51,15 @@ pub enum Action {
     DeleteAccount,
     /// `delete_credential`.
     DeleteCredential,
+    /// `idp_link`: links an account at an identity provider.
+    IdpLink,
     /// `update_user_locale`.
     UpdateLocale,
 }
 
 impl Action {
     /// All supported actions.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::UpdatePassword,
         Self::UpdateProfile,
         Self::VerifyProfile,
@@ -70,6 +72,7 @@ impl Action {
         Self::UpdateEmail,
         Self::DeleteAccount,
         Self::DeleteCredential,
+        Self::IdpLink,
         Self::UpdateLocale,
     ];
 
@@ -93,6 +96,7 @@ impl Action {
             Self::UpdateEmail => action_id::UPDATE_EMAIL,
             Self::DeleteAccount => action_id::DELETE_ACCOUNT,
             Self::DeleteCredential => action_id::DELETE_CREDENTIAL,
+            Self::IdpLink => action_id::IDP_LINK,
             Self::UpdateLocale => action_id::UPDATE_USER_LOCALE,
         }
     }
@@ -104,7 +108,7 @@ impl Action {
 
     /// Whether it has an effect if an administrator requires it of a user.
     pub fn is_assignable(self) -> bool {
-        !matches!(self, Self::DeleteCredential | Self::UpdateLocale)
+        !matches!(self, Self::DeleteCredential | Self::IdpLink | Self::UpdateLocale)
     }
 
     /// The type of credential that it enrols, unless that is a password.
@@ -131,7 +135,8 @@ impl Action {
             | Self::WebAuthnRegisterPasswordless
             | Self::UpdateEmail
             | Self::DeleteAccount
-            | Self::DeleteCredential => true,
+            | Self::DeleteCredential
+            | Self::IdpLink => true,
             Self::VerifyProfile | Self::Terms | Self::UpdateLocale => false,
         }
     }

@@ -116,6 +116,12 @@ pub fn own() -> Vec<Job> {
             round: Arc::new(|core| Box::pin(crate::services::events::prune(core))),
         },
         Job {
+            name: "brokered sessions",
+            every: Duration::from_mins(1),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(crate::broker::sessions::prune(core))),
+        },
+        Job {
             name: "unused images",
             every: Duration::from_hours(1),
             hurries: false,

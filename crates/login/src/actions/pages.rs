@@ -38,6 +38,7 @@ pub(crate) fn page(cx: &AuthContext, action: Action, notice: &Notice) -> Respons
         Action::UpdateEmail => super::update_email::page(cx, user, notice),
         Action::DeleteAccount => super::delete_account::page(cx, user),
         Action::DeleteCredential => super::delete_credential::page(cx),
+        Action::IdpLink => super::idp_link::page(cx),
         // It is never due.
         Action::UpdateLocale => error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
     }

@@ -55,6 +55,9 @@ impl AuthContext {
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
         let kind = match Action::parse(self.request.action_name()?)? {
             Action::DeleteCredential => delete_credential::named(self)?.kind.as_str(),
+            Action::IdpLink => {
+                crate::second_factor::GUARDED.into_iter().find(|kind| credentials.contains(kind))?
+            }
             action => action.enrols()?,
         };
         // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.

@@ -51,11 +51,13 @@ impl LogoutContext<'_> {
         let client_id: String = url::form_urlencoded::byte_serialize(client_id.as_bytes()).collect();
         let path = self.req.origin.realm_path(&self.req.realm.settings);
         let tab_id = random::base64url(8);
+        let initiating = request.initiating_idp.as_deref().map(keyraft_web::extract::query_value);
+        let initiating = initiating.map(|alias| format!("&initiating_idp={alias}")).unwrap_or_default();
         let page = SignOutPage {
             t: &t,
             frame: &frame,
             action: &format!(
-                "{path}/protocol/openid-connect/logout/logout-confirm?client_id={client_id}&tab_id={tab_id}"
+                "{path}/protocol/openid-connect/logout/logout-confirm?client_id={client_id}&tab_id={tab_id}{initiating}"
             ),
             session_code: &session_code,
             username: username.as_ref().map(|user| user.user.username.as_str()),
@@ -96,7 +98,9 @@ async fn handle_form(
         Some(id) => oidc.core.client(&req.realm, id).await?,
         None => None,
     };
-    let request = LogoutRequest { client, next: pending.next, state: pending.state, hint: None };
+    let initiating_idp = query.filled("initiating_idp").map(str::to_owned);
+    let request =
+        LogoutRequest { client, next: pending.next, state: pending.state, hint: None, initiating_idp };
     cx.end(&request, sid).await
 }
 

@@ -60,16 +60,24 @@ impl LogoutContext<'_> {
                 .with_some("state", request.state.as_deref())
                 .to_url(uri, ResponseMode::Query)
         });
-        let confirms = request
-            .client
-            .as_ref()
-            .is_some_and(|client| client.client.is_attribute(client_attribute::LOGOUT_CONFIRMATION_ENABLED));
-        let response = match (&frames[..], next) {
-            ([], Some(next)) if !confirms => redirect(StatusCode::FOUND, &next),
-            ([], next) => self.signed_out_page(request.client.as_deref(), next),
-            (_, next) => self.front_channel_page(&frames, next.as_deref()),
+        // The clients come before the identity provider, which may never send the browser back.
+        let upstream = self.upstream_url(&ended, request, next.as_deref()).await?;
+        let response = match (&frames[..], upstream) {
+            ([], Some(upstream)) => redirect(StatusCode::FOUND, &upstream),
+            ([], None) => self.leave(request.client.as_deref(), next),
+            (_, upstream) => self.front_channel_page(&frames, upstream.or(next).as_deref()),
         };
         Ok(with_cookies(&self.cookies, response))
+    }
+
+    /// Redirects to `next`, or shows the "signed out" page if there is none or the client asks for that page.
+    pub(super) fn leave(&self, client: Option<&ClientView>, next: Option<String>) -> Response {
+        let confirms = client
+            .is_some_and(|client| client.client.is_attribute(client_attribute::LOGOUT_CONFIRMATION_ENABLED));
+        match next {
+            Some(next) if !confirms => redirect(StatusCode::FOUND, &next),
+            next => self.signed_out_page(client, next),
+        }
     }
 
     /// Whether the hinted session belongs to this realm.

@@ -13,17 +13,19 @@ statements! {
     LINKED_ANYWHERE = "SELECT usr_id FROM usr_link WHERE realm_id = $1 AND subject = $2 ORDER BY usr_id LIMIT $3";
 }
 
-/// Replaces a user's index rows with the federated identities in their document.
+/// Replaces a user's index rows with the federated identities in their document, and deletes the stored tokens of
+/// those that are gone.
 pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool) -> Result<(), Error> {
-    if !is_new {
-        tx.exec(DELETE, args![realm.as_str(), user.id.as_str()]).await?;
-    }
+    let had_links = !is_new && tx.exec(DELETE, args![realm.as_str(), user.id.as_str()]).await? > 0;
     for identity in user.federated_identities() {
         let (alias, subject) =
             (identity.identity_provider.as_str(), identity.user_id.as_deref().unwrap_or_default());
         if !alias.is_empty() {
             tx.exec(INSERT, args![realm.as_str(), user.id.as_str(), alias, subject]).await?;
         }
+    }
+    if had_links {
+        crate::broker_tokens::delete_unlinked(tx, realm, &user.id).await?;
     }
     Ok(())
 }

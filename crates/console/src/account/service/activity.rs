@@ -6,13 +6,15 @@ use keyraft_model::{Event, EventType};
 use super::{Account, READS_PROFILE};
 
 /// The types that are shown, with the message key of each. Protocol traffic and lockouts are not among them.
-const SHOWN: [(EventType, &str); 14] = [
+const SHOWN: [(EventType, &str); 16] = [
     (EventType::Login, "activitySignedIn"),
     (EventType::LoginError, "activitySignInFailed"),
     (EventType::Logout, "activitySignedOut"),
     (EventType::Register, "activityRegistered"),
     (EventType::UpdateCredential, "activityCredentialSet"),
     (EventType::RemoveCredential, "activityCredentialRemoved"),
+    (EventType::FederatedIdentityLink, "activityCredentialSet"),
+    (EventType::RemoveFederatedIdentity, "activityCredentialRemoved"),
     (EventType::UpdateProfile, "activityProfileChanged"),
     (EventType::UpdateEmail, "activityEmailChanged"),
     (EventType::VerifyEmail, "activityEmailConfirmed"),

@@ -30,7 +30,8 @@ impl Core {
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
         self.sessions.find(realm, sid, kind).await?.ok_or(Error::NotFound("session"))?;
-        self.end_for(actor, realm, sid, kind).await?;
+        let ended = self.end_for(actor, realm, sid, kind).await?;
+        self.log_out_upstream(realm, &ended).await;
         let audit =
             actor.audit(realm, Operation::Delete, ResourceType::UserSession, format_args!("sessions/{sid}"));
         self.write_audit(&audit).await
@@ -51,13 +52,15 @@ impl Core {
         let mut sessions = self.sessions.of_user(&realm.id, user, &BOTH_KINDS).await?;
         sessions.retain(|session| is_chosen(session));
         let chosen: Vec<_> = sessions.iter().map(|session| (session.sid.clone(), session.kind)).collect();
-        if let Some(issuer) = &actor.request().issuer {
-            return end_several(self, (realm, issuer), &chosen).await;
-        }
         let mut ended = Vec::new();
-        for (sid, kind) in &chosen {
-            ended.extend(self.sessions.end(sid, *kind).await?);
+        if let Some(issuer) = &actor.request().issuer {
+            ended = end_several(self, (realm, issuer), &chosen).await?;
+        } else {
+            for (sid, kind) in &chosen {
+                ended.extend(self.sessions.end(sid, *kind).await?);
+            }
         }
+        self.log_out_upstream(realm, &ended).await;
         Ok(ended)
     }
 
@@ -70,7 +73,12 @@ impl Core {
         let now = self.sessions.view().await?.now();
         let audit = actor.audit_user(realm, Operation::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
-        self.end_user(actor, realm, user).await
+        let ending = self.sessions.of_user(&realm.id, user, &[Kind::Online]).await;
+        self.end_user(actor, realm, user).await?;
+        // The sessions end even if they could not be listed.
+        let ended: Vec<_> = ending.into_iter().flatten().map(std::sync::Arc::unwrap_or_clone).collect();
+        self.log_out_upstream(realm, &ended).await;
+        Ok(())
     }
 
     /// Ends every online and offline session of a realm and sets its `notBefore`.

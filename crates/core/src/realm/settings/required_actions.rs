@@ -25,7 +25,7 @@ pub const ACTIONS: &[Provider] = &[
     ),
     Provider::run(action_id::DELETE_ACCOUNT, &[]),
     Provider::run(action_id::DELETE_CREDENTIAL, &[MAX_AGE]),
-    Provider::refuses(action_id::IDP_LINK),
+    Provider::run(action_id::IDP_LINK, &[MAX_AGE]),
     Provider::run(action_id::UPDATE_USER_LOCALE, &[MAX_AGE]),
     Provider::run(action_id::WEBAUTHN_REGISTER, &[MAX_AGE]),
     Provider::run(action_id::WEBAUTHN_REGISTER_PASSWORDLESS, &[MAX_AGE]),

@@ -1,0 +1,29 @@
+//! The user's linked accounts at identity providers.
+
+use keyraft_core::{
+    Error,
+    broker::links::{self, LinkedAccount, UnlinkRefusal},
+};
+use keyraft_model::EventType;
+
+use super::{Account, MANAGES, READS_PROFILE};
+
+impl Account {
+    /// Lists the providers that the user is linked to or may link.
+    pub(crate) fn linked_accounts(&self) -> Result<Vec<LinkedAccount>, Error> {
+        self.require(READS_PROFILE)?;
+        Ok(links::linked_accounts(&self.realm, &self.user.user))
+    }
+
+    /// Removes the link to a provider.
+    pub(crate) async fn unlink(&self, alias: &str) -> Result<Result<(), UnlinkRefusal>, Error> {
+        self.require(MANAGES)?;
+        let removed = Box::pin(self.core.remove_own_link(&self.actor, &self.realm, self.id(), alias)).await?;
+        Ok(removed.map(|link| {
+            let mut details =
+                vec![("username", self.user.user.username.as_str()), ("identity_provider", alias)];
+            details.extend(link.user_name.as_deref().map(|name| ("identity_provider_identity", name)));
+            self.emit(EventType::RemoveFederatedIdentity, &details);
+        }))
+    }
+}

@@ -1,0 +1,177 @@
+//! The rules by which users link and unlink their own accounts at identity providers.
+
+use keyraft_federation::upstream::{default_display_name, signs_in};
+use keyraft_model::{FederatedIdentity, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type};
+use keyraft_store::users;
+
+use crate::{
+    Core, Error, RealmView,
+    admin::actor::{Actor, Principal},
+    realm::federation,
+};
+
+/// The roles of the `account` client that allow linking; any one is sufficient.
+pub const LINKING_ROLES: &[&str] = &["manage-account", "manage-account-links"];
+
+/// The reason why a user cannot remove a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnlinkRefusal {
+    /// The realm has no such provider.
+    UnknownProvider,
+    /// The user is not linked to it.
+    NotLinked,
+    /// It is the provider of the organization that manages the user.
+    Managed,
+    /// The user would have no way left to sign in.
+    LastWayToSignIn,
+}
+
+/// An identity provider as a user's account shows it.
+#[derive(Clone, Debug)]
+pub struct LinkedAccount {
+    /// The provider.
+    pub provider: IdentityProvider,
+    /// The user's link to it.
+    pub link: Option<FederatedIdentity>,
+}
+
+/// Returns the name of a provider for users. It may be a message key in `${…}`.
+pub fn display_name(provider: &IdentityProvider) -> &str {
+    let own = provider.display_name.as_deref().filter(|name| !name.is_empty());
+    own.or_else(|| default_display_name(&provider.provider_id)).unwrap_or(&provider.alias)
+}
+
+/// Whether a provider is a social one, as opposed to a generic protocol.
+pub fn is_social(provider: &IdentityProvider) -> bool {
+    default_display_name(&provider.provider_id).is_some()
+}
+
+/// Returns the provider with that alias, if it can authenticate users now.
+pub fn linkable(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
+    realm.identity_provider(alias).filter(is_usable)
+}
+
+fn is_usable(provider: &IdentityProvider) -> bool {
+    provider.is_enabled() && signs_in(&provider.provider_id)
+}
+
+/// Whether the user is a managed member who is linked to their organization's provider. They can link no other.
+pub fn is_bound_to_organization(realm: &RealmView, user: &User) -> bool {
+    let mut linked =
+        user.federated_identities().filter_map(|link| realm.identity_provider(&link.identity_provider));
+    linked.any(|provider| manages(realm, &provider, user))
+}
+
+/// Whether a provider belongs to an enabled organization that manages the user.
+fn manages(realm: &RealmView, provider: &IdentityProvider, user: &User) -> bool {
+    realm.organizations_enabled()
+        && user.organizations.iter().any(|membership| {
+            membership.managed
+                && provider.belongs_to(&membership.id)
+                && realm.organizations.find(&membership.id).is_some_and(|organization| organization.enabled)
+        })
+}
+
+/// Lists the providers that a user is linked to or may link, by `guiOrder` and alias.
+pub fn linked_accounts(realm: &RealmView, user: &User) -> Vec<LinkedAccount> {
+    let is_bound = is_bound_to_organization(realm, user);
+    let accounts = realm.identity_providers().filter(IdentityProvider::is_enabled).filter_map(|provider| {
+        let link = user.federated_identities().find(|link| link.identity_provider == provider.alias);
+        let is_offered = is_usable(&provider) && provider.organization_id.is_none() && !is_bound;
+        let is_shown = match provider.config("showInAccountConsole") {
+            Some("NEVER") => false,
+            Some("WHEN_LINKED") => link.is_some(),
+            _ => link.is_some() || is_offered,
+        };
+        is_shown.then_some(LinkedAccount { provider, link })
+    });
+    let mut accounts: Vec<_> = accounts.collect();
+    accounts.sort_by_cached_key(|LinkedAccount { provider, .. }| {
+        let order = provider.config("guiOrder").and_then(|order| order.parse().ok());
+        (order.unwrap_or(i64::MAX), provider.alias.clone())
+    });
+    accounts
+}
+
+/// Returns the link that a user may remove. `has_credential` is the result of [`Core::has_own_credential`].
+///
+/// # Errors
+/// [`UnlinkRefusal`].
+pub fn removable(
+    realm: &RealmView,
+    user: &User,
+    alias: &str,
+    has_credential: bool,
+) -> Result<FederatedIdentity, UnlinkRefusal> {
+    let provider = realm.identity_provider(alias).ok_or(UnlinkRefusal::UnknownProvider)?;
+    let (named, others): (Vec<_>, Vec<_>) =
+        user.federated_identities().partition(|link| link.identity_provider == alias);
+    let link = named.into_iter().next().ok_or(UnlinkRefusal::NotLinked)?;
+    if manages(realm, &provider, user) {
+        return Err(UnlinkRefusal::Managed);
+    }
+    let mut others = others.iter().filter_map(|other| linkable(realm, &other.identity_provider));
+    let has_other = others.any(|other| other.link_only != Some(true));
+    if has_credential || has_other || federation::link(user).is_some() {
+        Ok(link)
+    } else {
+        Err(UnlinkRefusal::LastWayToSignIn)
+    }
+}
+
+impl Core {
+    /// Whether the user has one of the [`LINKING_ROLES`] within the client's scope.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_link_accounts(&self, principal: &Principal) -> Result<bool, Error> {
+        let realm = &principal.realm;
+        let Some(account) = self.client(realm, "account").await? else { return Ok(false) };
+        let held = principal.roles();
+        let mut needed =
+            LINKING_ROLES.iter().filter_map(|name| realm.roles.find_by_name(Some(&account.client.id), name));
+        Ok(needed.any(|role| held.contains(&role.id)))
+    }
+
+    /// Whether the user has a password or, in a realm that enables passkeys, a passkey.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn has_own_credential(&self, realm: &RealmView, user: &UserId) -> Result<bool, Error> {
+        let has_passkeys =
+            realm.webauthn_policy(WebAuthnPolicyKind::Passwordless).passkeys_enabled == Some(true);
+        Ok(self.credential_summaries(&realm.id, user).await?.iter().any(|held| {
+            held.kind == credential_type::PASSWORD
+                || (has_passkeys && held.kind == credential_type::WEBAUTHN_PASSWORDLESS)
+        }))
+    }
+
+    /// Removes the caller's own link to a provider, with its stored tokens, and returns it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn remove_own_link(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        alias: &str,
+    ) -> Result<Result<FederatedIdentity, UnlinkRefusal>, Error> {
+        actor.require_self(realm, user)?;
+        let has_credential = self.has_own_credential(realm, user).await?;
+        // The check is part of the transaction, so that parallel requests cannot remove the last two links.
+        let removal = self.write(async |tx| {
+            let Some(mut found) = users::find(&tx, &realm.id, user).await? else {
+                return Ok(Err(UnlinkRefusal::NotLinked));
+            };
+            let link = removable(realm, &found.value, alias, has_credential);
+            if link.is_ok() {
+                found.value.remove_federated_identity(alias);
+                users::update(&tx, &realm.id, &found.value, found.ver, !realm.duplicate_emails_allowed)
+                    .await?;
+            }
+            Ok::<_, keyraft_store::Error>(link)
+        });
+        Ok(removal.await?)
+    }
+}

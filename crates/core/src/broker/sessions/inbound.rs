@@ -1,0 +1,126 @@
+//! Ends the sessions that an identity provider's logout token names (OpenID Connect Back-Channel Logout 1.0).
+
+use keyraft_cluster::{
+    command::{OnceKey, OnceKind},
+    session::{Kind, UserSession},
+};
+use keyraft_crypto::{digest, jose};
+use keyraft_federation::upstream::{LogoutToken, UpstreamError};
+use keyraft_model::{DurationMs, IdentityProvider};
+use keyraft_store::broker_sessions::{self, Selector};
+use serde_json::Value;
+
+use super::BOTH_KINDS;
+use crate::{Core, Error, RealmView, auth::logout};
+
+/// The time for which a `jti` is kept beyond its token's expiry, for clocks that differ between nodes.
+const MARGIN_SECS: i64 = 60;
+/// The longest time for which a `jti` is kept.
+const MAX_MARKER_SECS: i64 = 24 * 3600;
+
+/// The reason why a logout token ended no session. The texts are Keycloak's, except that it accepts a replay.
+#[derive(Debug, thiserror::Error)]
+pub enum UpstreamLogoutError {
+    /// The token is not a JWT.
+    #[error("The decode of the logoutToken failed")]
+    Malformed,
+    /// No enabled provider has the token's issuer.
+    #[error("No Identity Provider has been found")]
+    UnknownIssuer,
+    /// No provider with that issuer accepts the token.
+    #[error("LogoutToken verification with identity provider failed")]
+    Unverified,
+    /// The token's `jti` was used before.
+    #[error("The logoutToken was already used")]
+    Replayed,
+    /// An internal error, or the provider's keys are unavailable.
+    #[error("internal error")]
+    Failure(#[from] Error),
+}
+
+impl Core {
+    /// Ends the sessions that a logout token names, notifies their clients, and returns them.
+    ///
+    /// # Errors
+    /// [`UpstreamLogoutError`].
+    pub async fn accept_upstream_logout(
+        &self,
+        (realm, issuer): (&RealmView, &str),
+        token: &str,
+    ) -> Result<Vec<UserSession>, UpstreamLogoutError> {
+        let unverified = jose::decode_unverified(token).map_err(|_| UpstreamLogoutError::Malformed)?;
+        let claimed = unverified.claims.get("iss").and_then(Value::as_str).unwrap_or_default();
+        let providers: Vec<_> = realm.identity_providers().filter(|one| has_issuer(one, claimed)).collect();
+        let (mut ended, mut refusal) = (None, UpstreamLogoutError::UnknownIssuer);
+        for provider in &providers {
+            match self.log_out_for((realm, issuer), provider, token).await {
+                Ok(sessions) => ended.get_or_insert_with(Vec::new).extend(sessions),
+                Err(failure @ UpstreamLogoutError::Failure(_)) => return Err(failure),
+                Err(_) if matches!(refusal, UpstreamLogoutError::Replayed) => {}
+                Err(other) => refusal = other,
+            }
+        }
+        ended.ok_or(refusal)
+    }
+
+    async fn log_out_for(
+        &self,
+        (realm, issuer): (&RealmView, &str),
+        provider: &IdentityProvider,
+        token: &str,
+    ) -> Result<Vec<UserSession>, UpstreamLogoutError> {
+        let token = match self.verify_upstream_logout_token(realm, provider, token).await {
+            Ok(token) => token,
+            Err(error @ UpstreamError::Unreachable(_)) => {
+                return Err(Error::Unavailable(Box::new(error)).into());
+            }
+            Err(error) => {
+                tracing::debug!(%error, provider = provider.alias, "upstream logout token rejected");
+                return Err(UpstreamLogoutError::Unverified);
+            }
+        };
+        // The lookup comes first, so that the provider can retry with the same token after a database outage.
+        let named = self.sessions_named_by(realm, &provider.alias, &token).await?;
+        let key = OnceKey {
+            kind: OnceKind::ClientAssertion,
+            realm: realm.id.clone(),
+            owner: format!("upstream logout|{}", provider.alias),
+            id: digest::sha256(token.id.as_bytes()),
+        };
+        let left = token.expires.saturating_sub(self.sessions.view().await?.now().secs());
+        let lifespan = DurationMs::from_secs(left.clamp(0, MAX_MARKER_SECS) + MARGIN_SECS);
+        if !self.sessions.take_once(key, lifespan).await? {
+            return Err(UpstreamLogoutError::Replayed);
+        }
+        Ok(logout::end_several(self, (realm, issuer), &named).await?)
+    }
+
+    async fn sessions_named_by(
+        &self,
+        realm: &RealmView,
+        alias: &str,
+        token: &LogoutToken,
+    ) -> Result<Vec<(String, Kind)>, Error> {
+        let selector = match &token.session_id {
+            Some(sid) => Selector::Session(sid),
+            None => Selector::Subject(token.subject.as_deref().unwrap_or_default()),
+        };
+        let kinds: &[Kind] = if token.revokes_offline { &BOTH_KINDS } else { &[Kind::Online] };
+        let (mut named, mut after) = (Vec::new(), String::new());
+        loop {
+            let mut keys = broker_sessions::named(&self.store, (&realm.id, alias), selector, &after).await?;
+            named.extend(self.active_among(realm, &keys, kinds).await?);
+            let is_full = keys.len() == usize::from(broker_sessions::PAGE);
+            match keys.pop() {
+                Some(last) if is_full => after = last.sid,
+                _ => return Ok(named),
+            }
+        }
+    }
+}
+
+/// Whether an enabled provider has this among its comma-separated issuers.
+fn has_issuer(provider: &IdentityProvider, issuer: &str) -> bool {
+    let mut issuers = provider.config("issuer").unwrap_or_default().split(',').map(str::trim);
+    provider.is_enabled() && !issuer.is_empty() && issuers.any(|one| one == issuer)
+}

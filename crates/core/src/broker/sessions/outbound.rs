@@ -1,0 +1,107 @@
+//! Passes a logout on to the identity provider (OpenID Connect RP-Initiated Logout 1.0).
+//!
+//! The local session has always ended first, so no failure here keeps a user signed in.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures::StreamExt as _;
+use keyraft_cluster::session::UserSession;
+use keyraft_federation::upstream::{LogoutRequest, logout_url};
+use keyraft_model::IdentityProvider;
+use keyraft_store::broker_sessions;
+
+use super::{PROVIDER_NOTE, PURPOSE, aad, is_true, key_of};
+use crate::{
+    Core, RealmView,
+    services::outbound::{OutboundError, UrlSource},
+};
+
+/// The time for which a logout waits for providers. Slower requests continue in the background.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The most requests of one logout that run at the same time.
+const MAX_REQUESTS: usize = 8;
+
+impl Core {
+    /// Continues the browser logout of an ended session at its provider, unless that is the `initiating` one.
+    ///
+    /// Returns the URL to which the browser must go, if any. `state` returns to `logout_response` below `issuer`.
+    pub async fn continue_logout_upstream(
+        &self,
+        (realm, issuer): (&RealmView, &str),
+        session: &UserSession,
+        initiating: Option<&str>,
+        state: &str,
+    ) -> Option<String> {
+        let provider = provider_of(realm, session).filter(|provider| Some(&*provider.alias) != initiating)?;
+        if has_back_channel(&provider) {
+            self.call_providers(vec![(provider, session.clone())]).await;
+            return None;
+        }
+        let mut back = url::Url::parse(issuer).ok()?;
+        back.path_segments_mut().ok()?.extend(["broker", &provider.alias, "endpoint", "logout_response"]);
+        let id_token = self.upstream_id_token(&provider, session).await;
+        let request =
+            LogoutRequest { state, id_token: id_token.as_deref(), redirect_uri: Some(back.as_str()) };
+        logout_url(&provider, request)
+    }
+
+    /// Ends the upstream sessions of ended sessions, at the providers that have `backchannelSupported`.
+    pub async fn log_out_upstream(&self, realm: &RealmView, ended: &[UserSession]) {
+        let mut seen = BTreeSet::new();
+        let calls: Vec<_> = ended
+            .iter()
+            .filter(|session| seen.insert(&session.sid))
+            .filter_map(|session| {
+                Some((provider_of(realm, session).filter(has_back_channel)?, session.clone()))
+            })
+            .collect();
+        if !calls.is_empty() {
+            self.call_providers(calls).await;
+        }
+    }
+
+    async fn call_providers(&self, calls: Vec<(IdentityProvider, UserSession)>) {
+        let core = self.clone();
+        let all =
+            futures::stream::iter(calls).for_each_concurrent(MAX_REQUESTS, move |(provider, session)| {
+                let core = core.clone();
+                async move { core.call_provider(&provider, &session).await }
+            });
+        // Waiting keeps a login that follows at once from finding the upstream session still active.
+        drop(tokio::time::timeout(PATIENCE, tokio::spawn(all)).await);
+    }
+
+    async fn call_provider(&self, provider: &IdentityProvider, session: &UserSession) {
+        // Without the browser's cookies, only the ID token tells the provider which session to end.
+        let Some(id_token) = self.upstream_id_token(provider, session).await else { return };
+        let state = keyraft_crypto::random::base64url(16);
+        let request = LogoutRequest { state: &state, id_token: Some(&id_token), redirect_uri: None };
+        let Some(url) = logout_url(provider, request) else { return };
+        match self.outbound.get(&url, UrlSource::Administrator).await {
+            Ok(_) | Err(OutboundError::Status(300..400)) => {}
+            Err(error) => {
+                tracing::warn!(%error, provider = provider.alias, "logout at the identity provider failed");
+            }
+        }
+    }
+
+    async fn upstream_id_token(&self, provider: &IdentityProvider, session: &UserSession) -> Option<String> {
+        let key = key_of(session, &provider.alias);
+        let found = broker_sessions::id_token(&self.store, &key).await;
+        let found = found
+            .inspect_err(|error| tracing::warn!(%error, "failed to read the upstream ID token for a logout"));
+        let opened = self.keys.derive(PURPOSE, "").open(&aad(&key), &found.ok()??);
+        String::from_utf8(opened.ok()?).ok()
+    }
+}
+
+/// Returns the provider that a session came from, if it is enabled and has a `logoutUrl`.
+fn provider_of(realm: &RealmView, session: &UserSession) -> Option<IdentityProvider> {
+    let provider = realm.identity_provider(session.notes.get(PROVIDER_NOTE)?)?;
+    let has_url = provider.config("logoutUrl").is_some_and(|url| !url.trim().is_empty());
+    (provider.is_enabled() && has_url).then_some(provider)
+}
+
+fn has_back_channel(provider: &IdentityProvider) -> bool {
+    provider.config("backchannelSupported").is_some_and(is_true)
+}

@@ -1,0 +1,238 @@
+//! Stores and refreshes the tokens of identity providers with `storeToken`.
+//!
+//! They are sealed and bound to their row. As in Keycloak, no export or representation contains them.
+
+use std::{sync::Arc, time::Duration};
+
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_crypto::digest;
+use keyraft_federation::{
+    identity::{BrokeredIdentity, Tokens},
+    upstream::UpstreamError,
+};
+use keyraft_model::{DurationMs, IdentityProvider, UnixMs, User, UserId};
+use keyraft_store::broker_tokens::{self, Link};
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::{Core, Error, RealmView};
+
+/// The purpose of the key that seals the tokens.
+const PURPOSE: &str = "broker token";
+/// Keycloak's member for the Unix time at which the access token expires.
+const EXPIRATION: &str = "accessTokenExpiration";
+/// Keycloak's default of `minValidityToken`.
+const MIN_VALIDITY_SECS: i64 = 5;
+/// The time for which one request alone may refresh a row. It exceeds the deadline of the request to the provider.
+const REFRESH_LEASE: DurationMs = DurationMs::from_secs(15);
+/// The longest wait for another request's refresh, and the interval at which its result is looked for.
+const MAX_WAIT: Duration = Duration::from_secs(6);
+const POLL: Duration = Duration::from_millis(100);
+
+/// The reason why no tokens are returned.
+#[derive(Debug, thiserror::Error)]
+pub enum BrokerTokenError {
+    /// The provider does not have `storeToken`.
+    #[error("Identity Provider does not support this operation")]
+    NotStoring,
+    /// The user is not linked to the provider.
+    #[error("User not associated to identity provider")]
+    NotLinked,
+    /// The user has not signed in through the provider since it stores tokens.
+    #[error("No token stored for user in this provider")]
+    Missing,
+    /// The access token has expired, and the provider did not replace it.
+    #[error("Unable to refresh token")]
+    Refresh(#[source] UpstreamError),
+    /// An internal error.
+    #[error("internal error")]
+    Failure(#[from] Error),
+}
+
+impl Core {
+    /// Stores the tokens of a provider's answer if it has `storeToken` and the user is linked to that identity.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn store_broker_tokens(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        if provider.store_token != Some(true) {
+            return Ok(());
+        }
+        let link = &link_of(realm, user, provider, identity.subject.clone());
+        let now = self.sessions.view().await?.now();
+        self.write(async |tx| {
+            let previous = broker_tokens::find(&tx, link).await?;
+            let previous = previous.and_then(|sealed| self.open_tokens(link, &sealed)).unwrap_or_default();
+            let tokens = succeed(&previous, identity.tokens.clone(), now);
+            broker_tokens::put(&tx, link, &self.seal_tokens(link, tokens)).await
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Returns a user's stored tokens, after refreshing an access token that is about to expire.
+    ///
+    /// One request in the cluster refreshes, and the others wait for it: a provider that rotates refresh tokens would
+    /// take a second use for theft.
+    ///
+    /// # Errors
+    /// [`BrokerTokenError`].
+    pub async fn broker_tokens(
+        &self,
+        realm: &Arc<RealmView>,
+        provider: &IdentityProvider,
+        user: &User,
+    ) -> Result<Tokens, BrokerTokenError> {
+        if provider.store_token != Some(true) {
+            return Err(BrokerTokenError::NotStoring);
+        }
+        let identity = user.federated_identities().find(|one| one.identity_provider == provider.alias);
+        let subject = identity.ok_or(BrokerTokenError::NotLinked)?.user_id.unwrap_or_default();
+        let link = link_of(realm, &user.id, provider, subject);
+        let validity = provider.config("minValidityToken").and_then(|secs| secs.parse().ok());
+        let validity = validity.filter(|secs| *secs > 0).unwrap_or(MIN_VALIDITY_SECS);
+        let (deadline, mut awaited) = (Instant::now() + MAX_WAIT, String::new());
+        while Instant::now() < deadline {
+            let sealed = broker_tokens::find(&self.store, &link).await.map_err(Error::from)?;
+            let sealed = sealed.ok_or(BrokerTokenError::Missing)?;
+            let tokens = self.open_tokens(&link, &sealed).ok_or(BrokerTokenError::Missing)?;
+            if !needs_refresh(&tokens, self.sessions.view().await?.now(), validity) {
+                return Ok(tokens);
+            }
+            if sealed != awaited && self.sessions.take_once(lease_of(&link, &sealed), REFRESH_LEASE).await? {
+                let (core, realm, provider) = (self.clone(), Arc::clone(realm), provider.clone());
+                // A task, so that a caller who disconnects does not lose a rotated refresh token.
+                let refresh =
+                    async move { core.refresh_row(&realm, &provider, &link, (&sealed, tokens)).await };
+                return tokio::spawn(refresh).await.map_err(|error| Error::Internal(error.to_string()))?;
+            }
+            awaited = sealed;
+            tokio::time::sleep(POLL).await;
+        }
+        Err(BrokerTokenError::Refresh(UpstreamError::Unreachable("another refresh did not finish".into())))
+    }
+
+    /// Refreshes the tokens of a row. It is rewritten after a failure too, which releases the lease on its contents.
+    async fn refresh_row(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        link: &Link,
+        (sealed, tokens): (&str, Tokens),
+    ) -> Result<Tokens, BrokerTokenError> {
+        let now = self.sessions.view().await?.now();
+        let refresh_token = tokens.get("refresh_token").unwrap_or_default();
+        let answer = self.refresh_upstream_tokens(realm, provider, refresh_token).await;
+        let answer = answer.map(|new| succeed(&tokens, new, now));
+        let next = &self.seal_tokens(link, answer.clone().unwrap_or(tokens));
+        self.write(async |tx| broker_tokens::replace(&tx, link, sealed, next).await)
+            .await
+            .map_err(Error::from)?;
+        answer.map_err(BrokerTokenError::Refresh)
+    }
+
+    fn seal_tokens(&self, link: &Link, tokens: Tokens) -> String {
+        self.keys.derive(PURPOSE, "").seal(&aad(link), Value::Object(tokens.0).to_string().as_bytes())
+    }
+
+    fn open_tokens(&self, link: &Link, sealed: &str) -> Option<Tokens> {
+        let opened = self.keys.derive(PURPOSE, "").open(&aad(link), sealed);
+        let opened =
+            opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens"));
+        serde_json::from_slice(&opened.ok()?).ok()
+    }
+}
+
+fn link_of(realm: &RealmView, user: &UserId, provider: &IdentityProvider, subject: String) -> Link {
+    Link { realm: realm.id.clone(), user: user.clone(), alias: provider.alias.clone(), subject }
+}
+
+/// Binds sealed tokens to their row.
+fn aad(link: &Link) -> Vec<u8> {
+    serde_json::json!([link.realm, link.user, link.alias, link.subject]).to_string().into_bytes()
+}
+
+/// Returns the single-use marker for refreshing a row with these contents.
+fn lease_of(link: &Link, sealed: &str) -> OnceKey {
+    OnceKey {
+        kind: OnceKind::CredentialAction,
+        realm: link.realm.clone(),
+        owner: link.user.to_string(),
+        id: digest::sha256(format!("broker token refresh|{sealed}").as_bytes()),
+    }
+}
+
+/// Completes a token response with its expiry and with the tokens that it does not replace.
+///
+/// Google, for one, sends a refresh token only with the first consent.
+fn succeed(previous: &Tokens, mut new: Tokens, now: UnixMs) -> Tokens {
+    for (token, members) in
+        [("refresh_token", &["refresh_token", "refresh_expires_in"][..]), ("id_token", &["id_token"][..])]
+    {
+        if new.get(token).is_none() {
+            let kept =
+                members.iter().filter_map(|name| Some(((*name).to_owned(), previous.0.get(*name)?.clone())));
+            new.0.extend(kept);
+        }
+    }
+    new.0.retain(|name, _| name != EXPIRATION);
+    let lifetime =
+        new.0.get("expires_in").and_then(|secs| secs.as_i64().or_else(|| secs.as_str()?.parse().ok()));
+    if let Some(lifetime @ 1..) = lifetime {
+        new.0.insert(EXPIRATION.to_owned(), now.secs().saturating_add(lifetime).into());
+    }
+    new
+}
+
+/// Whether the access token expires within `validity` seconds and can be replaced.
+fn needs_refresh(tokens: &Tokens, now: UnixMs, validity: i64) -> bool {
+    let expires = tokens.0.get(EXPIRATION).and_then(Value::as_i64);
+    tokens.get("refresh_token").is_some()
+        && expires.is_some_and(|expires| expires < now.secs().saturating_add(validity))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const NOW: UnixMs = UnixMs(1_000_000);
+
+    fn tokens(value: Value) -> Tokens {
+        serde_json::from_value(value).expect("is an object")
+    }
+
+    #[test]
+    fn new_response_keeps_the_tokens_that_it_does_not_replace() {
+        let previous =
+            tokens(json!({ "access_token": "a", "refresh_token": "r", "id_token": "i", EXPIRATION: 1 }));
+        let next = |new| Value::Object(succeed(&previous, tokens(new), NOW).0);
+
+        assert_eq!(
+            next(json!({ "access_token": "b", "expires_in": "60" })),
+            json!({ "access_token": "b", "expires_in": "60", "refresh_token": "r", "id_token": "i", EXPIRATION: 1060 })
+        );
+        assert_eq!(
+            next(json!({ "refresh_token": "s", "id_token": "j", "expires_in": 0, EXPIRATION: 7 })),
+            json!({ "refresh_token": "s", "id_token": "j", "expires_in": 0 })
+        );
+        assert_eq!(next(json!({ "expires_in": i64::MAX }))[EXPIRATION], i64::MAX);
+    }
+
+    #[test]
+    fn refresh_needs_a_near_expiry_and_a_refresh_token() {
+        let needs = |stored| needs_refresh(&tokens(stored), NOW, 5);
+
+        assert!(needs(json!({ "refresh_token": "r", EXPIRATION: 1004 })));
+        assert!(!needs(json!({ "refresh_token": "r", EXPIRATION: 1005 })));
+        assert!(!needs(json!({ "refresh_token": "r" })));
+        assert!(!needs(json!({ EXPIRATION: 1 })));
+    }
+}

@@ -1,0 +1,108 @@
+//! `idp_link`: sends the user to the identity provider that `kc_action=idp_link:ALIAS` names, after a confirmation.
+//!
+//! A linked account is a new way to sign in that bypasses the browser flow. Adding one therefore needs a recent login
+//! and the levels that the user's second factors guard. [`AuthContext::conclude_link`] completes the action.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::{Error, UserRecord, admin::actor::Principal, broker::links};
+use keyraft_model::{EventType, IdentityProvider, action_id};
+use keyraft_web::Page;
+
+use super::{Action, ActionOutcome, Prepared};
+use crate::{auth_context::AuthContext, broker::Purpose, pages::LinkProviderPage, second_factor, view};
+
+/// The note with the id of the user who confirmed.
+const CONFIRMED: &str = "idp_link";
+
+/// Returns the provider that the request names, if it can be linked.
+fn named(cx: &AuthContext) -> Option<IdentityProvider> {
+    links::linkable(&cx.browser.realm, cx.request.action_parameter()?)
+}
+
+pub(super) async fn prepare(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Error> {
+    let error = match named(cx) {
+        None => "unknown_identity_provider",
+        Some(_) if !has_role(cx).await? => "not_allowed",
+        Some(provider) => {
+            let refusal = refusal(cx, &provider, user).await?;
+            return Ok(refusal.map(Box::new).map_or(Prepared::Show, Prepared::Respond));
+        }
+    };
+    emit_error(cx, error);
+    Ok(super::abandon(cx, Action::IdpLink))
+}
+
+pub(super) fn page(cx: &AuthContext) -> Response {
+    let Some(provider) = named(cx) else {
+        return view::error(cx, StatusCode::BAD_REQUEST, "expiredActionMessage");
+    };
+    let t = view::texts(cx);
+    let client = view::client_name(&cx.browser, &t);
+    let page = LinkProviderPage {
+        t: &t,
+        frame: &view::frame(cx, &t, &client),
+        action: &cx.url("required-action", Some(action_id::IDP_LINK), true),
+        name: &t.resolve(links::display_name(&provider)),
+    };
+    Page::new(&page, &t).into_response()
+}
+
+pub(super) async fn submit(cx: &mut AuthContext, user: &UserRecord) -> Result<ActionOutcome, Error> {
+    let Some(provider) = named(cx) else { return Ok(ActionOutcome::Stale) };
+    if let Some(refusal) = refusal(cx, &provider, user).await? {
+        return Ok(ActionOutcome::Respond(Box::new(refusal)));
+    }
+    cx.auth_session.notes.insert(CONFIRMED.to_owned(), user.user.id.to_string());
+    // The time for an action starts again for the provider's pages.
+    cx.auth_session.action_shown_at = Some(cx.now);
+    cx.save_auth_session();
+    Ok(ActionOutcome::Respond(Box::new(cx.redirect_to_provider(&provider.alias, Purpose::Link))))
+}
+
+/// Removes the confirmation, and returns whether this user gave it.
+pub(crate) fn take_confirmation(cx: &mut AuthContext, user: &UserRecord) -> bool {
+    cx.auth_session.notes.remove(CONFIRMED).is_some_and(|id| id == user.user.id.as_str())
+}
+
+/// Returns the error page if this login may not link the provider. The credentials must be loaded.
+pub(crate) async fn refusal(
+    cx: &AuthContext,
+    provider: &IdentityProvider,
+    user: &UserRecord,
+) -> Result<Option<Response>, Error> {
+    let (status, key, error) = if !provider.is_enabled() || !has_role(cx).await? {
+        (StatusCode::FORBIDDEN, "accessDenied", "not_allowed")
+    } else if links::is_bound_to_organization(&cx.browser.realm, &user.user) {
+        (StatusCode::BAD_REQUEST, "federatedIdentityBoundOrganization", "federatedIdentityBoundOrganization")
+    } else if needs_step_up(cx).await? {
+        (StatusCode::FORBIDDEN, "acrNotFulfilled", "acrNotFulfilled")
+    } else {
+        return Ok(None);
+    };
+    emit_error(cx, error);
+    Ok(Some(view::error(cx, status, key)))
+}
+
+async fn has_role(cx: &AuthContext) -> Result<bool, Error> {
+    let Some(user) = cx.user.clone() else { return Ok(false) };
+    let (realm, client) = (Arc::clone(&cx.browser.realm), Arc::clone(&cx.browser.client));
+    cx.core().may_link_accounts(&Principal { realm, user, client, scopes: cx.scope_names() }).await
+}
+
+async fn needs_step_up(cx: &AuthContext) -> Result<bool, Error> {
+    for kind in second_factor::GUARDED {
+        if second_factor::holds(cx, kind) && second_factor::login_needs_step_up(cx, kind).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Emits `FEDERATED_IDENTITY_LINK_ERROR`.
+pub(crate) fn emit_error(cx: &AuthContext, error: &str) {
+    let alias = cx.request.action_parameter().map(|alias| ("identity_provider", alias));
+    cx.event(EventType::FederatedIdentityLinkError, Some(error), alias.as_slice());
+}

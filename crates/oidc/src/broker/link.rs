@@ -1,0 +1,139 @@
+//! `/realms/{realm}/broker/{alias}/link`: Keycloak's deprecated client-initiated account linking.
+//!
+//! A valid request is redirected to the `idp_link` action with `response_type=none`. The endpoint thus allows nothing
+//! that the client could not request itself, and the action's confirmation and checks apply.
+
+use axum::{
+    extract::{Path, State},
+    response::Response,
+};
+use http::StatusCode;
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{Error, admin::actor::Principal, broker::links};
+use keyraft_crypto::{digest, encoding, random};
+use keyraft_login::identity;
+use keyraft_model::{Client, Event, EventType, action_id, client_attribute};
+use keyraft_web::{CookieJar, Fields, Query, page::redirect};
+use keyraft_wire::oauth::{RedirectUris, ResponseFields, ResponseMode, redirect_uri};
+
+use super::ProviderPath;
+use crate::{
+    Oidc,
+    events::{details, event},
+    pages::{self, ErrorMessage},
+    realm_request::RealmRequest,
+};
+
+/// The result of the checks. The errors are Keycloak's names.
+enum Outcome {
+    /// The browser continues at this URL.
+    Continue(String),
+    /// The error is shown on a page.
+    Page(&'static str),
+    /// The error is returned to the validated redirect URI as `link_error`.
+    Return(&'static str),
+}
+
+/// Handles the request.
+pub(crate) async fn get(
+    State(oidc): State<Oidc>,
+    req: RealmRequest,
+    Path(ProviderPath { alias }): Path<ProviderPath>,
+    Query(query): Query,
+) -> Response {
+    let mut event = event(&req, EventType::ClientInitiatedAccountLinking, query.filled("client_id"));
+    let (response, error) = match Box::pin(check(&oidc, &req, &alias, &query, &mut event)).await {
+        Ok(Outcome::Continue(url)) => (redirect(StatusCode::SEE_OTHER, &url), None),
+        Ok(Outcome::Page(error)) => {
+            (pages::error(&req, &query, ErrorMessage::bad_request("invalidRequestMessage")), Some(error))
+        }
+        Ok(Outcome::Return(error)) => {
+            let fields =
+                ResponseFields::default().with("link_error", error).with_some("nonce", query.get("nonce"));
+            let url = fields.to_url(query.get("redirect_uri").unwrap_or_default(), ResponseMode::Query);
+            (redirect(StatusCode::FOUND, &url), Some(error))
+        }
+        Err(error) => return pages::failure(&req, &query, &error),
+    };
+    if let Some(error) = error {
+        event.kind = EventType::ClientInitiatedAccountLinkingError.to_string();
+        event.error = Some(error.to_owned());
+    }
+    oidc.core.events.emit(&event);
+    response
+}
+
+/// Checks the request in Keycloak's order, and adds what it learns to the event.
+async fn check(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    alias: &str,
+    query: &Fields,
+    event: &mut Event,
+) -> Result<Outcome, Error> {
+    if !req.is_secure_enough() || !req.realm.enabled {
+        return Ok(Outcome::Page("not_allowed"));
+    }
+    let client = oidc.core.client(&req.realm, query.get("client_id").unwrap_or_default()).await?;
+    let Some(client) = client.filter(|client| client.client.enabled) else {
+        return Ok(Outcome::Page("client_not_found"));
+    };
+    let uri = query.filled("redirect_uri").filter(|uri| is_redirect_uri(req, &client.client, uri));
+    let (Some(uri), Some(nonce), Some(hash)) = (uri, query.get("nonce"), query.get("hash")) else {
+        return Ok(Outcome::Page("invalid_redirect_uri"));
+    };
+    event.details = details([("redirect_uri", uri), ("identity_provider", alias)]);
+    let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
+    let Some(identity) = identity::find(&oidc.core, &req.realm, &req.issuer, &cookies).await? else {
+        return Ok(Outcome::Return("not_logged_in"));
+    };
+    let session = &identity.session;
+    let Some(user) = oidc.core.user(&req.realm, &session.user).await? else {
+        return Ok(Outcome::Return("not_logged_in"));
+    };
+    (event.user_id, event.session_id) = (Some(session.user.to_string()), Some(session.sid.clone()));
+    event.details.insert("username".to_owned(), user.user.username.clone());
+    let held = session.clients.get(&client.client.id);
+    let Some(held) = held.filter(|_| is_hash(hash, nonce, session, &client.client, alias)) else {
+        return Ok(Outcome::Page("invalid_token"));
+    };
+    let url = action_url(req, &client.client, (uri, &held.scope), alias);
+    let scopes = held.scope.split(' ').map(str::to_owned).collect();
+    if !oidc.core.may_link_accounts(&Principal { realm: req.realm.clone(), user, client, scopes }).await? {
+        return Ok(Outcome::Return("not_allowed"));
+    }
+    Ok(match links::linkable(&req.realm, alias) {
+        Some(_) => Outcome::Continue(url),
+        None => Outcome::Return("unknown_identity_provider"),
+    })
+}
+
+fn is_redirect_uri(req: &RealmRequest, client: &Client, uri: &str) -> bool {
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
+    RedirectUris { patterns: &client.redirect_uris, root_url: &root_url }.allow_redirect(uri)
+}
+
+/// Whether `hash` proves that the caller knows the session's id.
+fn is_hash(hash: &str, nonce: &str, session: &UserSession, client: &Client, alias: &str) -> bool {
+    let expected = digest::sha256(format!("{nonce}{}{}{alias}", session.sid, client.client_id).as_bytes());
+    let given = encoding::from_base64url(hash.trim_end_matches('=')).unwrap_or_default();
+    digest::constant_time_eq(&given, &expected)
+}
+
+/// Returns the authorization request that runs the action. It issues no code, so its PKCE challenge has no verifier.
+fn action_url(req: &RealmRequest, client: &Client, (uri, scope): (&str, &str), alias: &str) -> String {
+    let method = client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD).unwrap_or("S256");
+    let mut query = url::form_urlencoded::Serializer::new(String::new());
+    query.extend_pairs([
+        ("client_id", client.client_id.as_str()),
+        ("redirect_uri", uri),
+        ("response_type", "none"),
+        ("kc_action", &format!("{}:{alias}", action_id::IDP_LINK)),
+        ("code_challenge", &random::base64url(32)),
+        ("code_challenge_method", method),
+    ]);
+    if !scope.is_empty() {
+        query.append_pair("scope", scope);
+    }
+    format!("{}/protocol/openid-connect/auth?{}", req.issuer.as_str(), query.finish())
+}

@@ -1,0 +1,136 @@
+//! `/realms/{realm}/broker/{alias}/token`: returns the stored tokens of an identity provider to the user's client.
+
+use axum::{
+    extract::{Path, State},
+    response::{IntoResponse as _, Response},
+};
+use http::{Method, StatusCode, Uri};
+use keyraft_core::broker::BrokerTokenError;
+use keyraft_model::{Event, EventType};
+use keyraft_web::Query;
+use keyraft_wire::oauth::ErrorCode;
+use serde_json::{Value, json};
+
+use super::ProviderPath;
+use crate::{
+    Oidc,
+    bearer::{self, Bearer, BearerError},
+    cors::{Cors, ForeignOrigin},
+    error_response::{ErrorResponse, json, no_store},
+    events::{details, event},
+    pages::{self, ErrorMessage},
+    realm_request::RealmRequest,
+};
+
+/// The client whose role `read-token` a token must have.
+const BROKER: &str = "broker";
+
+/// An error after authentication. The texts are the reasons in Keycloak's events.
+#[derive(Debug, thiserror::Error)]
+enum TokenError {
+    #[error("Client not authorized to retrieve tokens for provider")]
+    NoRole,
+    #[error("Invalid identity provider")]
+    UnknownProvider,
+    #[error(transparent)]
+    Stored(#[from] BrokerTokenError),
+}
+
+/// `GET`: answers with the provider's token response.
+pub(crate) async fn get(
+    State(oidc): State<Oidc>,
+    req: RealmRequest,
+    Path(ProviderPath { alias }): Path<ProviderPath>,
+    Query(query): Query,
+    (method, uri): (Method, Uri),
+) -> Response {
+    if !req.is_secure_enough() {
+        return ErrorResponse::https_required().into_response();
+    }
+    let cors = Cors::public(&req);
+    let bearer = match bearer::bearer_or_holder(&oidc, &req.origin, &req.headers, (&method, uri.path())).await
+    {
+        Ok(bearer) if bearer.realm.id == req.realm.id => bearer,
+        Ok(_) | Err(BearerError::Unauthorized) => {
+            return cors.open(message(StatusCode::BAD_REQUEST, "Invalid token."));
+        }
+        Err(BearerError::ForeignOrigin) => return ForeignOrigin.into_response(),
+        Err(BearerError::Failure(error)) => return ErrorResponse::failure(&error).into_response(),
+    };
+    let result = Box::pin(retrieve(&oidc, &bearer, &alias)).await;
+    oidc.core.events.emit(&event_of(&req, &bearer, &alias, result.as_ref().err()));
+    let (client, user) = (&bearer.client.client.client_id, &bearer.user.user.id);
+    let response = match result {
+        Ok(tokens) => json(StatusCode::OK, tokens.to_string()),
+        Err(TokenError::NoRole) => message(
+            StatusCode::FORBIDDEN,
+            &format!("Client [{client}] not authorized to retrieve tokens from identity provider [{alias}]."),
+        ),
+        Err(TokenError::UnknownProvider) => {
+            let key = "identityProviderUnexpectedErrorMessage";
+            pages::error(&req, &query, ErrorMessage { status: StatusCode::BAD_GATEWAY, key, argument: "" })
+        }
+        Err(TokenError::Stored(BrokerTokenError::NotStoring)) => message(
+            StatusCode::BAD_REQUEST,
+            &format!("Identity Provider [{alias}] does not support this operation."),
+        ),
+        Err(TokenError::Stored(BrokerTokenError::NotLinked)) => message(
+            StatusCode::BAD_REQUEST,
+            &format!("User [{user}] is not associated with identity provider [{alias}]."),
+        ),
+        Err(TokenError::Stored(BrokerTokenError::Missing)) => message(
+            StatusCode::NOT_FOUND,
+            &format!("No token stored for user [{user}] with associated identity provider [{alias}]."),
+        ),
+        Err(TokenError::Stored(BrokerTokenError::Refresh(error))) => {
+            tracing::warn!(%error, provider = alias, "failed to refresh a stored broker token");
+            message(StatusCode::BAD_GATEWAY, "Unable to refresh token")
+        }
+        Err(TokenError::Stored(BrokerTokenError::Failure(error))) => {
+            ErrorResponse::failure(&error).into_response()
+        }
+    };
+    cors.open(no_store(response))
+}
+
+/// `POST`: refuses version 2 of the API, as Keycloak does unless that feature is enabled.
+pub(crate) async fn post(req: RealmRequest) -> Response {
+    let refusal =
+        ErrorResponse::bad_request(ErrorCode::InvalidRequest, "Identity Brokering API feature not enabled");
+    Cors::new(&req).open(refusal.into_response())
+}
+
+async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Value, TokenError> {
+    // The token decides, not the user's roles, so that a hardcoded role mapper can grant this to a client.
+    let roles =
+        bearer.token.claims.get("resource_access").and_then(|access| access[BROKER]["roles"].as_array());
+    let has_role = roles.is_some_and(|roles| roles.iter().any(|role| role == "read-token"));
+    if !has_role || oidc.core.client(&bearer.realm, BROKER).await.map_err(BrokerTokenError::from)?.is_none() {
+        return Err(TokenError::NoRole);
+    }
+    let provider = bearer.realm.identity_provider(alias).filter(keyraft_model::IdentityProvider::is_enabled);
+    let provider = provider.ok_or(TokenError::UnknownProvider)?;
+    Ok(Value::Object(oidc.core.broker_tokens(&bearer.realm, &provider, &bearer.user.user).await?.0))
+}
+
+fn event_of(req: &RealmRequest, bearer: &Bearer, alias: &str, error: Option<&TokenError>) -> Event {
+    let kind = EventType::IdentityProviderRetrieveToken;
+    let kind = if error.is_some() { kind.error() } else { kind };
+    let mut event = event(req, kind, Some(&bearer.client.client.client_id));
+    event.user_id = Some(bearer.user.user.id.to_string());
+    event.details = details([("identity_provider", alias)]);
+    if let Some(error) = error {
+        let name = if matches!(error, TokenError::NoRole) {
+            "unauthorized_client"
+        } else {
+            "identity_provider_error"
+        };
+        event.error = Some(name.to_owned());
+        event.details.insert("reason".to_owned(), error.to_string());
+    }
+    event
+}
+
+fn message(status: StatusCode, text: &str) -> Response {
+    json(status, json!({ "errorMessage": text }).to_string())
+}

@@ -1,0 +1,152 @@
+//! Indexes brokered sessions by the identity provider's ids, and keeps its sealed ID token for logout.
+
+use keyraft_model::{RealmId, UnixMs, UserId};
+
+use crate::{
+    Error, Source, Sql, Tx,
+    source::{Arg, args},
+    sql::statements,
+};
+
+statements! {
+    PUT = "INSERT INTO broker_session (realm_id, usr_id, sid, alias, subject, upstream_sid, sealed, check_ms) \
+           VALUES ($1, $2, $3, $4, $5, $6, $7, $8) \
+           ON CONFLICT (realm_id, usr_id, sid, alias) DO UPDATE SET subject = excluded.subject, \
+           upstream_sid = excluded.upstream_sid, sealed = excluded.sealed, check_ms = excluded.check_ms";
+    ID_TOKEN = "SELECT sealed FROM broker_session WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
+    OF_SUBJECT = "SELECT realm_id, usr_id, sid, alias FROM broker_session \
+                  WHERE realm_id = $1 AND alias = $2 AND subject = $3 AND sid > $4 ORDER BY sid LIMIT $5";
+    OF_UPSTREAM = "SELECT realm_id, usr_id, sid, alias FROM broker_session \
+                   WHERE realm_id = $1 AND alias = $2 AND upstream_sid = $3 AND sid > $4 ORDER BY sid LIMIT $5";
+    OF_PROVIDER = "SELECT realm_id, usr_id, sid, alias FROM broker_session \
+                   WHERE realm_id = $1 AND alias = $2 ORDER BY subject, sid LIMIT $3";
+    DUE = "SELECT realm_id, usr_id, sid, alias FROM broker_session WHERE check_ms < $1 ORDER BY check_ms LIMIT $2";
+    POSTPONE = "UPDATE broker_session SET check_ms = $5 \
+                WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
+    DELETE = "DELETE FROM broker_session WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
+}
+
+/// The maximum number of rows that one read returns.
+pub const PAGE: u16 = 200;
+
+/// The key of a row. The online and the offline session of a `sid` share it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Key {
+    /// The session's realm.
+    pub realm: RealmId,
+    /// Its user.
+    pub user: UserId,
+    /// Its id.
+    pub sid: String,
+    /// The provider's alias.
+    pub alias: String,
+}
+
+impl Key {
+    fn args(&self) -> Vec<Arg> {
+        args![self.realm.as_str(), self.user.as_str(), &self.sid, &self.alias]
+    }
+}
+
+/// The provider's side of a session.
+#[derive(Clone, Copy, Debug)]
+pub struct Upstream<'a> {
+    /// The user's id at the provider.
+    pub subject: &'a str,
+    /// The session's id at the provider, or an empty string.
+    pub sid: &'a str,
+    /// The sealed ID token, or an empty string.
+    pub sealed: &'a str,
+}
+
+/// A provider's way to name sessions.
+#[derive(Clone, Copy, Debug)]
+pub enum Selector<'a> {
+    /// By its own session id.
+    Session(&'a str),
+    /// By its id of the user.
+    Subject(&'a str),
+}
+
+/// Inserts or replaces a row.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put(tx: &Tx, key: &Key, upstream: Upstream<'_>, check: UnixMs) -> Result<(), Error> {
+    let mut args = key.args();
+    args.extend(args![upstream.subject, upstream.sid, upstream.sealed, check.0]);
+    tx.exec(PUT, args).await.map(drop)
+}
+
+/// Returns the sealed ID token of a session.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn id_token(on: &impl Source, key: &Key) -> Result<Option<String>, Error> {
+    let sealed = on.row(ID_TOKEN, key.args()).await?.map(|row| row.text(ID_TOKEN, 0)).transpose()?;
+    Ok(sealed.filter(|sealed| !sealed.is_empty()))
+}
+
+/// Returns a page of the sessions that a provider names, in the order of their ids and after the id `after`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn named(
+    on: &impl Source,
+    (realm, alias): (&RealmId, &str),
+    selector: Selector<'_>,
+    after: &str,
+) -> Result<Vec<Key>, Error> {
+    let (sql, id) = match selector {
+        Selector::Session(sid) => (OF_UPSTREAM, sid),
+        Selector::Subject(subject) => (OF_SUBJECT, subject),
+    };
+    // An empty id would match every session for which the provider gave none.
+    if id.is_empty() {
+        return Ok(Vec::new());
+    }
+    keys(on, sql, args![realm.as_str(), alias, id, after, i64::from(PAGE)]).await
+}
+
+/// Returns the first page of a provider's sessions.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn of_provider(on: &impl Source, realm: &RealmId, alias: &str) -> Result<Vec<Key>, Error> {
+    keys(on, OF_PROVIDER, args![realm.as_str(), alias, i64::from(PAGE)]).await
+}
+
+/// Returns the first page of the rows whose check is due.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn due(on: &impl Source, now: UnixMs) -> Result<Vec<Key>, Error> {
+    keys(on, DUE, args![now.0, i64::from(PAGE)]).await
+}
+
+/// Sets the time of a row's next check.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn postpone(tx: &Tx, key: &Key, check: UnixMs) -> Result<(), Error> {
+    let mut args = key.args();
+    args.push(Arg::Int(check.0));
+    tx.exec(POSTPONE, args).await.map(drop)
+}
+
+/// Deletes a row.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, key: &Key) -> Result<(), Error> {
+    tx.exec(DELETE, key.args()).await.map(drop)
+}
+
+async fn keys(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Key>, Error> {
+    let rows = on.rows(sql, args).await?;
+    let keys = rows.iter().map(|row| {
+        let (realm, user) = (row.id(sql, 0)?, row.id(sql, 1)?);
+        Ok(Key { realm, user, sid: row.text(sql, 2)?, alias: row.text(sql, 3)? })
+    });
+    keys.collect()
+}

@@ -1,0 +1,72 @@
+//! Stores the sealed tokens of identity providers, one row for each federated identity.
+
+use keyraft_model::{RealmId, UserId};
+
+use crate::{
+    Error, Source, Tx,
+    source::{Arg, args},
+    sql::statements,
+};
+
+statements! {
+    PUT = "INSERT INTO broker_token (realm_id, usr_id, alias, subject, sealed) \
+           SELECT realm_id, usr_id, alias, subject, CAST($5 AS TEXT) FROM usr_link \
+           WHERE realm_id = $1 AND usr_id = $2 AND alias = $3 AND subject = $4 \
+           ON CONFLICT (realm_id, usr_id, alias) DO UPDATE SET subject = excluded.subject, sealed = excluded.sealed";
+    FIND = "SELECT sealed FROM broker_token WHERE realm_id = $1 AND usr_id = $2 AND alias = $3 AND subject = $4";
+    REPLACE = "UPDATE broker_token SET sealed = $6 \
+               WHERE realm_id = $1 AND usr_id = $2 AND alias = $3 AND subject = $4 AND sealed = $5";
+    DELETE_UNLINKED = "DELETE FROM broker_token WHERE realm_id = $1 AND usr_id = $2 AND NOT EXISTS \
+                       (SELECT 1 FROM usr_link WHERE usr_link.realm_id = $1 AND usr_link.usr_id = $2 \
+                        AND usr_link.alias = broker_token.alias AND usr_link.subject = broker_token.subject)";
+}
+
+/// A user's federated identity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Link {
+    /// The user's realm.
+    pub realm: RealmId,
+    /// The user.
+    pub user: UserId,
+    /// The provider's alias.
+    pub alias: String,
+    /// The user's id at the provider.
+    pub subject: String,
+}
+
+impl Link {
+    fn args(&self, more: &[&str]) -> Vec<Arg> {
+        let mut args = args![self.realm.as_str(), self.user.as_str(), &self.alias, &self.subject];
+        args.extend(more.iter().copied().map(Arg::from));
+        args
+    }
+}
+
+/// Stores the tokens of a link, unless the link has been removed.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put(tx: &Tx, link: &Link, sealed: &str) -> Result<(), Error> {
+    tx.exec(PUT, link.args(&[sealed])).await.map(drop)
+}
+
+/// Returns the sealed tokens of a link.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, link: &Link) -> Result<Option<String>, Error> {
+    on.row(FIND, link.args(&[])).await?.map(|row| row.text(FIND, 0)).transpose()
+}
+
+/// Replaces the tokens of a link, unless they have changed since they were read.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn replace(tx: &Tx, link: &Link, old: &str, new: &str) -> Result<(), Error> {
+    tx.exec(REPLACE, link.args(&[old, new])).await.map(drop)
+}
+
+/// Deletes the tokens of the links that a user no longer has.
+pub(crate) async fn delete_unlinked(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
+    tx.exec(DELETE_UNLINKED, args![realm.as_str(), user.as_str()]).await.map(drop)
+}
