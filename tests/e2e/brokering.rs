@@ -1,20 +1,21 @@
 //! Identity brokering against a scripted provider, and the helpers of a brokered login.
 
 mod answers;
+mod linked_accounts;
+mod linking;
+mod logout;
 mod mappers;
 mod organizations;
 mod post_login;
 mod sign_in;
+mod stored_tokens;
 
 use anyhow::{Result, bail, ensure};
 use http::Method;
 use keyraft_harness::{Agent, Answer, Person, Realm, provider::Provider};
 use serde_json::{Value, json};
 
-use crate::{
-    flow_engine::has_code,
-    shop::{Reply, Shop, claims, parameter},
-};
+use crate::{flow_engine::has_code, shop::{Reply, Shop, claims, parameter}};
 
 /// The alias of the identity provider of a [`Broker`].
 pub(crate) const ALIAS: &str = "upstream";

@@ -93,10 +93,12 @@ async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
 #[tokio::test]
 async fn unimplemented_required_action_fails_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("actions", json!({})).await?;
+    let actions = ["sms-enrolment", "CONFIGURE_RECOVERY_AUTHN_CODES", "webauthn-register", "CONFIGURE_TOTP"];
+    let enabled = actions.map(|alias| json!({ "alias": alias, "providerId": alias, "enabled": true }));
+    let realm = keyraft.realm("actions", json!({ "requiredActions": enabled })).await?;
     let shop = Shop::open(&realm, "shop").await?;
 
-    for action in ["idp_link", "CONFIGURE_RECOVERY_AUTHN_CODES", "webauthn-register", "CONFIGURE_TOTP"] {
+    for action in actions {
         let name = format!("person-{}", action.to_lowercase());
         let person = realm.person_with(&name, json!({ "requiredActions": [action] })).await?;
         // Only the login form is submitted: the form with recovery codes needs no input and would complete its action.
@@ -302,7 +304,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     });
     let users = json!([
         { "username": "alice", "enabled": true, "credentials": [firebase] },
-        { "username": "bob", "enabled": true, "requiredActions": ["idp_link"],
+        { "username": "bob", "enabled": true, "requiredActions": ["sms-enrolment"],
           "credentials": [{ "type": "password", "value": "walks" }] },
     ]);
     let cards = flows::flow("cards", true, vec![flows::step("direct-grant-auth-x509-username", "REQUIRED")]);
@@ -320,7 +322,9 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     assert_eq!(direct(&shop, "bob", "walks").await?.body, nobody.body);
 
     let events = keyraft.read(&realm.path("/events")).await?.to_string();
-    for name in ["credential_not_supported", "idp_link", "client-x509", "direct-grant-auth-x509-username"] {
+    for name in
+        ["credential_not_supported", "sms-enrolment", "client-x509", "direct-grant-auth-x509-username"]
+    {
         assert!(events.contains(name), "{name}: {events}");
     }
     Ok(())

@@ -12,23 +12,24 @@ use keyraft_model::{EventType, IdentityProvider, action_id};
 use keyraft_web::Page;
 
 use super::{Action, ActionOutcome, Prepared};
-use crate::{auth_context::AuthContext, broker::Purpose, pages::LinkProviderPage, second_factor, view};
-
-/// The note with the id of the user who confirmed.
-const CONFIRMED: &str = "idp_link";
+use crate::{
+    auth_context::AuthContext,
+    broker::{Purpose, providers},
+    pages::LinkProviderPage,
+    second_factor, view,
+};
 
 /// Returns the provider that the request names, if it can be linked.
 fn named(cx: &AuthContext) -> Option<IdentityProvider> {
-    links::linkable(&cx.browser.realm, cx.request.action_parameter()?)
+    providers::find(&cx.browser.realm, cx.request.action_parameter()?)
 }
 
 pub(super) async fn prepare(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Error> {
     let error = match named(cx) {
         None => "unknown_identity_provider",
         Some(_) if !has_role(cx).await? => "not_allowed",
-        Some(provider) => {
-            let refusal = refusal(cx, &provider, user).await?;
-            return Ok(refusal.map(Box::new).map_or(Prepared::Show, Prepared::Respond));
+        Some(_) => {
+            return Ok(refusal(cx, user).await?.map(Box::new).map_or(Prepared::Show, Prepared::Respond));
         }
     };
     emit_error(cx, error);
@@ -52,28 +53,17 @@ pub(super) fn page(cx: &AuthContext) -> Response {
 
 pub(super) async fn submit(cx: &mut AuthContext, user: &UserRecord) -> Result<ActionOutcome, Error> {
     let Some(provider) = named(cx) else { return Ok(ActionOutcome::Stale) };
-    if let Some(refusal) = refusal(cx, &provider, user).await? {
+    if let Some(refusal) = refusal(cx, user).await? {
         return Ok(ActionOutcome::Respond(Box::new(refusal)));
     }
-    cx.auth_session.notes.insert(CONFIRMED.to_owned(), user.user.id.to_string());
     // The time for an action starts again for the provider's pages.
     cx.auth_session.action_shown_at = Some(cx.now);
-    cx.save_auth_session();
     Ok(ActionOutcome::Respond(Box::new(cx.redirect_to_provider(&provider.alias, Purpose::Link))))
 }
 
-/// Removes the confirmation, and returns whether this user gave it.
-pub(crate) fn take_confirmation(cx: &mut AuthContext, user: &UserRecord) -> bool {
-    cx.auth_session.notes.remove(CONFIRMED).is_some_and(|id| id == user.user.id.as_str())
-}
-
-/// Returns the error page if this login may not link the provider. The credentials must be loaded.
-pub(crate) async fn refusal(
-    cx: &AuthContext,
-    provider: &IdentityProvider,
-    user: &UserRecord,
-) -> Result<Option<Response>, Error> {
-    let (status, key, error) = if !provider.is_enabled() || !has_role(cx).await? {
+/// Returns the error page if this login may not link an account. The credentials must be loaded.
+pub(crate) async fn refusal(cx: &AuthContext, user: &UserRecord) -> Result<Option<Response>, Error> {
+    let (status, key, error) = if !has_role(cx).await? {
         (StatusCode::FORBIDDEN, "accessDenied", "not_allowed")
     } else if links::is_bound_to_organization(&cx.browser.realm, &user.user) {
         (StatusCode::BAD_REQUEST, "federatedIdentityBoundOrganization", "federatedIdentityBoundOrganization")

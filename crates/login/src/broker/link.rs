@@ -15,9 +15,6 @@ use crate::{
     view::{self, Notice},
 };
 
-const TAKEN: &str = "identityProviderAlreadyLinkedMessage";
-const HAS_OTHER: &str = "identityProviderAlreadyLinkedToCurrentUserMessage";
-
 impl AuthContext {
     /// Ends a request with [`super::Purpose::Link`]. The error is the provider's error code, such as `access_denied`.
     pub(crate) async fn conclude_link(
@@ -29,11 +26,11 @@ impl AuthContext {
             self.enter_new_tab(crate::FlowBinding::SignIn);
             return Box::pin(self.next_with_notice(Notice::Expired)).await;
         }
-        // The user may have signed out, changed or lost a role while the browser was at the provider.
-        let Some(user) = self.confirmed_user(provider).await? else {
+        // The user may have lost a role or a level while the browser was at the provider.
+        let Some(user) = self.linking_user(provider).await? else {
             return Ok(self.link_failed(provider, "expiredActionMessage"));
         };
-        if let Some(refusal) = idp_link::refusal(self, provider, &user).await? {
+        if let Some(refusal) = idp_link::refusal(self, &user).await? {
             return Ok(self.with_cookies(refusal));
         }
         match answer {
@@ -52,18 +49,15 @@ impl AuthContext {
         Box::pin(self.next_with_notice(Notice::None)).await
     }
 
-    /// Returns the login's user, if they are authenticated and have confirmed linking this provider.
-    async fn confirmed_user(
-        &mut self,
-        provider: &IdentityProvider,
-    ) -> Result<Option<Arc<UserRecord>>, Error> {
+    /// Returns the login's user, if they are authenticated and linking this provider is the due action.
+    async fn linking_user(&mut self, provider: &IdentityProvider) -> Result<Option<Arc<UserRecord>>, Error> {
         if !self.is_done().await? {
             return Ok(None);
         }
         let Some(user) = self.user.clone() else { return Ok(None) };
         let is_due = actions::due(self, &user).await? == Ok(Some(Action::IdpLink));
         let is_named = self.request.action_parameter() == Some(&provider.alias);
-        Ok((is_due && is_named && idp_link::take_confirmation(self, &user)).then_some(user))
+        Ok((is_due && is_named).then_some(user))
     }
 
     /// Stores the link and its tokens. The inner error is a message key.
@@ -77,27 +71,21 @@ impl AuthContext {
             return Ok(Err("expiredActionMessage"));
         }
         let (core, realm, id) = (self.core(), &self.browser.realm, &user.user.id);
+        let is_new = core.brokered_user(realm, &provider.alias, &identity.subject).await?.is_none();
+        if is_new {
+            match core.link_brokered_user(realm, provider, identity, id, false).await {
+                // The lookup below decides: the link stands if only the provider's email address is taken.
+                Ok(_) | Err(Error::Conflict { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
         let linked = match core.brokered_user(realm, &provider.alias, &identity.subject).await? {
             Some(owner) if owner.user.id == *id => owner,
-            Some(_) => return Ok(Err(TAKEN)),
-            None => match core.link_brokered_user(realm, provider, identity, id, false).await {
-                Ok(linked) => linked,
-                Err(Error::Conflict { .. }) => {
-                    let mut own = user.user.federated_identities();
-                    let has_other = own.any(|link| link.identity_provider == provider.alias);
-                    return Ok(Err(if has_other { HAS_OTHER } else { TAKEN }));
-                }
-                Err(error) => return Err(error),
-            },
+            Some(_) => return Ok(Err("identityProviderAlreadyLinkedMessage")),
+            None => return Ok(Err("identityProviderAlreadyLinkedToCurrentUserMessage")),
         };
         core.store_broker_tokens(realm, provider, identity, id).await?;
-        let synced = match core.sync_brokered_user(realm, provider, identity, id).await {
-            Ok(synced) => synced,
-            // The link stands even if the provider's email address belongs to another user.
-            Err(Error::Conflict { .. }) => linked,
-            Err(error) => return Err(error),
-        };
-        self.user = Some(synced);
+        self.user = Some(linked);
         let details = [
             ("identity_provider", provider.alias.as_str()),
             ("identity_provider_identity", &identity.username),
@@ -111,8 +99,11 @@ impl AuthContext {
     fn link_failed(&mut self, provider: &IdentityProvider, key: &str) -> Response {
         idp_link::emit_error(self, key);
         self.save_auth_session();
-        let t = view::texts(self);
-        let name = t.resolve(links::display_name(provider));
-        self.with_cookies(view::error_naming(self, StatusCode::BAD_REQUEST, key, &name))
+        self.with_cookies(view::error_naming(
+            self,
+            StatusCode::BAD_REQUEST,
+            key,
+            links::display_name(provider),
+        ))
     }
 }

@@ -36,13 +36,6 @@ pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name
     page(cx, &t, status, &sentence, None)
 }
 
-/// Like [`error`] for a message that names something.
-pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name: &str) -> Response {
-    let t = texts(cx);
-    log_error_page(status, key, "");
-    page(cx, &t, status, &t.with(key, &[name]), None)
-}
-
 /// Renders the error for an unavailable step, naming the step and the contact.
 pub(crate) fn step_not_available(cx: &AuthContext, name: &str) -> Response {
     let t = texts(cx);
