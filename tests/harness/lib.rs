@@ -19,6 +19,7 @@ mod dns;
 mod edges;
 mod fault_proxy;
 mod front;
+pub mod kerberos;
 mod keyraft;
 pub mod ldap;
 mod linear;

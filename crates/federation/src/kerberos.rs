@@ -1,1 +1,122 @@
-//! Accepts Kerberos tickets with a keytab.
+//! Kerberos 5 (RFC 4120): accepts tickets with a keytab, and checks passwords at a KDC.
+
+mod acceptor;
+mod der;
+mod kdc;
+mod keytab;
+mod krb5_conf;
+mod messages;
+mod principal;
+mod spnego;
+#[cfg(test)]
+mod tests;
+mod ticket;
+
+use std::path::Path;
+
+use keyraft_model::{Component, DurationMs};
+use tokio::io::AsyncReadExt as _;
+use zeroize::Zeroizing;
+
+use self::keytab::Keytab;
+pub use self::{
+    acceptor::Accepted,
+    kdc::Kdc,
+    krb5_conf::Address,
+    principal::Principal,
+    spnego::{MAX_TOKEN, Token},
+};
+
+/// The largest difference between the clocks of a client, the KDC and this server.
+pub const MAX_SKEW: DurationMs = DurationMs::from_secs(300);
+
+/// The maximum size of a keytab or a `krb5.conf`, in bytes.
+const MAX_FILE: u64 = 1024 * 1024;
+
+/// The reason why a Kerberos operation failed. The texts contain no key, no password and nothing from a file.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KerberosError {
+    /// The provider's settings, its keytab or `krb5.conf` are incomplete.
+    #[error("Kerberos is misconfigured: {0}")]
+    Misconfigured(&'static str),
+    /// No KDC answered in time.
+    #[error("no KDC answered: {0}")]
+    Unreachable(String),
+    /// The KDC answered with an error code of RFC 4120 §7.5.9 that is not about the user.
+    #[error("the KDC answered with error {}{}", .0, kdc::explanation(*.0))]
+    Kdc(i64),
+    /// The client offers another mechanism, such as NTLM.
+    #[error("the token is not for Kerberos")]
+    OtherMechanism,
+    /// A message is malformed or exceeds a limit.
+    #[error("malformed Kerberos message: {0}")]
+    Malformed(&'static str),
+    /// A ticket, an authenticator or a KDC's reply failed a check.
+    #[error("{0}")]
+    Refused(&'static str),
+}
+
+/// A provider's service principal with its keys.
+#[derive(Debug)]
+pub struct Service {
+    realm: String,
+    keytab: Keytab,
+}
+
+impl Service {
+    /// Reads `kerberosRealm`, `serverPrincipal` and the file `keyTab`. The principal `*` stands for all in the keytab.
+    ///
+    /// # Errors
+    /// [`KerberosError::Misconfigured`].
+    pub async fn load(provider: &Component) -> Result<Self, KerberosError> {
+        let setting = |name, missing| {
+            let value = provider.config(name).map(str::trim).filter(|value| !value.is_empty());
+            value.ok_or(KerberosError::Misconfigured(missing))
+        };
+        let realm = setting("kerberosRealm", "kerberosRealm is not set")?;
+        let principal = setting("serverPrincipal", "serverPrincipal is not set")?;
+        let file = read_file(Path::new(setting("keyTab", "keyTab is not set")?)).await;
+        // One error for a missing file and any other content: a realm's administrator must not probe the server's files.
+        Self::new(realm, principal, file.as_deref().map(Vec::as_slice).unwrap_or_default())
+    }
+
+    fn new(realm: &str, principal: &str, keytab: &[u8]) -> Result<Self, KerberosError> {
+        use KerberosError::Misconfigured;
+        let mut keytab =
+            Keytab::parse(keytab).ok_or(Misconfigured("keyTab is not a readable keytab of at most 1 MiB"))?;
+        if principal != "*" {
+            let principal =
+                Principal::parse(principal, realm).ok_or(Misconfigured("serverPrincipal is malformed"))?;
+            keytab.entries.retain(|entry| entry.principal.eq_ignore_case(&principal));
+        }
+        if keytab.entries.is_empty() {
+            return Err(Misconfigured("the keytab has no AES key for serverPrincipal"));
+        }
+        Ok(Self { realm: realm.to_owned(), keytab })
+    }
+
+    /// The provider's `kerberosRealm`.
+    pub fn realm(&self) -> &str {
+        &self.realm
+    }
+
+    /// Whether a principal is of the provider's `kerberosRealm`.
+    pub fn is_local(&self, principal: &Principal) -> bool {
+        principal.realm().eq_ignore_ascii_case(&self.realm)
+    }
+}
+
+/// Reads a regular file of at most [`MAX_FILE`] bytes.
+async fn read_file(path: &Path) -> Option<Zeroizing<Vec<u8>>> {
+    let read = async {
+        // Opening a pipe or a device could block, and so could reading a kernel file, whose stated length is zero.
+        let metadata = tokio::fs::metadata(path).await?;
+        if !metadata.is_file() || !(1..=MAX_FILE).contains(&metadata.len()) {
+            return Err(std::io::Error::other("not a regular file of 1 byte to 1 MiB"));
+        }
+        let mut bytes = Zeroizing::new(vec![0; usize::try_from(metadata.len()).unwrap_or_default()]);
+        tokio::fs::File::open(path).await?.read_exact(&mut bytes).await?;
+        Ok(bytes)
+    };
+    read.await.inspect_err(|error| tracing::warn!(?path, %error, "failed to read a Kerberos file")).ok()
+}

@@ -1,0 +1,68 @@
+//! Verifies an `AP-REQ` and builds the `AP-REP` of mutual authentication (RFC 4120 §3.2).
+
+use keyraft_crypto::{digest, kerberos::Key};
+use keyraft_model::UnixMs;
+
+use super::{
+    KerberosError::{self, Malformed, Refused},
+    MAX_SKEW, Principal, Service, Token,
+    der::{self, Fields, flag},
+    messages::{self, Encrypted, Usage, VERSION, tag},
+};
+
+pub(super) const MUTUAL_REQUIRED: u32 = flag(2);
+
+/// A verified token. The caller must refuse it if it has seen the same [`Accepted::id`] before.
+#[derive(Debug)]
+pub struct Accepted {
+    /// The authenticated principal.
+    pub client: Principal,
+    /// A digest of the encrypted authenticator, which stays the same however the token is wrapped.
+    pub id: [u8; 32],
+    /// The authenticator's time. It is accepted for [`MAX_SKEW`] before and after.
+    pub issued: UnixMs,
+    /// The token for the `WWW-Authenticate` header of the response.
+    pub reply: Option<Vec<u8>>,
+}
+
+impl Service {
+    /// Verifies a client's token.
+    ///
+    /// # Errors
+    /// [`KerberosError::Refused`], [`KerberosError::Malformed`].
+    pub fn accept(&self, token: &Token<'_>, now: UnixMs) -> Result<Accepted, KerberosError> {
+        let request = Fields::of_message(token.request, tag::AP_REQ)?;
+        if (request.integer(0)?, request.integer(1)?) != (VERSION.into(), tag::AP_REQ.into()) {
+            return Err(Malformed("not an AP-REQ of Kerberos 5"));
+        }
+        let ticket = self.open_ticket(request.get(3)?, now)?;
+        let encrypted = Encrypted::read(&request.fields(4)?)?;
+        let plaintext = encrypted.decrypt(&ticket.session_key, Usage::Authenticator);
+        let plaintext = plaintext.ok_or(Refused("the session key does not decrypt the authenticator"))?;
+        let authenticator = Fields::of_message(&plaintext, tag::AUTHENTICATOR)?;
+        if messages::read_principal(&authenticator, 1)? != ticket.client {
+            return Err(Refused("the authenticator and the ticket name different clients"));
+        }
+        let issued = authenticator.time(5)?;
+        if issued < now.minus(MAX_SKEW) || issued > now.plus(MAX_SKEW) {
+            return Err(Refused("the client's clock differs by more than five minutes"));
+        }
+        let is_mutual = request.flags(2)? & MUTUAL_REQUIRED != 0;
+        let ap_reply = is_mutual.then(|| ap_reply(&authenticator, &ticket.session_key)).transpose()?;
+        Ok(Accepted {
+            client: ticket.client,
+            id: digest::sha256(encrypted.cipher),
+            issued,
+            reply: token.reply(ap_reply.as_deref()),
+        })
+    }
+}
+
+/// Proves the service to the client by returning the authenticator's time under the session key.
+fn ap_reply(authenticator: &Fields<'_>, session_key: &Key) -> Result<Vec<u8>, KerberosError> {
+    let (time, microseconds) = (authenticator.get(5)?.to_vec(), authenticator.get(4)?.to_vec());
+    let part =
+        der::message(tag::AP_REP_PART, &[(0, time), (1, microseconds), (3, der::integer(messages::nonce()))]);
+    let part = messages::encrypt(session_key, Usage::ApReply, &part)?;
+    Ok(der::message(tag::AP_REP, &[(0, der::integer(VERSION)), (1, der::integer(tag::AP_REP)), (2, part)]))
+}

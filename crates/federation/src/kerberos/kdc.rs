@@ -1,0 +1,297 @@
+//! Checks passwords by the AS exchange (RFC 4120 §3.1) over TCP, with an encrypted timestamp as pre-authentication.
+//!
+//! Anybody who can answer in the KDC's place can encrypt a reply for a password of their choice. The request is therefore
+//! for a ticket to this service, and a password counts only if the keytab opens that ticket and it holds the reply's
+//! session key.
+
+use std::{io, sync::Arc, time::Duration};
+
+use keyraft_crypto::{
+    Secret,
+    kerberos::{EncryptionType, Key},
+};
+use keyraft_model::{DurationMs, UnixMs};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    sync::Semaphore,
+};
+
+use super::{
+    Address,
+    KerberosError::{self, Malformed, Misconfigured, Refused, Unreachable},
+    Principal, Service,
+    der::{self, APPLICATION, Fields, GENERAL_STRING},
+    krb5_conf,
+    messages::{self, Encrypted, Usage, VERSION, tag},
+};
+use crate::network::Network;
+
+/// The time for one request to one KDC, including the connection.
+const TIMEOUT: Duration = Duration::from_secs(3);
+/// The maximum size of a reply, in bytes.
+const MAX_REPLY: u32 = 128 * 1024;
+/// The maximum PBKDF2 iterations that a KDC may ask for.
+const MAX_ITERATIONS: u32 = 262_144;
+/// The requested lifetime of the ticket, which is discarded at once.
+const LIFETIME: DurationMs = DurationMs::from_secs(900);
+
+const PA_ENC_TIMESTAMP: u8 = 2;
+const PA_ETYPE_INFO2: i64 = 19;
+
+const CLIENT_UNKNOWN: i64 = 6;
+const PREAUTH_REQUIRED: i64 = 25;
+/// The errors about the user: expired, unknown, refused by policy, locked, not valid yet, password expired or wrong.
+const USER_ERRORS: [i64; 8] = [1, CLIENT_UNKNOWN, 12, 18, 21, 23, 24, 31];
+
+/// Limits the keys that are derived from passwords at one time.
+static DERIVATIONS: Semaphore = Semaphore::const_new(4);
+
+/// Describes the error codes that a misconfiguration causes.
+pub(super) fn explanation(code: i64) -> &'static str {
+    match code {
+        7 => " (it does not know the service principal)",
+        14 => " (the user or the service has no AES key)",
+        37 => " (its clock differs too much)",
+        68 => " (it serves another realm)",
+        _ => "",
+    }
+}
+
+/// The KDCs of a service's realm.
+#[derive(Debug)]
+pub struct Kdc<'a> {
+    service: &'a Service,
+    /// The principal for which tickets are requested.
+    target: &'a Principal,
+    addresses: Vec<Address>,
+    network: Arc<dyn Network>,
+}
+
+/// The parameters of the key of a user's password.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Derivation {
+    kind: EncryptionType,
+    salt: Vec<u8>,
+    iterations: u32,
+}
+
+impl<'a> Kdc<'a> {
+    /// Finds the KDCs in `krb5.conf`. It does not connect.
+    ///
+    /// # Errors
+    /// [`KerberosError::Misconfigured`].
+    pub async fn find(service: &'a Service, network: Arc<dyn Network>) -> Result<Self, KerberosError> {
+        let mut kdc = Self::at(service, Vec::new(), network)?;
+        kdc.addresses = krb5_conf::find(kdc.target.realm()).await?;
+        Ok(kdc)
+    }
+
+    pub(super) fn at(
+        service: &'a Service,
+        addresses: Vec<Address>,
+        network: Arc<dyn Network>,
+    ) -> Result<Self, KerberosError> {
+        let mut principals = service.keytab.entries.iter().map(|entry| &entry.principal);
+        let target = principals.find(|principal| service.is_local(principal));
+        let target = target.ok_or(Misconfigured("passwords need a serverPrincipal of kerberosRealm"))?;
+        Ok(Self { service, target, addresses, network })
+    }
+
+    /// Checks that a KDC answers for the realm, and returns its address.
+    ///
+    /// # Errors
+    /// [`KerberosError`].
+    pub async fn probe(&mut self, now: UnixMs) -> Result<Option<&Address>, KerberosError> {
+        let reply = self.exchange(&self.request(self.target, None, 0, now)).await?;
+        match error_of(&reply)? {
+            // Active Directory knows no service principal as a client, so this error proves nothing.
+            None | Some((PREAUTH_REQUIRED | CLIENT_UNKNOWN, _)) => Ok(self.addresses.first()),
+            Some((code, _)) => Err(KerberosError::Kdc(code)),
+        }
+    }
+
+    /// Whether the realm has a principal of this name that may sign in. No password is tried, so no failure is counted.
+    ///
+    /// # Errors
+    /// [`KerberosError`].
+    pub async fn knows(&mut self, name: &str, now: UnixMs) -> Result<bool, KerberosError> {
+        let Some(client) = self.client(name) else { return Ok(false) };
+        let reply = self.exchange(&self.request(&client, None, messages::nonce(), now)).await?;
+        match error_of(&reply)? {
+            None => Fields::of_message(&reply, tag::AS_REP).map(|_| true),
+            Some((PREAUTH_REQUIRED, _)) => Ok(true),
+            Some((code, _)) => refusal(code),
+        }
+    }
+
+    /// Whether this is the password of the realm's principal with this name. An empty one is never tried.
+    ///
+    /// # Errors
+    /// [`KerberosError`]; a wrong password and a locked account are none.
+    #[tracing::instrument(name = "kerberos.password", skip_all)]
+    pub async fn check_password(
+        &mut self,
+        name: &str,
+        password: &Secret,
+        now: UnixMs,
+    ) -> Result<bool, KerberosError> {
+        let Some(client) = self.client(name).filter(|_| !password.is_empty()) else { return Ok(false) };
+        let (nonce, mut derived) = (messages::nonce(), None);
+        let mut reply = self.exchange(&self.request(&client, None, nonce, now)).await?;
+        if let Some((PREAUTH_REQUIRED, Some(methods))) = error_of(&reply)? {
+            let derivation = Derivation::offered(methods, &client)?.into_iter().next();
+            let derivation = derivation.ok_or(Refused("the KDC offers no AES key for the user"))?;
+            let key = derivation.key(password).await?;
+            reply = self.exchange(&self.request(&client, Some(timestamp(&key, now)?), nonce, now)).await?;
+            derived = Some((derivation, key));
+        }
+        if let Some((code, _)) = error_of(&reply)? {
+            return refusal(code);
+        }
+        let reply = Fields::of_message(&reply, tag::AS_REP)?;
+        let encrypted = Encrypted::read(&reply.fields(6)?)?;
+        let offered = reply.optional(2).map(|data| Derivation::offered(data, &client)).transpose()?;
+        let offered = offered.into_iter().flatten().find(|derivation| derivation.kind == encrypted.kind);
+        let key = match (offered, derived) {
+            (Some(offered), Some((used, key))) if offered == used => key,
+            (None, Some((used, key))) if used.kind == encrypted.kind => key,
+            (Some(offered), _) => offered.key(password).await?,
+            (None, _) => Derivation::usual(encrypted.kind, &client).key(password).await?,
+        };
+        let Some(part) = encrypted.decrypt(&key, Usage::AsReply) else { return Ok(false) };
+        // Some KDCs use the other tag (RFC 4120 §5.4.2).
+        let part = Fields::of_message(&part, tag::AS_REP_PART)
+            .or_else(|_| Fields::of_message(&part, tag::TGS_REP_PART))?;
+        let ticket = self.service.open_ticket(reply.get(5)?, now)?;
+        let is_genuine = part.integer(2)? == i64::from(nonce)
+            && ticket.client == client
+            && ticket.session_key == messages::read_key(&part.fields(0)?)?;
+        if is_genuine { Ok(true) } else { Err(Refused("the KDC's reply does not belong to its ticket")) }
+    }
+
+    fn client(&self, name: &str) -> Option<Principal> {
+        Principal::new(&name.split('/').collect::<Vec<_>>(), self.target.realm())
+    }
+
+    /// Encodes an `AS-REQ`.
+    fn request(
+        &self,
+        client: &Principal,
+        preauthentication: Option<Vec<u8>>,
+        nonce: u32,
+        now: UnixMs,
+    ) -> Vec<u8> {
+        let body = der::sequence(&[
+            (0, der::flags(0)),
+            (1, messages::name(client)),
+            (2, der::string(self.target.realm())),
+            (3, messages::name(self.target)),
+            (5, der::time(now.plus(LIFETIME))),
+            (7, der::integer(nonce)),
+            (8, der::list(EncryptionType::ALL.map(|kind| der::integer(kind.number())))),
+        ]);
+        let mut fields = vec![(1, der::integer(VERSION)), (2, der::integer(tag::AS_REQ))];
+        fields.extend(preauthentication.map(|data| (3, der::list([data]))));
+        fields.push((4, body));
+        der::message(tag::AS_REQ, &fields)
+    }
+
+    /// Returns the reply of the first KDC that answers, which is then asked first.
+    async fn exchange(&mut self, request: &[u8]) -> Result<Vec<u8>, KerberosError> {
+        let mut failures = Vec::new();
+        for (index, address) in self.addresses.iter().enumerate() {
+            match tokio::time::timeout(TIMEOUT, self.send(address, request)).await {
+                Ok(Ok(reply)) => {
+                    self.addresses.rotate_left(index);
+                    return Ok(reply);
+                }
+                Ok(Err(error)) => failures.push(format!("{address}: {error}")),
+                Err(_) => failures.push(format!("{address}: timed out")),
+            }
+        }
+        Err(Unreachable(failures.join("; ")))
+    }
+
+    async fn send(&self, address: &Address, request: &[u8]) -> io::Result<Vec<u8>> {
+        let mut stream = self.network.connect(&address.host, address.port).await?;
+        let length = u32::try_from(request.len()).map_err(io::Error::other)?;
+        stream.write_all(&[&length.to_be_bytes(), request].concat()).await?;
+        stream.flush().await?;
+        let length = stream.read_u32().await?;
+        if length > MAX_REPLY {
+            return Err(io::Error::other("the reply exceeds 128 KiB"));
+        }
+        let mut reply = vec![0; length as usize];
+        stream.read_exact(&mut reply).await?;
+        Ok(reply)
+    }
+}
+
+/// The code of a `KRB-ERROR` and its `e-data`.
+type ErrorReply<'a> = (i64, Option<&'a [u8]>);
+
+/// Reads a reply if it is an error.
+fn error_of(reply: &[u8]) -> Result<Option<ErrorReply<'_>>, KerberosError> {
+    if reply.first() != Some(&(APPLICATION + tag::ERROR)) {
+        return Ok(None);
+    }
+    let error = Fields::of_message(reply, tag::ERROR)?;
+    Ok(Some((error.integer(6)?, error.if_present(12, Fields::octets)?)))
+}
+
+fn refusal(code: i64) -> Result<bool, KerberosError> {
+    if USER_ERRORS.contains(&code) { Ok(false) } else { Err(KerberosError::Kdc(code)) }
+}
+
+/// Encodes a `PA-ENC-TIMESTAMP`.
+fn timestamp(key: &Key, now: UnixMs) -> Result<Vec<u8>, KerberosError> {
+    let encrypted = messages::encrypt(key, Usage::Timestamp, &der::sequence(&[(0, der::time(now))]))?;
+    Ok(der::sequence(&[(1, der::integer(PA_ENC_TIMESTAMP)), (2, der::octets(&encrypted))]))
+}
+
+impl Derivation {
+    fn usual(kind: EncryptionType, client: &Principal) -> Self {
+        let salt = [client.realm()].into_iter().chain(client.components()).flat_map(str::bytes).collect();
+        Self { kind, salt, iterations: kind.default_iterations() }
+    }
+
+    /// Reads the AES entries of the `PA-ETYPE-INFO2` in a list of `PA-DATA`.
+    fn offered(data: &[u8], client: &Principal) -> Result<Vec<Self>, KerberosError> {
+        let mut offered = Vec::new();
+        for item in der::items(data)? {
+            let item = Fields::read(item)?;
+            if item.integer(1)? == PA_ETYPE_INFO2 {
+                for entry in der::items(item.octets(2)?)? {
+                    offered.extend(Self::read(&Fields::read(entry)?, client)?);
+                }
+            }
+        }
+        Ok(offered)
+    }
+
+    fn read(entry: &Fields<'_>, client: &Principal) -> Result<Option<Self>, KerberosError> {
+        let Some(kind) = EncryptionType::from_number(entry.integer(0)?) else { return Ok(None) };
+        let mut derivation = Self::usual(kind, client);
+        if let Some(salt) = entry.optional(1) {
+            derivation.salt = der::content(salt, GENERAL_STRING)?.to_vec();
+        }
+        if let Some(count) = entry.if_present(2, Fields::octets)? {
+            derivation.iterations = u32::from_be_bytes(count.try_into().map_err(|_| Malformed("s2kparams"))?);
+        }
+        // The offer is not authenticated. Fewer iterations would make the password cheaper to guess from the timestamp.
+        if !(kind.default_iterations()..=MAX_ITERATIONS).contains(&derivation.iterations) {
+            return Err(Refused("the KDC asks for too few or too many iterations"));
+        }
+        Ok(Some(derivation))
+    }
+
+    async fn key(&self, password: &Secret) -> Result<Key, KerberosError> {
+        let (Self { kind, salt, iterations }, password) = (self.clone(), password.clone());
+        let permit = DERIVATIONS.acquire().await;
+        let derived = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            Key::from_password(kind, &password, &salt, iterations)
+        });
+        derived.await.ok().and_then(Result::ok).ok_or(Refused("the password's key cannot be derived"))
+    }
+}

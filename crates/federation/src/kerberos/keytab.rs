@@ -1,0 +1,88 @@
+//! Reads the keytab files (format 0x0502) of MIT Kerberos, Heimdal, Samba and `ktpass`.
+
+use keyraft_crypto::kerberos::{EncryptionType, Key};
+
+use super::Principal;
+
+/// The usable keys of a keytab.
+#[derive(Debug)]
+pub(super) struct Keytab {
+    pub(super) entries: Vec<Entry>,
+}
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) principal: Principal,
+    /// The key version number (`kvno`).
+    pub(super) version: u32,
+    pub(super) key: Key,
+}
+
+impl Keytab {
+    /// Parses a file, leaving out entries with other encryption types; `None` if it is no keytab.
+    pub(super) fn parse(file: &[u8]) -> Option<Self> {
+        let (mut reader, mut entries) = (Reader(file.strip_prefix(&[5, 2])?), Vec::new());
+        while !reader.0.is_empty() {
+            let size = i32::from_be_bytes(reader.array()?);
+            let record = reader.take(usize::try_from(size.unsigned_abs()).ok()?)?;
+            // A negative size marks a deleted entry, and zero the end.
+            match size {
+                ..0 => {}
+                0 => break,
+                1.. => entries.extend(Entry::read(Reader(record))),
+            }
+        }
+        Some(Self { entries })
+    }
+
+    /// The key for a ticket. Without that version it is the newest key, as in Java, because `ktpass` often writes
+    /// another version than Active Directory sends.
+    pub(super) fn find(
+        &self,
+        service: &Principal,
+        kind: EncryptionType,
+        version: Option<i64>,
+    ) -> Option<&Entry> {
+        let entries = self.entries.iter();
+        let fitting =
+            entries.filter(|entry| entry.key.kind() == kind && entry.principal.eq_ignore_case(service));
+        fitting.max_by_key(|entry| (Some(i64::from(entry.version)) == version, entry.version))
+    }
+}
+
+impl Entry {
+    fn read(mut record: Reader<'_>) -> Option<Self> {
+        let count = u16::from_be_bytes(record.array()?);
+        let realm = record.text()?;
+        let components = (0..count).map(|_| record.text()).collect::<Option<Vec<_>>>()?;
+        // The name type and the timestamp.
+        record.take(8)?;
+        let [short_version] = record.array()?;
+        let kind = EncryptionType::from_number(u16::from_be_bytes(record.array()?).into())?;
+        let key = Key::new(kind, record.counted()?)?;
+        let version = record.array().map(u32::from_be_bytes).filter(|version| *version != 0);
+        let version = version.unwrap_or(short_version.into());
+        Some(Self { principal: Principal::new(&components, realm)?, version, key })
+    }
+}
+
+struct Reader<'a>(&'a [u8]);
+
+impl<'a> Reader<'a> {
+    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
+        self.0.split_off(..length)
+    }
+
+    fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+        self.take(N)?.try_into().ok()
+    }
+
+    fn counted(&mut self) -> Option<&'a [u8]> {
+        let length = u16::from_be_bytes(self.array()?);
+        self.take(length.into())
+    }
+
+    fn text(&mut self) -> Option<&'a str> {
+        std::str::from_utf8(self.counted()?).ok()
+    }
+}

@@ -1,0 +1,69 @@
+//! The names of users and services (RFC 4120 §6.2).
+
+use std::fmt;
+
+/// The maximum length of a principal as text, in bytes.
+const MAX_LENGTH: usize = 255;
+
+/// A principal. No part of it is empty or contains `/`, `@`, `\` or a control character, so its text is unambiguous.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Principal {
+    name: String,
+    realm: String,
+}
+
+impl Principal {
+    pub(super) fn new(components: &[&str], realm: &str) -> Option<Self> {
+        let is_plain = |part: &str| {
+            !part.is_empty()
+                && part.trim() == part
+                && !part.contains(|c: char| c.is_control() || "/@\\".contains(c))
+        };
+        let name = components.join("/");
+        let is_valid = !components.is_empty()
+            && components.iter().copied().chain([realm]).all(is_plain)
+            && name.len() + 1 + realm.len() <= MAX_LENGTH;
+        is_valid.then(|| Self { name, realm: realm.to_owned() })
+    }
+
+    /// Parses `name[/instance][@REALM]`.
+    pub fn parse(text: &str, default_realm: &str) -> Option<Self> {
+        let (name, realm) = text.split_once('@').unwrap_or((text, default_realm));
+        Self::new(&name.split('/').collect::<Vec<_>>(), realm)
+    }
+
+    /// The part before the `@`, with any instance.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The realm.
+    pub fn realm(&self) -> &str {
+        &self.realm
+    }
+
+    /// Whether it has several components, like `alice/admin` or `HTTP/host`.
+    pub fn has_instance(&self) -> bool {
+        self.name.contains('/')
+    }
+
+    /// The text that Keycloak stores in `KERBEROS_PRINCIPAL`, whose realm is in upper case.
+    pub fn stored(&self) -> String {
+        format!("{}@{}", self.name, self.realm.to_uppercase())
+    }
+
+    pub(super) fn components(&self) -> impl Iterator<Item = &str> {
+        self.name.split('/')
+    }
+
+    /// Compares service principals, which Active Directory spells as the client asked for them.
+    pub(super) fn eq_ignore_case(&self, other: &Self) -> bool {
+        self.name.eq_ignore_ascii_case(&other.name) && self.realm.eq_ignore_ascii_case(&other.realm)
+    }
+}
+
+impl fmt::Display for Principal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.name, self.realm)
+    }
+}
