@@ -15,7 +15,10 @@ use http::Method;
 use keyraft_harness::{Agent, Answer, Person, Realm, provider::Provider};
 use serde_json::{Value, json};
 
-use crate::{flow_engine::has_code, shop::{Reply, Shop, claims, parameter}};
+use crate::{
+    flow_engine::has_code,
+    shop::{Reply, Shop, claims, parameter},
+};
 
 /// The alias of the identity provider of a [`Broker`].
 pub(crate) const ALIAS: &str = "upstream";

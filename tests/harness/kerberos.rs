@@ -22,6 +22,13 @@ pub const SERVICE: &str = "HTTP/localhost@EXAMPLE.TEST";
 /// MIT's names of the encryption types 17 to 20.
 pub const ENCRYPTION_TYPES: [&str; 4] = ["aes128-sha1", "aes256-sha1", "aes128-sha2", "aes256-sha2"];
 
+/// Returns the component of a `kerberos` provider, for `POST /components`. `settings` is a flat object of strings.
+pub fn provider(settings: &Value) -> Value {
+    let mut component = crate::ldap::component(&Value::Null, settings);
+    (component["name"], component["providerId"]) = ("tickets".into(), "kerberos".into());
+    component
+}
+
 /// A running KDC, which ends with the value. Its programs read no configuration of the system.
 #[derive(Debug)]
 pub struct MitKdc {

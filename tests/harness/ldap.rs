@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 /// Returns an LDAP provider's component with the `defaults` and then the `settings`, both flat objects of strings. A
 /// `null` removes a key.
-fn component(defaults: &Value, settings: &Value) -> Value {
+pub(crate) fn component(defaults: &Value, settings: &Value) -> Value {
     let mut config = serde_json::Map::new();
     for (key, value) in [defaults, settings].into_iter().filter_map(Value::as_object).flatten() {
         match value {

@@ -3,9 +3,9 @@
 pub mod links;
 pub(crate) mod logins;
 pub mod mappers;
-mod tokens;
 pub mod organizations;
 pub(crate) mod sessions;
+mod tokens;
 mod upstream;
 pub mod users;
 

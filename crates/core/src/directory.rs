@@ -2,6 +2,7 @@
 
 mod groups;
 mod import;
+pub mod kerberos;
 mod network;
 mod providers;
 

@@ -20,7 +20,7 @@ mod reset_email;
 mod reset_otp;
 mod reset_password;
 pub mod session_limits;
-mod spnego;
+pub mod spnego;
 pub(crate) mod trust_device;
 mod username_form;
 mod username_password_form;
@@ -87,6 +87,7 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
         | A::EmailCode
         | A::EmailLink
         | A::RecoveryCodeForm
+        | A::Spnego
         | A::TrustDevice
         | A::WebAuthn
         | A::WebAuthnPasswordless
@@ -141,6 +142,10 @@ pub(crate) async fn verify(
         A::EmailCode => Box::pin(email_code::verify(cx, prompt, form)).await,
         A::EmailLink => Box::pin(email_link::verify(cx, prompt, form)).await,
         A::RecoveryCodeForm => Box::pin(recovery_code_form::verify(cx, prompt, form)).await,
+        A::Spnego => {
+            spnego::decline(cx, prompt);
+            Ok(None)
+        }
         A::TrustDevice => Box::pin(trust_device::verify(cx, prompt, form)).await,
         A::WebAuthn | A::WebAuthnPasswordless => Box::pin(webauthn::verify(cx, prompt, form)).await,
         // Only the emailed link passes `ResetEmail`, and the others have no form.

@@ -34,6 +34,7 @@ impl BrowserRequest {
             origin: self.origin.clone(),
             locales: Locales::read(&self.headers, &self.query),
             headers: HeaderLines::read(&self.realm, &self.headers),
+            authorization: crate::authenticators::spnego::authorization(&self.headers),
         }
     }
 

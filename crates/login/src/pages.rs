@@ -13,6 +13,7 @@ mod device;
 mod email_sign_in;
 mod interrupted;
 mod link_provider;
+mod negotiate;
 mod not_admitted;
 mod otp;
 mod out_of_band;
@@ -39,6 +40,8 @@ pub use device::DevicePage;
 pub use email_sign_in::{EmailSignInPage, EmailTimes};
 pub use interrupted::{AlreadySignedInPage, ExpiredPage};
 pub use link_provider::LinkProviderPage;
+||||||| base
+pub use negotiate::NegotiatePage;
 pub use not_admitted::NotAdmittedPage;
 pub use otp::{OtpCredential, OtpPage, wrong_otp};
 pub use out_of_band::OutOfBandPage;

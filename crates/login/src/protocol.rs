@@ -86,6 +86,8 @@ pub struct Browser {
     pub locales: Locales,
     /// The headers, for the rules of `auth-conditional-otp-form`.
     pub headers: keyraft_core::auth::conditional_otp::HeaderLines,
+    /// The `Authorization` header, for `auth-spnego`.
+    pub authorization: Option<keyraft_crypto::Secret>,
 }
 
 /// The result of a successful login, before its session is started.

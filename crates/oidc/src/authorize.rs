@@ -150,6 +150,7 @@ pub(crate) fn browser(
         cookies: CookieJar::read(&req.headers, &req.origin, &req.realm.settings),
         locales: locales(&req.headers, query, ui_locales),
         headers: keyraft_core::auth::conditional_otp::HeaderLines::read(&req.realm, &req.headers),
+        authorization: keyraft_login::authenticators::spnego::authorization(&req.headers),
         realm: req.realm,
         client,
         origin: req.origin,

@@ -56,6 +56,11 @@ const JAVA: Prerequisite = Prerequisite {
     packages: &["default-jre-headless", "maven"],
     is_installed: || program("java") && program("mvn"),
 };
+const KERBEROS: Prerequisite = Prerequisite {
+    description: "MIT Kerberos and curl",
+    packages: &["krb5-kdc", "krb5-admin-server", "krb5-user", "curl"],
+    is_installed: || program("kinit") && program("curl") && Path::new("/usr/sbin/kadmin.local").exists(),
+};
 const SHELLCHECK: Prerequisite = Prerequisite {
     description: "shellcheck",
     packages: &["shellcheck"],
@@ -105,6 +110,11 @@ pub(crate) fn python() -> Result<(), String> {
 /// Ensures that Java and Maven are installed. The tests fetch their own tools.
 pub(crate) fn java() -> Result<(), String> {
     JAVA.ensure_installed()
+}
+
+/// Ensures that a KDC and its clients are installed.
+pub(crate) fn kerberos() -> Result<(), String> {
+    KERBEROS.ensure_installed()
 }
 
 /// Ensures that the linter for shell scripts is installed.

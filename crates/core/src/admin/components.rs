@@ -22,6 +22,7 @@ use crate::{
         input::{Input, MultiAttributesInput},
         merge::{fits, invalid},
     },
+    directory::kerberos::executions as spnego,
     realm::{federation::USER_STORAGE, user_profile::UserProfile},
 };
 
@@ -114,7 +115,12 @@ impl Core {
         let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
         let audit = audit.created(&component.id).input(input);
         let (of, stored) = (&realm.id, &component);
-        let written = self.write_audited(&audit, async |tx| components::insert(&tx, of, stored).await).await;
+        let written = self
+            .write_audited(&audit, async |tx| {
+                components::insert(&tx, of, stored).await?;
+                spnego::follow(&tx, of, None, Some(stored)).await
+            })
+            .await;
         written.map_err(|error| crate::admin::roles::taken(error, "component", component.id.as_str()))?;
         Ok(component)
     }
@@ -164,9 +170,13 @@ impl Core {
         }
         self.prepare(realm, &mut component, Some(&was)).await?;
         let audit = audit(actor, realm, Operation::Update, id).input(input);
-        let stored = &component;
-        let written =
-            self.write_audited(&audit, async |tx| components::update(&tx, of, stored, found.ver).await).await;
+        let (stored, was) = (&component, &was);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                components::update(&tx, of, stored, found.ver).await?;
+                spnego::follow(&tx, of, Some(was), Some(stored)).await
+            })
+            .await;
         written.map_err(|error| crate::admin::roles::taken(error, "component", id.as_str()))?;
         Ok(())
     }
@@ -185,7 +195,10 @@ impl Core {
         let audit = audit(actor, realm, Operation::Delete, id);
         let of = &realm.id;
         self.write_audited(&audit, async |tx| {
-            if components::delete(&tx, of, id).await? { Ok(()) } else { Err(Error::NotFound("component")) }
+            if !components::delete(&tx, of, id).await? {
+                return Err(Error::NotFound("component"));
+            }
+            Ok(spnego::follow(&tx, of, realm.components.iter().find(|was| was.id == *id), None).await?)
         })
         .await
     }

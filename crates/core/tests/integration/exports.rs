@@ -304,6 +304,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
     let step = |id: &str, config: Option<&str>| json!({"authenticator": id, "requirement": "ALTERNATIVE", "authenticatorConfig": config});
     let steps = [
         step("auth-spnego", None),
+        step("auth-x509-client-username-form", None),
         step("identity-provider-redirector", Some("idp")),
         step("organization", Some("members")),
         step("passkeys-authenticator", None),
@@ -320,7 +321,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
 
     let report = server.import(representation).await;
 
-    let ([webauthn], [spnego]) = (&report.unbuilt[..], &report.ignored[..]) else { panic!("{report}") };
-    assert!(spnego.contains("no Kerberos ticket"), "{report}");
+    let ([webauthn], [x509]) = (&report.unbuilt[..], &report.ignored[..]) else { panic!("{report}") };
+    assert!(x509.contains("no client certificate"), "{report}");
     assert!(webauthn.contains("unless another alternative verifies a credential"), "{report}");
 }

@@ -1,10 +1,151 @@
-//! `auth-spnego`: Kerberos is not built, so every browser is treated as one without a ticket.
+//! `auth-spnego`: signs in with the browser's Kerberos ticket, by HTTP `Negotiate` (RFC 4559).
+//!
+//! The step's page is a 401, which a browser with a ticket answers by repeating its request with a token. Any other
+//! browser shows the page, whose form declines the step. A refused token declines it too, as in Keycloak.
 
-use keyraft_model::Requirement;
+use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use keyraft_core::{
+    Error,
+    admin::flows::providers::KERBEROS,
+    auth::eligibility,
+    directory::kerberos::{self, Negotiated},
+};
+use keyraft_crypto::{Secret, encoding};
+use keyraft_federation::kerberos::KerberosError;
+use keyraft_model::{
+    EventType, FlowId, Requirement,
+    credential_type::{WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+};
+use keyraft_web::Page;
 
-use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
+use crate::{
+    auth_context::AuthContext,
+    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    pages::NegotiatePage,
+    view::{self, Notice},
+};
+
+const SCHEME: &str = "Negotiate";
+
+/// Returns a request's `Authorization` header, for [`crate::protocol::Browser::authorization`].
+pub fn authorization(headers: &HeaderMap) -> Option<Secret> {
+    headers.get(header::AUTHORIZATION).map(|value| value.to_str().unwrap_or_default().into())
+}
 
 pub(super) fn authenticate(node: NodeId, context: &Context<'_>) -> Result<Outcome, FlowFailure> {
     let node = &context.tree.nodes[node];
-    if node.requirement == Requirement::Required { Err(node.not_built()) } else { Ok(Outcome::Attempted) }
+    if !context.facts.is_interactive || !kerberos::is_configured(context.facts.realm) {
+        let is_required = node.requirement == Requirement::Required;
+        return if is_required { Err(node.not_built()) } else { Ok(Outcome::Attempted) };
+    }
+    let is_declined = context.progress.chosen.get(node.id).is_some_and(|other| other.as_str().is_empty());
+    Ok(if is_declined { Outcome::Attempted } else { Outcome::Challenge })
+}
+
+/// Records that the browser has no ticket, as the choice of no execution in place of this one. A required step cannot
+/// be declined.
+pub(super) fn decline(cx: &mut AuthContext, prompt: &Prompt) {
+    if !is_required(cx, prompt) {
+        cx.auth_session.extension.chosen.insert(prompt.execution.clone(), FlowId::from(""));
+    }
+}
+
+fn is_required(cx: &AuthContext, prompt: &Prompt) -> bool {
+    let mut executions = cx.browser.realm.flows.iter().flat_map(|flow| &flow.executions);
+    executions.any(|one| one.id == prompt.execution && one.requirement != Requirement::Alternative)
+}
+
+/// Whether this login verified a ticket and nothing that can be guessed. Like a passkey, it then leaves the user's login
+/// failures alone.
+pub(crate) fn is_only_credential(cx: &AuthContext) -> bool {
+    let mut verified = cx.auth_session.passed.values().map(String::as_str);
+    verified.clone().any(|kind| kind == KERBEROS)
+        && verified.all(|kind| ["", KERBEROS, WEBAUTHN, WEBAUTHN_PASSWORDLESS].contains(&kind))
+}
+
+/// Verifies the request's token and continues the login, or else asks for a token.
+pub(crate) fn negotiate<'a>(
+    cx: &'a mut AuthContext,
+    prompt: &'a Prompt,
+    notice: Notice,
+) -> BoxFuture<'a, Result<Response, Error>> {
+    Box::pin(async move {
+        let header = cx.browser.authorization.take();
+        if let Some(token) = header.as_ref().and_then(|header| token_of(header.expose()))
+            && let Some(response) = sign_in(cx, prompt, &token).await?
+        {
+            return Ok(response);
+        }
+        // A message such as "an email was sent" belongs on the next form, and a ticket would skip it.
+        let has_message = !matches!(notice, Notice::None | Notice::Expired);
+        if is_required(cx, prompt) || (header.is_none() && !has_message) {
+            return Ok(challenge(cx, prompt));
+        }
+        decline(cx, prompt);
+        cx.next_with_notice(if has_message { notice } else { Notice::None }).await
+    })
+}
+
+/// Decodes the token of a `Negotiate` header. One that is not base64 is empty, and so is refused.
+fn token_of(header: &str) -> Option<Vec<u8>> {
+    let (scheme, token) = header.split_once(' ')?;
+    scheme.eq_ignore_ascii_case(SCHEME).then(|| encoding::from_base64(token).unwrap_or_default())
+}
+
+fn challenge(cx: &mut AuthContext, prompt: &Prompt) -> Response {
+    cx.save_auth_session();
+    let mut response = if is_required(cx, prompt) {
+        view::error(cx, StatusCode::UNAUTHORIZED, "kerberosNotSetUp")
+    } else {
+        view::step(cx, prompt, &Notice::None, |_, form| {
+            let page = NegotiatePage { t: form.t, frame: form.frame, action: form.action };
+            Page::new(&page, form.t).status(StatusCode::UNAUTHORIZED).into_response()
+        })
+    };
+    response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(SCHEME));
+    cx.with_cookies(response)
+}
+
+/// Passes the step with a token and continues the login; `None` if the token is refused.
+async fn sign_in(cx: &mut AuthContext, prompt: &Prompt, token: &[u8]) -> Result<Option<Response>, Error> {
+    let kind = ("credential_type", KERBEROS);
+    let (user, reply) = match cx.core().negotiate(&cx.browser.realm, token).await? {
+        Negotiated::User { user, reply } => (user, reply),
+        // Windows offers NTLM outside its domain, which is no attempt to sign in.
+        Negotiated::Refused(KerberosError::OtherMechanism) => return Ok(None),
+        Negotiated::Refused(error) => {
+            let details = [kind, ("reason", &error.to_string())];
+            cx.event_about(None, EventType::LoginError, Some("invalid_user_credentials"), &details);
+            return Ok(None);
+        }
+        Negotiated::NoUser(principal) => {
+            let details = [kind, ("username", &principal.to_string())];
+            cx.event_about(None, EventType::LoginError, Some("user_not_found"), &details);
+            return Ok(None);
+        }
+    };
+    // A session or an earlier step has named the user, and another one's ticket must not stand in for a factor.
+    let is_identified = cx.user.is_some() || !cx.auth_session.passed.is_empty();
+    if is_identified && cx.user.as_ref().is_none_or(|named| named.user.id != user.user.id) {
+        cx.event_about(Some(&user), EventType::LoginError, Some("different_user_authenticated"), &[kind]);
+        return Ok(None);
+    }
+    if eligibility::check_user(&cx.browser.realm, &user).is_err() {
+        cx.event_about(Some(&user), EventType::LoginError, Some("user_disabled"), &[kind]);
+        return Ok(Some(cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, "accountDisabledMessage"))));
+    }
+    if !is_identified {
+        cx.auth_session.attempted.clear();
+    }
+    cx.ceremony.login_details.push((kind.0, KERBEROS.to_owned()));
+    cx.record_success(&prompt.execution, Some(&user), KERBEROS).await?;
+    let mut response = cx.next_with_notice(Notice::None).await?;
+    let reply =
+        reply.and_then(|reply| HeaderValue::try_from(format!("{SCHEME} {}", encoding::base64(&reply))).ok());
+    if let Some(reply) = reply {
+        response.headers_mut().entry(header::WWW_AUTHENTICATE).or_insert(reply);
+    }
+    Ok(Some(response))
 }

@@ -19,7 +19,7 @@ use keyraft_web::device;
 
 use crate::{
     auth_context::{AuthContext, facts},
-    authenticators::webauthn,
+    authenticators::{spnego, webauthn},
     flow::levels,
     identity::{self, REMEMBER_ME},
     protocol::{AbortReason, EventDetails, Finished, Grant, Granted},
@@ -200,7 +200,10 @@ impl AuthContext {
     /// Whether this login resets the user's failure count. Single sign-on, a passkey and an identity provider say
     /// nothing about concurrent password guessing.
     fn resets_failures(&self) -> bool {
-        self.is_fresh() && !webauthn::is_only_credential(self) && !self.is_brokered_without_secret()
+        self.is_fresh()
+            && !webauthn::is_only_credential(self)
+            && !spnego::is_only_credential(self)
+            && !self.is_brokered_without_secret()
     }
 
     /// Applies the session step.

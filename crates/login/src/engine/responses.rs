@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, realm::required_actions::Action};
+use keyraft_core::{Error, admin::flows::providers::Authenticator, realm::required_actions::Action};
 use keyraft_model::EventType;
 use keyraft_web::page::redirect;
 
@@ -26,6 +26,9 @@ impl AuthContext {
 
     /// Shows the page of an execution that prompts the user.
     pub(crate) async fn page(&mut self, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
+        if prompt.authenticator == Authenticator::Spnego {
+            return authenticators::spnego::negotiate(self, prompt, notice).await;
+        }
         self.load_credentials().await?;
         authenticators::webauthn::load_keys(self, prompt).await?;
         authenticators::recovery_code_form::prepare(self, prompt).await?;

@@ -5,7 +5,8 @@
 //! continues, then the flows around it.
 
 use keyraft_core::{
-    admin::flows::providers::{Authenticator, Config, Configured, EMAIL, NEW_ACCOUNT, Provider},
+    admin::flows::providers::{Authenticator, Config, Configured, EMAIL, KERBEROS, NEW_ACCOUNT, Provider},
+    directory::kerberos,
     realm::required_actions::Action,
 };
 use keyraft_model::{Requirement, credential_type};
@@ -69,7 +70,7 @@ pub(super) struct Unavailable {
 pub(crate) struct Context<'a> {
     pub(crate) tree: &'a Tree<'a>,
     pub(crate) facts: &'a Facts<'a>,
-    pub(super) progress: &'a Progress,
+    pub(crate) progress: &'a Progress,
     pub(crate) status: Vec<Status>,
     /// Whether a step has identified the user.
     pub(crate) is_user_known: bool,
@@ -404,8 +405,11 @@ impl<'a> Context<'a> {
     /// direct grant by username alone is a known way to let a trusted client act for users.
     fn is_open_on_purpose(&self) -> bool {
         let mut steps = self.tree.nodes.iter().zip(&self.status).filter(|(node, _)| !node.is_flow);
-        let checks_nothing =
-            steps.clone().all(|(node, _)| node.provider.is_some_and(|provider| provider.verifies.is_none()));
+        // `auth-spnego` checks nothing in a realm without a provider for it.
+        let idle = (!kerberos::is_configured(self.facts.realm)).then_some(KERBEROS);
+        let checks_nothing = steps
+            .clone()
+            .all(|(node, _)| node.provider.is_some_and(|row| [None, idle].contains(&row.verifies)));
         let is_allowed = steps.any(|(node, status)| {
             node.authenticator() == Some(Authenticator::AllowAccess) && *status == Status::Success
         });

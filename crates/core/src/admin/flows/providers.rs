@@ -124,6 +124,8 @@ pub struct Provider {
 pub const EMAIL: &str = "email";
 /// Verified by signing in with an emailed code or link.
 pub const EMAIL_FACTOR: &str = "keyraft-email";
+/// Verified by a Kerberos ticket.
+pub const KERBEROS: &str = "kerberos";
 /// Verified by creating the account.
 pub const NEW_ACCOUNT: &str = "new-account";
 
@@ -210,8 +212,7 @@ pub static PROVIDERS: &[Provider] = {
             .configured(Configured::WithOrganizations),
         step("user-session-limits", A::SessionLimits,
             &[("userRealmLimit", Run), ("userClientLimit", Run), ("behavior", Run), ("errorMessage", Run)]),
-        step("auth-spnego", A::Spnego, &[])
-            .support(Harmless("no Kerberos ticket is accepted, so users sign in by another alternative")),
+        step("auth-spnego", A::Spnego, &[]).verifying(KERBEROS),
         step("auth-x509-client-username-form", A::X509Form, &[])
             .support(Harmless("no client certificate is accepted, so users sign in by another alternative")),
 

@@ -96,8 +96,9 @@ fn has_valid_session(login: &Login<'_>) -> bool {
 fn flow_success_needs_a_credential_or_session_unless_the_flow_only_allows() {
     let count = for_every_success(|tree, login, _| {
         let steps = providers_in(login.realm, Flows::of(login.realm).find_by_alias("top").unwrap());
+        // These realms have no Kerberos provider.
         let only_allows = steps.contains(&"allow-access-authenticator")
-            && steps.iter().all(|id| providers::find(id).unwrap().verifies.is_none());
+            && steps.iter().all(|id| *id == "auth-spnego" || providers::find(id).unwrap().verifies.is_none());
 
         assert!(
             checked(login).next().is_some() || has_valid_session(login) || only_allows,

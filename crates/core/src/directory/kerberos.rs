@@ -1,0 +1,179 @@
+//! Signs users in with Kerberos, for `kerberos` providers and for LDAP providers with `allowKerberosAuthentication`.
+
+pub(crate) mod executions;
+mod users;
+
+use std::sync::Arc;
+
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_crypto::Secret;
+use keyraft_federation::{
+    kerberos::{Accepted, Kdc, KerberosError, MAX_SKEW, Principal, Service, Token},
+    ldap::LdapError,
+};
+use keyraft_model::{Component, DurationMs, RealmId, User, text};
+
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::federation::{self, USER_STORAGE},
+};
+
+/// The provider id of a Kerberos realm without a directory.
+const PROVIDER: &str = "kerberos";
+/// The user attribute with the user's principal.
+const PRINCIPAL: &str = "KERBEROS_PRINCIPAL";
+
+/// The result of a browser's `Negotiate` token.
+#[derive(Debug)]
+pub enum Negotiated {
+    /// The ticket is this user's. The caller must check that they are eligible.
+    User {
+        /// The user.
+        user: Arc<UserRecord>,
+        /// The token for the response's `WWW-Authenticate` header.
+        reply: Option<Vec<u8>>,
+    },
+    /// The ticket is valid, but no provider has a user for its principal.
+    NoUser(Principal),
+    /// No provider accepts the token.
+    Refused(KerberosError),
+}
+
+impl From<KerberosError> for Error {
+    /// A KDC's failure gets the same responses as a directory's.
+    fn from(error: KerberosError) -> Self {
+        LdapError::Unreachable(error.to_string()).into()
+    }
+}
+
+fn is_set(provider: &Component, name: &str) -> bool {
+    provider.config(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// Whether a component is a provider that is set up for tickets. It may be disabled.
+fn takes_tickets(component: &Component) -> bool {
+    component.provider_type == USER_STORAGE
+        && match component.provider_id.as_str() {
+            PROVIDER => true,
+            "ldap" => is_set(component, "allowKerberosAuthentication"),
+            _ => false,
+        }
+}
+
+fn enabled_providers(realm: &RealmView) -> impl Iterator<Item = &Component> {
+    let is_enabled = |id: &str| federation::provider(realm, id).is_some_and(|provider| provider.enabled);
+    realm
+        .components
+        .iter()
+        .filter(move |component| takes_tickets(component) && is_enabled(component.id.as_str()))
+}
+
+/// Whether the realm has an enabled provider that accepts tickets.
+pub fn is_configured(realm: &RealmView) -> bool {
+    enabled_providers(realm).next().is_some()
+}
+
+impl Core {
+    /// Verifies a `Negotiate` token and returns its user, who is imported if need be. Providers are tried by priority.
+    ///
+    /// # Errors
+    /// [`Error::Busy`], [`Error::Unavailable`].
+    pub async fn negotiate(&self, realm: &RealmView, token: &[u8]) -> Result<Negotiated, Error> {
+        let token = match Token::parse(token) {
+            Ok(token) => token,
+            Err(error) => return Ok(Negotiated::Refused(error)),
+        };
+        let now = self.sessions.view().await?.now();
+        let mut providers: Vec<_> = enabled_providers(realm).collect();
+        providers.sort_by_key(|provider| {
+            provider.config("priority").and_then(|text| text.parse().ok()).unwrap_or(0)
+        });
+        let (mut verified, mut refusal) = (None, None);
+        for provider in providers {
+            let service = Service::load(provider).await;
+            let (accepted, service) =
+                match service.and_then(|service| Ok((service.accept(&token, now)?, service))) {
+                    Ok(accepted) => accepted,
+                    Err(error) => {
+                        refusal.get_or_insert(error);
+                        continue;
+                    }
+                };
+            if verified.is_none() && !self.take_authenticator(&accepted).await? {
+                return Ok(Negotiated::Refused(KerberosError::Refused("the authenticator was used before")));
+            }
+            let user = if provider.provider_id == PROVIDER {
+                self.user_of_principal(realm, provider, &service, &accepted.client).await?
+            } else {
+                self.ldap_user_of_principal(realm, provider, &service, &accepted.client).await?
+            };
+            if let Some(user) = user {
+                return Ok(Negotiated::User { user, reply: accepted.reply });
+            }
+            verified = Some(accepted.client);
+        }
+        let refusal = refusal.unwrap_or(KerberosError::Misconfigured("no provider accepts tickets"));
+        Ok(verified.map_or(Negotiated::Refused(refusal), Negotiated::NoUser))
+    }
+
+    /// Prevents replay. The marker belongs to no realm, because realms on one host share a service principal.
+    async fn take_authenticator(&self, accepted: &Accepted) -> Result<bool, Error> {
+        let key = OnceKey {
+            kind: OnceKind::ClientAssertion,
+            realm: RealmId::from("kerberos"),
+            owner: format!("kerberos|{}", accepted.client),
+            id: accepted.id,
+        };
+        let lifespan = DurationMs::from_secs(2 * MAX_SKEW.secs() + 1);
+        self.sessions.take_issued(key, accepted.issued.minus(MAX_SKEW), lifespan).await
+    }
+
+    /// Whether the KDC accepts a password for a user of this provider. The caller counts the attempt.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub(crate) async fn kerberos_password(
+        &self,
+        _realm: &RealmView,
+        provider: &Component,
+        user: &User,
+        password: &Secret,
+    ) -> Result<bool, Error> {
+        let name = match (provider.provider_id == PROVIDER, user.attribute(PRINCIPAL)) {
+            (true, name) => name.filter(|_| is_set(provider, "allowPasswordAuthentication")),
+            (false, name) => name.or(Some(&user.username)),
+        };
+        let Some(principal) = name.and_then(|name| local_principal(provider, name)) else { return Ok(false) };
+        let (service, now) = (Service::load(provider).await?, self.sessions.view().await?.now());
+        let mut kdc = Kdc::find(&service, self.directory_network()).await?;
+        Ok(kdc.check_password(principal.name(), password, now).await?)
+    }
+
+    /// Finds the user of a typed name at a `kerberos` provider with password authentication.
+    ///
+    /// A user is imported only for a principal that the KDC knows, that may sign in and that has no instance.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub(crate) async fn kerberos_user(
+        &self,
+        realm: &RealmView,
+        provider: &Component,
+        name: &str,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let principal = local_principal(provider, &text::lower(name.trim()))
+            .filter(|principal| !principal.has_instance() && is_set(provider, "allowPasswordAuthentication"));
+        let Some(principal) = principal else { return Ok(None) };
+        let (service, now) = (Service::load(provider).await?, self.sessions.view().await?.now());
+        if !Kdc::find(&service, self.directory_network()).await?.knows(principal.name(), now).await? {
+            return Ok(None);
+        }
+        self.user_of_principal(realm, provider, &service, &principal).await
+    }
+}
+
+/// Parses a principal of the provider's own realm. Passwords of other realms are not checked.
+fn local_principal(provider: &Component, name: &str) -> Option<Principal> {
+    let realm = provider.config("kerberosRealm")?.trim();
+    Principal::parse(name, realm).filter(|principal| principal.realm().eq_ignore_ascii_case(realm))
+}

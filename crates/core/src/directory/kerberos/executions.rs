@@ -1,0 +1,44 @@
+//! Enables and disables the `auth-spnego` executions of a realm together with its Kerberos providers, as Keycloak does.
+
+use keyraft_model::{Component, RealmId, Requirement};
+use keyraft_store::{Error, Tx, components, flows};
+
+use super::{PROVIDER, takes_tickets};
+use crate::admin::flows::providers::{Authenticator, id_of};
+
+/// Adjusts the executions to a component that `tx` has created, changed or deleted. Unlike in Keycloak, they are not
+/// disabled while another provider takes tickets.
+pub(crate) async fn follow(
+    tx: &Tx,
+    realm: &RealmId,
+    before: Option<&Component>,
+    after: Option<&Component>,
+) -> Result<(), Error> {
+    use Requirement::{Alternative, Disabled, Required};
+    let took_tickets = before.is_some_and(takes_tickets);
+    let (from, to): (&[Requirement], _) = match after {
+        Some(after) if takes_tickets(after) && (!took_tickets || after.provider_id == PROVIDER) => {
+            (&[Disabled], Alternative)
+        }
+        Some(after) if took_tickets && !takes_tickets(after) => (&[Alternative], Disabled),
+        None if took_tickets => (&[Alternative, Required], Disabled),
+        _ => return Ok(()),
+    };
+    if to == Disabled && components::list(tx, realm).await?.iter().any(|other| takes_tickets(&other.value)) {
+        return Ok(());
+    }
+    for mut flow in flows::list(tx, realm).await? {
+        let mut is_changed = false;
+        for step in &mut flow.value.executions {
+            if step.authenticator.as_deref() == Some(id_of(Authenticator::Spnego))
+                && from.contains(&step.requirement)
+            {
+                (step.requirement, is_changed) = (to, true);
+            }
+        }
+        if is_changed {
+            flows::update(tx, realm, &flow.value, flow.ver).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,129 @@
+//! Finds or imports the user of a Kerberos principal.
+//!
+//! Only the whole principal identifies a user. `alice@OTHER.REALM` and `alice/admin` are therefore never `alice`, and a
+//! user who is not linked to the provider is never returned.
+
+use std::sync::Arc;
+
+use keyraft_federation::{
+    kerberos::{Principal, Service},
+    ldap::Filter,
+};
+use keyraft_model::{Component, User, UserId, text, user_attribute};
+use keyraft_store::{UserQuery, users};
+
+use super::{PRINCIPAL, is_set};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    admin::audit::Audit,
+    realm::{federation, required_actions::Action, user_profile},
+};
+
+/// The maximum number of users with one principal, in any letter case and of any provider, that are compared.
+const MAX_CANDIDATES: i64 = 20;
+
+impl Core {
+    /// Returns a `kerberos` provider's user, imported if need be; `None` if another user has the name or address.
+    pub(super) async fn user_of_principal(
+        &self,
+        realm: &RealmView,
+        provider: &Component,
+        service: &Service,
+        principal: &Principal,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        if let Some(user) = self.imported_principal(realm, provider, principal).await? {
+            return Ok(Some(user));
+        }
+        let mut user = new_user(realm, provider, principal, service.is_local(principal));
+        user.created_timestamp = self.sessions.view().await?.now().0;
+        let inserted = async {
+            self.is_free(realm, &user_profile::values_of(&user), None).await?;
+            self.insert_user(&Audit::default(), realm, &user, (&realm.default_groups, &[]), None).await
+        };
+        match inserted.await {
+            Ok(()) => self.user(realm, &user.id).await,
+            Err(Error::Conflict { what, .. }) => {
+                // A concurrent request may have imported the same principal.
+                let imported = self.imported_principal(realm, provider, principal).await?;
+                if imported.is_none() {
+                    tracing::warn!(%principal, what, "did not import a Kerberos principal that conflicts with a user");
+                }
+                Ok(imported)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn imported_principal(
+        &self,
+        realm: &RealmView,
+        provider: &Component,
+        principal: &Principal,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let stored = principal.stored();
+        let query =
+            UserQuery { attributes: vec![(PRINCIPAL.to_owned(), stored.clone())], ..UserQuery::default() };
+        let found = users::search(&self.store, &realm.id, &query, 0, MAX_CANDIDATES).await?;
+        // The search ignores letter case, and principals do not.
+        let own = found.into_iter().map(|found| found.value).find(|user| {
+            federation::link(user) == Some(provider.id.as_str()) && user.attribute(PRINCIPAL) == Some(&stored)
+        });
+        match own {
+            Some(user) => self.user(realm, &user.id).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Returns the user of the one entry whose `krbPrincipalAttribute` is the principal. Without that setting, a
+    /// principal of the provider's realm and without an instance is a username.
+    pub(super) async fn ldap_user_of_principal(
+        &self,
+        realm: &RealmView,
+        provider: &Component,
+        service: &Service,
+        principal: &Principal,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let Some(ldap) = self.ldap_provider(realm, &provider.id)? else { return Ok(None) };
+        let configured =
+            provider.config("krbPrincipalAttribute").map(str::trim).filter(|name| !name.is_empty());
+        let is_username = service.is_local(principal) && !principal.has_instance();
+        let (attribute, value) = match (configured, ldap.users.attribute_of(user_attribute::USERNAME)) {
+            (Some(attribute), _) => (attribute, principal.stored()),
+            (None, Some(attribute)) if is_username => (attribute, principal.name().to_owned()),
+            (None, _) => return Ok(None),
+        };
+        let found = ldap.users.find(Some(Filter::equal(attribute, &value)), 2).await?;
+        match found.as_slice() {
+            // Directories also fold spaces and compatibility characters, which would merge different principals.
+            [entry] if entry.entry.values(attribute).iter().any(|held| held.eq_ignore_ascii_case(&value)) => {
+                self.import_entry(realm, &ldap, entry).await
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Builds a user as Keycloak does. The address is a guess, so it is not verified.
+fn new_user(realm: &RealmView, provider: &Component, principal: &Principal, is_local: bool) -> User {
+    let email = text::lower(&principal.to_string());
+    let asks_profile = is_set(provider, "updateProfileFirstLogin");
+    let actions = realm.required_actions.iter().filter(|action| {
+        let is_due = asks_profile && action.alias == Action::UpdateEmail.alias();
+        action.enabled && (action.default_action || is_due)
+    });
+    let mut required_actions: Vec<_> = actions.map(|action| action.alias.clone()).collect();
+    let profile = Action::UpdateProfile.alias().to_owned();
+    if asks_profile && !required_actions.contains(&profile) {
+        required_actions.push(profile);
+    }
+    User {
+        id: UserId::random(),
+        username: if is_local { text::lower(principal.name()) } else { email.clone() },
+        email: Some(email),
+        enabled: true,
+        federation_link: Some(provider.id.to_string()),
+        attributes: [(PRINCIPAL.to_owned(), vec![principal.stored()])].into_iter().collect(),
+        required_actions,
+        ..User::default()
+    }
+}
