@@ -40,7 +40,6 @@ pub use device::DevicePage;
 pub use email_sign_in::{EmailSignInPage, EmailTimes};
 pub use interrupted::{AlreadySignedInPage, ExpiredPage};
 pub use link_provider::LinkProviderPage;
-||||||| base
 pub use negotiate::NegotiatePage;
 pub use not_admitted::NotAdmittedPage;
 pub use otp::{OtpCredential, OtpPage, wrong_otp};

@@ -113,6 +113,7 @@ pub(crate) fn java() -> Result<(), String> {
 }
 
 /// Ensures that a KDC and its clients are installed.
+#[expect(dead_code, reason = "no suite requires it yet")]
 pub(crate) fn kerberos() -> Result<(), String> {
     KERBEROS.ensure_installed()
 }
