@@ -17,6 +17,7 @@ mod console;
 mod email_sign_in;
 mod enrolment;
 mod every_page;
+mod first_broker_login;
 mod linked_accounts;
 mod no_dead_ends;
 mod page;

@@ -1,6 +1,7 @@
 //! Identity brokering against a scripted provider, and the helpers of a brokered login.
 
 mod answers;
+mod first_login;
 mod linked_accounts;
 mod linking;
 mod logout;

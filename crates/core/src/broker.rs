@@ -1,5 +1,6 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
+pub mod existing;
 pub mod links;
 pub(crate) mod logins;
 pub mod mappers;

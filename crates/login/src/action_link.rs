@@ -22,6 +22,7 @@ use keyraft_web::page::redirect;
 use crate::{
     auth_context::{AuthContext, fingerprint},
     auth_session::{self, FlowBinding, FollowedLink},
+    authenticators::idp_email_verification,
     browser_request::BrowserRequest,
     flow::Step,
     invitation,
@@ -86,6 +87,7 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
         Purpose::VerifyEmail => verify(cx, verified_link).await,
         Purpose::ExecuteActions => execute(cx, verified_link).await,
         Purpose::JoinOrganization => invitation::join(cx, verified_link).await,
+        Purpose::LinkIdentityProvider => Box::pin(idp_email_verification::follow(cx, verified_link)).await,
         Purpose::UpdateEmail => Box::pin(crate::actions::update_email::follow(cx, verified_link)).await,
     }
 }

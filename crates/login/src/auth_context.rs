@@ -63,6 +63,8 @@ pub(crate) struct AuthContext {
     pub(crate) recovery_codes: Option<keyraft_core::auth::recovery_codes::Remaining>,
     /// The answer of the identity provider that this login rests on.
     pub(crate) brokered: Option<Box<crate::broker::BrokerLogin>>,
+    /// The accounts that a first broker login could end with.
+    pub(crate) candidates: Box<crate::broker::first_login::Candidates>,
     pub(crate) now: UnixMs,
 }
 
@@ -97,6 +99,7 @@ impl AuthContext {
                 device: crate::flow::Device::Ineligible,
                 recovery_codes: None,
                 brokered: None,
+                candidates: Box::default(),
                 now,
             },
             Err(error) => return Err((Box::new(browser), error)),

@@ -58,6 +58,7 @@ async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Res
     match cx.step().await? {
         Ok(Step::Ask(prompt)) if prompt.execution.as_str() == execution => respond(cx, prompt, form).await,
         Ok(Step::Ask(prompt)) => Ok(Some(view::page_expired(cx, prompt.execution.as_str()))),
+        Ok(Step::Done(_)) if cx.is_first_login() => Ok(None),
         // The user signed in from another tab. Continue with that session, unless the form names another user.
         Ok(Step::Done(_)) => check_other_user(cx, form).await,
         Ok(Step::Redirect(_)) | Err(_) => Ok(None),

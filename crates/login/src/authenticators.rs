@@ -10,6 +10,15 @@ mod deny_access;
 mod email_code;
 pub(crate) mod email_link;
 pub(crate) mod email_step;
+mod idp_add_organization_member;
+mod idp_auto_link;
+mod idp_confirm_link;
+mod idp_confirm_override_link;
+mod idp_create_user_if_unique;
+mod idp_detect_existing_user;
+pub(crate) mod idp_email_verification;
+mod idp_review_profile;
+mod idp_username_password_form;
 pub mod organization;
 mod otp_form;
 mod password_form;
@@ -61,6 +70,20 @@ pub(crate) fn authenticate(
         A::EmailLink => email_link::authenticate(node, context),
         A::TrustDevice => trust_device::authenticate(node, context),
         A::ConditionalOtpForm => conditional_otp_form::authenticate(node, context),
+        A::IdpAddOrganizationMember => Ok(idp_add_organization_member::authenticate(context)),
+        A::IdpAutoLink => context.in_first_login(node, idp_auto_link::authenticate),
+        A::IdpConfirmLink => context
+            .in_first_login(node, |_, first, context| Ok(idp_confirm_link::authenticate(first, context))),
+        A::IdpConfirmOverrideLink => context.in_first_login(node, idp_confirm_override_link::authenticate),
+        A::IdpCreateUser => context.in_first_login(node, idp_create_user_if_unique::authenticate),
+        A::IdpDetectExistingUser => context.in_first_login(node, idp_detect_existing_user::authenticate),
+        A::IdpEmailVerification => context.in_first_login(node, idp_email_verification::authenticate),
+        A::IdpReviewProfile => context.in_first_login(node, |node, first, context| {
+            Ok(idp_review_profile::authenticate(node, first, context))
+        }),
+        A::IdpUsernamePasswordForm => {
+            context.in_first_login(node, |_, _, context| Ok(webauthn::passkey::unless_used(context)))
+        }
         // The server never asks for a client certificate, and without one Keycloak moves on too.
         A::X509Form => Ok(Outcome::Attempted),
         A::PasswordForm | A::UsernamePasswordForm => Ok(webauthn::passkey::unless_used(context)),
@@ -94,7 +117,26 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
         | A::ConditionalOtpForm => true,
         A::ChooseUser | A::ResetEmail => binding == FlowBinding::ResetCredentials,
         A::RegistrationForm => binding == FlowBinding::Registration,
+        A::IdpConfirmLink
+        | A::IdpConfirmOverrideLink
+        | A::IdpEmailVerification
+        | A::IdpReviewProfile
+        | A::IdpUsernamePasswordForm => binding == FlowBinding::FirstBrokerLogin,
         _ => false,
+    }
+}
+
+/// Performs the work that precedes the page of a step, and returns the page's notice.
+pub(crate) async fn prepare(cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Notice, Error> {
+    match prompt.authenticator {
+        Authenticator::IdpEmailVerification => {
+            Box::pin(idp_email_verification::prepare(cx, prompt, notice)).await
+        }
+        Authenticator::IdpUsernamePasswordForm => {
+            idp_username_password_form::prepare(cx);
+            Ok(notice)
+        }
+        _ => email_step::prepare(cx, prompt, notice).await,
     }
 }
 
@@ -110,7 +152,12 @@ pub(crate) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> R
         A::RecoveryCodeForm => return recovery_code_form::challenge(cx, prompt, notice),
         A::TrustDevice => return trust_device::challenge(cx, prompt, notice),
         A::WebAuthn | A::WebAuthnPasswordless => return webauthn::challenge(cx, prompt, notice),
+        A::IdpEmailVerification => return idp_email_verification::challenge(cx, prompt, notice),
+        A::IdpReviewProfile => return idp_review_profile::challenge(cx, prompt, notice),
         A::ChooseUser => choose_user::challenge,
+        A::IdpConfirmLink => idp_confirm_link::challenge,
+        A::IdpConfirmOverrideLink => idp_confirm_override_link::challenge,
+        A::IdpUsernamePasswordForm => idp_username_password_form::challenge,
         A::OtpForm | A::ConditionalOtpForm => otp_form::challenge,
         A::PasswordForm => password_form::challenge,
         A::Organization | A::UsernameForm => username_form::challenge,
@@ -129,7 +176,11 @@ pub(crate) async fn verify(
     match prompt.authenticator {
         A::ChooseUser => Box::pin(choose_user::verify(cx, prompt, form)).await,
         A::OtpForm | A::ConditionalOtpForm => otp_form::verify(cx, prompt, form).await,
-        A::Organization | A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm
+        A::Organization
+        | A::PasswordForm
+        | A::UsernameForm
+        | A::UsernamePasswordForm
+        | A::IdpUsernamePasswordForm
             if webauthn::passkey::is_posted(cx, form) =>
         {
             Box::pin(webauthn::passkey::verify(cx, prompt, form)).await
@@ -138,7 +189,13 @@ pub(crate) async fn verify(
         A::PasswordForm => password_form::verify(cx, prompt, form).await,
         A::RegistrationForm => Box::pin(registration_form::verify(cx, prompt, form)).await,
         A::UsernameForm => username_form::verify(cx, prompt, form).await,
-        A::UsernamePasswordForm => username_password_form::verify(cx, prompt, form).await,
+        A::UsernamePasswordForm | A::IdpUsernamePasswordForm => {
+            username_password_form::verify(cx, prompt, form).await
+        }
+        A::IdpConfirmLink => Box::pin(idp_confirm_link::verify(cx, form)).await,
+        A::IdpConfirmOverrideLink => Box::pin(idp_confirm_override_link::verify(cx, form)).await,
+        A::IdpEmailVerification => Box::pin(idp_email_verification::verify(cx, prompt)).await,
+        A::IdpReviewProfile => Box::pin(idp_review_profile::verify(cx, prompt, form)).await,
         A::EmailCode => Box::pin(email_code::verify(cx, prompt, form)).await,
         A::EmailLink => Box::pin(email_link::verify(cx, prompt, form)).await,
         A::RecoveryCodeForm => Box::pin(recovery_code_form::verify(cx, prompt, form)).await,

@@ -6,7 +6,7 @@
 
 pub(crate) mod callback;
 pub(crate) mod failure;
-mod first_login;
+pub(crate) mod first_login;
 mod forwarding;
 mod link;
 mod linked;

@@ -86,6 +86,7 @@ impl AuthContext {
                 }
                 _ => self.page(&prompt, notice).await,
             },
+            Ok(Step::Done(_)) if self.is_first_login() => Box::pin(self.conclude_first_login()).await,
             // Boxed, so that requests that only show a page do not carry this large future.
             Ok(Step::Done(_)) => Box::pin(self.after_flow()).await,
         }

@@ -12,6 +12,7 @@
 
 mod completion;
 mod facts;
+pub mod first_login;
 mod interpreter;
 pub mod levels;
 pub mod review;
@@ -27,6 +28,7 @@ use keyraft_core::{
 };
 use keyraft_model::{FlowId, credential_type};
 
+use self::first_login::NoAccount;
 pub(crate) use self::interpreter::{Context, Outcome, Status};
 pub use self::{
     completion::Completion,
@@ -101,6 +103,9 @@ pub enum FlowFailure {
     /// The user lacks the credential of this provider and may not enrol it.
     #[error("user holds no credential for {0:?}")]
     NotConfigured(String),
+    /// A first broker login has no account to create or link.
+    #[error(transparent)]
+    NoAccount(NoAccount),
     /// No step succeeded in identifying the user, or no alternative succeeded.
     #[error("no alternative in the authentication flow succeeded")]
     NoAlternativeSucceeded,
@@ -115,7 +120,10 @@ pub enum FlowFailure {
 impl FlowFailure {
     /// Whether the next alternative is tried after this failure. Every other failure ends the login.
     fn allows_alternative(&self) -> bool {
-        matches!(self, Self::NotConfigured(_) | Self::NoAlternativeSucceeded)
+        matches!(
+            self,
+            Self::NotConfigured(_) | Self::NoAlternativeSucceeded | Self::NoAccount(NoAccount::NotVouchedFor)
+        )
     }
 }
 

@@ -63,7 +63,7 @@ pub(crate) async fn send(
     let realm = &cx.browser.realm;
     let sent = cx.core().send_mail(realm, cx.browser.origin.realm_base(&realm.settings), &message).await;
     let mut event = event(cx, kind, user, sent.is_ok());
-    if user.user.email.as_deref() != Some(to) {
+    if user.user.email.as_deref() != Some(to) || kind == EventType::SendIdentityProviderLink {
         event.details.insert("email".into(), to.to_owned());
     }
     cx.core().events.emit(&event);

@@ -77,6 +77,12 @@ impl IdentityProvider {
         self.organization_id.as_ref() == Some(organization)
     }
 
+    /// The alias of its first broker login flow: its own, or else the realm's.
+    pub fn first_login_flow<'a>(&'a self, realm: &'a Realm) -> &'a str {
+        let own = self.first_broker_login_flow_alias.as_deref().filter(|alias| !alias.is_empty());
+        own.unwrap_or(&realm.first_broker_login_flow)
+    }
+
     /// Whether the flow with that alias is the provider's first login flow or post login flow.
     pub fn uses_flow(&self, alias: &str) -> bool {
         [&self.first_broker_login_flow_alias, &self.post_broker_login_flow_alias]

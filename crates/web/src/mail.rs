@@ -116,6 +116,17 @@ impl RenderedEmail {
         Self::write(t, &keys, organization, &[], Some(link))
     }
 
+    /// Renders the email that confirms a link to the account `username` at the identity provider called `provider`.
+    pub fn link_identity(t: &Messages, provider: &str, username: &str, link: MailedLink<'_>) -> Self {
+        let keys = MessageKeys {
+            subject: "identityProviderLinkSubject",
+            lead: "mailLinkIdentityLead",
+            link: "confirmLinkIdpContinue",
+            ignore: "mailActionsIgnore",
+        };
+        Self::write(t, &keys, provider, &[username.to_owned()], Some(link))
+    }
+
     /// Renders the email with a link that signs in to `realm`.
     pub fn sign_in_link(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {

@@ -113,7 +113,10 @@ async fn built_in_flows_have_no_warning_and_configurations_keep_their_secrets() 
     let list = console.open("authentication").await?;
     let browser = console.follow(&list, "browser").await?;
     let broker = console.follow(&list, "first broker login").await?;
-    assert!(broker.text().contains("Keyraft does not run"), "{}", broker.text());
+    assert!(broker.text().contains("Review Profile"), "{}", broker.text());
+    assert!(!broker.text().contains("Keyraft does not run"), "{}", broker.text());
+    let docker = console.follow(&list, "docker auth").await?;
+    assert!(docker.text().contains("Keyraft does not run"), "{}", docker.text());
     assert!(!browser.text().contains("WebAuthn Authenticator Keyraft does not run"), "{}", browser.text());
     assert!(browser.href("Add step to browser").is_err() && browser.href("Remove… Cookie").is_err());
     let cookie = target(&console, &browser, "Cookie")?;

@@ -38,15 +38,18 @@ pub enum Purpose {
     JoinOrganization,
     /// Confirmation of a new email address.
     UpdateEmail,
+    /// Confirmation of a link to an account at an identity provider.
+    LinkIdentityProvider,
 }
 
 impl Purpose {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::ResetCredentials,
         Self::VerifyEmail,
         Self::ExecuteActions,
         Self::JoinOrganization,
         Self::UpdateEmail,
+        Self::LinkIdentityProvider,
     ];
 
     /// Returns Keycloak's name: the token's `typ`, and the suffix of the realm attribute that sets its lifespan.
@@ -57,6 +60,7 @@ impl Purpose {
             Self::ExecuteActions => "execute-actions",
             Self::JoinOrganization => "ORGIVT",
             Self::UpdateEmail => "update-email",
+            Self::LinkIdentityProvider => "idp-verify-account-via-email",
         }
     }
 
@@ -124,6 +128,12 @@ pub struct ActionToken {
     /// Whether setting the email address ends the user's other sessions.
     #[serde(default, rename = "logoutSessions", skip_serializing_if = "std::ops::Not::not")]
     pub logout_sessions: bool,
+    /// The username at the identity provider that is being linked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idpu: Option<String>,
+    /// The alias of that identity provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idpa: Option<String>,
 }
 
 /// The reason why an action token is rejected.
@@ -165,6 +175,8 @@ impl ActionToken {
             old_email: None,
             new_email: None,
             logout_sessions: false,
+            idpu: None,
+            idpa: None,
         }
     }
 
@@ -308,6 +320,19 @@ impl Core {
             return Ok(true);
         }
         Ok(token.sets_password() && token.is_superseded(&self.credentials(&realm.id, &user).await?))
+    }
+
+    /// Whether [`Core::consume_action_token`] has succeeded for a ticket. Unlike a spent link, that proves its use.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn is_action_token_consumed(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        ticket: &Ticket,
+    ) -> Result<bool, Error> {
+        Ok(self.sessions.view().await?.is_taken(&ticket.once_key(realm, user)))
     }
 
     /// Consumes a user's action token. Returns `true` if this is its first use.

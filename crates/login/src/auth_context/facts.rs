@@ -20,7 +20,7 @@ const MAX_AUTH_AGE_SECS: i64 = 300;
 impl AuthContext {
     /// Runs the flow for a user with credentials of these types.
     pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<Step, FlowFailure> {
-        let (realm, user) = (&*self.browser.realm, self.user.as_deref());
+        let (realm, user) = (&*self.browser.realm, self.user.as_deref().or(self.candidates.unstored_user()));
         let scopes: Vec<&str> =
             realm.scopes_of(&self.request.scopes).map(|scope| scope.name.as_str()).collect();
         let session =
@@ -47,6 +47,7 @@ impl AuthContext {
             headers: Some(&self.browser.headers),
             device: self.device,
             is_interactive: true,
+            first_login: self.candidates.facts.filter(|_| self.is_first_login()),
         };
         flow::next(&self.flow_alias(), &self.auth_session.progress(), &facts)
     }

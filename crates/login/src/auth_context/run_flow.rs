@@ -27,6 +27,11 @@ impl AuthContext {
         if !self.is_open() {
             return Ok(Err(FlowFailure::NoAlternativeSucceeded));
         }
+        if self.is_first_login()
+            && let Err(failure) = Box::pin(self.load_candidates()).await?
+        {
+            return Ok(Err(failure));
+        }
         self.load_credentials().await?;
         self.device = authenticators::trust_device::device(self).await?;
         let has_no_flow = match self.auth_session.binding {
@@ -41,6 +46,9 @@ impl AuthContext {
             }
             Ok(Step::Done(completion)) => {
                 self.completion = completion.clone();
+                if self.is_first_login() {
+                    return Ok(Ok(Step::Done(completion)));
+                }
                 self.note_resets();
                 Ok(self.check_user().await?.map_or(Ok(Step::Done(completion)), Err))
             }
@@ -48,9 +56,9 @@ impl AuthContext {
         }
     }
 
-    /// Whether the flow has succeeded.
+    /// Whether the flow has succeeded. A first broker login has not until it has linked its user and left its flow.
     pub(crate) async fn is_done(&mut self) -> Result<bool, Error> {
-        Ok(matches!(self.step().await?, Ok(Step::Done(_))))
+        Ok(!self.is_first_login() && matches!(self.step().await?, Ok(Step::Done(_))))
     }
 
     /// Prevents user enumeration: after only a username, the flow prompts for a credential even if the account does not

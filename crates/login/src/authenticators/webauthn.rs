@@ -23,7 +23,7 @@ pub(crate) async fn load_keys(cx: &mut AuthContext, prompt: &Prompt) -> Result<(
     let Some(user) = cx.user.clone() else { return Ok(()) };
     let is_listed = match prompt.authenticator {
         A::WebAuthn | A::WebAuthnPasswordless => true,
-        A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm => {
+        A::PasswordForm | A::UsernameForm | A::UsernamePasswordForm | A::IdpUsernamePasswordForm => {
             passkey::is_held(cx) && ceremony::are_passkeys_enabled(&cx.browser.realm)
         }
         _ => false,

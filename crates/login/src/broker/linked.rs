@@ -32,7 +32,7 @@ impl AuthContext {
         self.brokered = Some(Box::new(BrokerLogin::new(provider, identity.clone())));
         let Some(user) = linked else {
             self.save_brokered().await?;
-            return Box::pin(self.begin_first_login()).await;
+            return Ok(self.begin_first_login());
         };
         if let Some(error) = self.obstacle_of(&user).await? {
             self.event_about(Some(&user), EventType::IdentityProviderLoginError, Some(error), &[]);
@@ -58,7 +58,7 @@ impl AuthContext {
     }
 
     /// Returns the event error for a user who is disabled or locked out.
-    async fn obstacle_of(&self, user: &UserRecord) -> Result<Option<&'static str>, Error> {
+    pub(super) async fn obstacle_of(&self, user: &UserRecord) -> Result<Option<&'static str>, Error> {
         let realm = &self.browser.realm;
         if eligibility::check_user(realm, user).is_err() {
             return Ok(Some("user_disabled"));
@@ -166,13 +166,15 @@ impl AuthContext {
         details
     }
 
-    /// Returns the event type under which Keycloak reports a failed step of the post broker login flow.
+    /// Returns the event type under which Keycloak reports a failed step of the first or the post broker login flow.
     pub(crate) fn brokered_event_type(&self, kind: EventType, error: Option<&str>) -> EventType {
         let is_after_flow =
             matches!(error, Some("rejected_by_user" | "interaction_required" | "expired_code"));
         let is_in_flow = self.auth_session.binding == FlowBinding::PostBrokerLogin && !is_after_flow;
         if kind == EventType::LoginError && is_in_flow && self.post_login_flow().is_some() {
             EventType::IdentityProviderPostLoginError
+        } else if kind == EventType::LoginError && self.is_first_login() && !is_after_flow {
+            EventType::IdentityProviderFirstLoginError
         } else {
             kind
         }

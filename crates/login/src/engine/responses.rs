@@ -32,7 +32,7 @@ impl AuthContext {
         self.load_credentials().await?;
         authenticators::webauthn::load_keys(self, prompt).await?;
         authenticators::recovery_code_form::prepare(self, prompt).await?;
-        let notice = authenticators::email_step::prepare(self, prompt, notice).await?;
+        let notice = authenticators::prepare(self, prompt, notice).await?;
         self.save_auth_session();
         let response = authenticators::challenge(self, prompt, &notice);
         Ok(self.with_cookies(response))
@@ -76,6 +76,7 @@ impl AuthContext {
             return self.abort(AbortReason::LoginRequired).await;
         }
         let error = match failure {
+            FlowFailure::NoAccount(why) => return self.with_cookies(self.refuse_first_login(*why)),
             FlowFailure::NotBuilt(_) => "authenticator_not_supported",
             FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) => "access_denied",
             FlowFailure::Ineligible(_) => "user_disabled",
@@ -106,7 +107,7 @@ impl AuthContext {
             FlowFailure::TooManySessions(message) => {
                 page(StatusCode::FORBIDDEN, message.as_deref().unwrap_or("sessionLimitExceeded"))
             }
-            FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential => {
+            FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential | FlowFailure::NoAccount(_) => {
                 page(StatusCode::BAD_REQUEST, "invalidUserMessage")
             }
             FlowFailure::Broken(_) => page(StatusCode::BAD_REQUEST, "internalServerError"),

@@ -2,6 +2,7 @@
 
 use keyraft_core::realm::required_actions::Action;
 
+use super::first_login::FirstLoginResult;
 use crate::authenticators::session_limits::SessionLimits;
 
 /// The result of a successful flow, including the work that remains before tokens are issued.
@@ -30,6 +31,8 @@ pub struct Completion {
     pub offers_organizations: bool,
     /// The limits on the user's number of sessions.
     pub session_limits: Vec<SessionLimits>,
+    /// The writes that end a first broker login.
+    pub first_login: FirstLoginResult,
 }
 
 impl Completion {

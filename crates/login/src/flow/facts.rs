@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use keyraft_core::{RealmView, UserRecord, auth::conditional_otp::HeaderLines};
 
+use super::first_login::FirstLoginFacts;
+
 /// The realm, the user and the request. The caller loads them, so the interpreter needs no I/O.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
@@ -30,6 +32,8 @@ pub struct Facts<'a> {
     pub device: Device,
     /// Whether the user can pick another way. False in the direct grant.
     pub is_interactive: bool,
+    /// The facts of a first broker login; `None` in any other flow.
+    pub first_login: Option<FirstLoginFacts>,
 }
 
 impl<'a> Facts<'a> {
@@ -47,6 +51,7 @@ impl<'a> Facts<'a> {
             headers: None,
             device: Device::Ineligible,
             is_interactive: true,
+            first_login: None,
         }
     }
 

@@ -76,6 +76,8 @@ pub(crate) struct Context<'a> {
     pub(crate) is_user_known: bool,
     /// Whether the cookie step found a session that counts as authentication.
     pub(crate) has_session: bool,
+    /// Whether a step of a first broker login has found an existing account.
+    pub(crate) has_found_account: bool,
     /// The credential types that `conditional-credential` sees as used.
     pub(crate) used: Vec<&'static str>,
     pub(crate) levels: LevelState,
@@ -97,6 +99,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
         status: vec![Status::Open; tree.nodes.len()],
         is_user_known: progress.is_brokered(),
         has_session: false,
+        has_found_account: false,
         used: Vec::new(),
         levels: LevelState::default(),
         completion: Completion::default(),
@@ -152,6 +155,9 @@ impl<'a> Context<'a> {
                 Configured::Always => true,
                 Configured::Never => false,
                 Configured::WithCredential => provider.credential.is_some_and(is_held),
+                Configured::WithProviderOrganization => {
+                    self.facts.first_login.is_some_and(|first| first.has_organization)
+                }
                 Configured::WithOrganizations => {
                     keyraft_core::admin::organizations::are_enabled(self.facts.realm)
                 }
@@ -280,6 +286,12 @@ impl<'a> Context<'a> {
                 self.accept(step);
                 Status::Success
             }
+            // The user is not stored yet, so a credential could only be somebody else's.
+            Outcome::Challenge
+                if self.completion.first_login.creates_user && self.verified_by(step).is_some() =>
+            {
+                return Err(node.not_built().into());
+            }
             Outcome::Challenge => return Err(Stop::Challenge(step, Vec::new())),
             Outcome::Redirect(alias) => return Err(Stop::Redirect(alias)),
         };
@@ -333,7 +345,7 @@ impl<'a> Context<'a> {
     }
 
     /// Records the answer to a step.
-    fn accept(&mut self, step: NodeId) {
+    pub(crate) fn accept(&mut self, step: NodeId) {
         self.status[step] = Status::Success;
         self.is_user_known = true;
         let node = &self.tree.nodes[step];
@@ -413,6 +425,7 @@ impl<'a> Context<'a> {
         let is_allowed = steps.any(|(node, status)| {
             node.authenticator() == Some(Authenticator::AllowAccess) && *status == Status::Success
         });
-        checks_nothing && (is_allowed || !self.facts.is_interactive)
+        // Prevents account takeover: a first broker login links an account for good.
+        checks_nothing && self.facts.first_login.is_none() && (is_allowed || !self.facts.is_interactive)
     }
 }

@@ -12,7 +12,9 @@ use keyraft_model::{
 };
 
 use super::{
-    Device, Facts, FlowFailure, Flows, Progress, Prompt, Step, interpreter,
+    Device, Facts, FlowFailure, Flows, Progress, Prompt, Step,
+    first_login::{EmailProof, Existing, FirstLoginFacts, Profile},
+    interpreter,
     tree::{Node, ROOT, Tree},
 };
 use crate::{
@@ -41,6 +43,8 @@ pub enum Purpose {
     Registration,
     /// Resetting a forgotten password.
     ResetCredentials,
+    /// The first login through an identity provider.
+    FirstBrokerLogin,
     /// Client authentication.
     Clients,
 }
@@ -223,6 +227,20 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
     (traits, is_complete)
 }
 
+/// The credentials of each sample user and, in a first broker login, their account. The `idp-*` pages are answered.
+fn samples(purpose: Purpose) -> Vec<(&'static [&'static str], Option<FirstLoginFacts>)> {
+    if purpose != Purpose::FirstBrokerLogin {
+        return CREDENTIALS.map(|credentials| (credentials, None)).into();
+    }
+    let new =
+        FirstLoginFacts { profile: Profile::Reviewed, has_organization: true, ..FirstLoginFacts::default() };
+    let unproven = Existing { is_confirmed: true, ..Existing::default() };
+    let proven = Existing { is_vouched_for: true, email: EmailProof::Opened, ..unproven };
+    let with =
+        |existing| CREDENTIALS.map(|held| (held, Some(FirstLoginFacts { existing: Some(existing), ..new })));
+    with(proven).into_iter().chain(with(unproven)).chain([(&[][..], Some(new))]).collect()
+}
+
 /// The results of every path through a flow.
 struct Trial<'a> {
     tree: &'a Tree<'a>,
@@ -244,7 +262,7 @@ impl<'a> Trial<'a> {
         let first = match purpose {
             Purpose::Registration => Some(Authenticator::RegistrationForm),
             Purpose::ResetCredentials => Some(Authenticator::ChooseUser),
-            Purpose::Browser | Purpose::DirectGrant | Purpose::Clients => None,
+            Purpose::Browser | Purpose::DirectGrant | Purpose::FirstBrokerLogin | Purpose::Clients => None,
         };
         let is_offered = first.is_none_or(|first| {
             let step = interpreter::run(tree, &Progress::default(), &Facts::anonymous(realm));
@@ -276,8 +294,9 @@ impl<'a> Trial<'a> {
                     }
                 }
             }
-            for credentials in CREDENTIALS {
+            for (credentials, first_login) in samples(purpose) {
                 trial.explore(&Facts {
+                    first_login,
                     user: Some(&user),
                     credentials,
                     roles: &roles,
@@ -349,6 +368,7 @@ impl<'a> Trial<'a> {
             Purpose::Registration => is_answerable(step, FlowBinding::Registration),
             Purpose::ResetCredentials => is_answerable(step, FlowBinding::ResetCredentials),
             Purpose::DirectGrant => matches!(step, A::DirectUsername | A::DirectPassword | A::DirectOtp),
+            Purpose::FirstBrokerLogin => is_answerable(step, FlowBinding::FirstBrokerLogin),
             Purpose::Clients => false,
         };
         let name = || providers::id_of(step).to_owned();
@@ -369,7 +389,8 @@ impl<'a> Trial<'a> {
             return vec![Warning::AdmitsNobody(failure.unwrap_or(FlowFailure::NoAlternativeSucceeded))];
         }
         let mut warnings = Vec::new();
-        if self.passes.iter().any(Vec::is_empty) {
+        // A first broker login that passes without an answer has a new account, or the provider's word for an old one.
+        if self.purpose != Purpose::FirstBrokerLogin && self.passes.iter().any(Vec::is_empty) {
             warnings.push(Warning::AdmitsAnybody);
         } else if self.purpose == Purpose::ResetCredentials
             && self.passes.iter().any(|verified| !verified.contains(&EMAIL))

@@ -2,6 +2,7 @@
 
 mod cases;
 mod email;
+mod first_login;
 #[path = "../../../../tests/fixtures/flow_notation.rs"]
 mod notation;
 mod properties;

@@ -30,10 +30,14 @@ pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: &str) -> Response
 
 /// Like [`error`], for a message that may name an identity provider.
 pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name: &str) -> Response {
+    error_with(cx, status, key, &[&texts(cx).resolve(name)])
+}
+
+/// Like [`error`], for a message with arguments.
+pub(crate) fn error_with(cx: &AuthContext, status: StatusCode, key: &str, arguments: &[&str]) -> Response {
     let t = texts(cx);
-    let sentence = t.with(key, &[&t.resolve(name)]).into_owned();
     log_error_page(status, key, "");
-    page(cx, &t, status, &sentence, None)
+    page(cx, &t, status, &t.with(key, arguments), None)
 }
 
 /// Renders the error for an unavailable step, naming the step and the contact.

@@ -15,6 +15,8 @@ pub(crate) enum Confirmation<'a> {
     Actions(&'a [String]),
     /// Joining the organization with this name.
     Membership(&'a str),
+    /// Linking the account with this username at the identity provider with this name.
+    Identity { provider: &'a str, username: &'a str },
 }
 
 /// Renders the confirmation page; `href` confirms.
@@ -30,6 +32,10 @@ pub(crate) fn confirm_link(cx: &AuthContext, what: Confirmation<'_>, href: &str)
         Confirmation::Actions(aliases) => {
             let names = aliases.iter().map(|alias| action_name(&t, alias)).collect();
             (t.get("confirmExecutionOfActions"), None, names)
+        }
+        Confirmation::Identity { provider, username } => {
+            let detail = t.with("confirmAccountLinkingBody", &[username, provider]).into_owned();
+            (t.with("emailLinkIdpTitle", &[provider]), Some(detail), Vec::new())
         }
         Confirmation::Membership(organization) => {
             let detail = t.with("organization.confirm-membership", &[organization]).into_owned();

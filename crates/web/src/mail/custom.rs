@@ -14,7 +14,7 @@ struct CustomBody<'a> {
 }
 
 impl RenderedEmail {
-    /// Applies the bodies that belong to a subject's key. `about` is an invitation's organization or a new address.
+    /// Applies the bodies that belong to a subject's key. `about` is an organization, a new address or a provider.
     ///
     /// A text body alone is also converted to HTML, so that mail programs do not show the built-in one instead.
     pub(super) fn with_custom_bodies(
@@ -38,6 +38,9 @@ impl RenderedEmail {
             }
             "executeActionsSubject" => ("executeActionsBody", &[href, &minutes, realm, &actions, &lifespan]),
             "orgInviteSubject" => ("orgInviteBody", &[href, &minutes, realm, about, &lifespan]),
+            "identityProviderLinkSubject" => {
+                ("identityProviderLinkBody", &[about, realm, &actions, href, &minutes, &lifespan])
+            }
             "emailTestSubject" => ("emailTestBody", &[realm]),
             _ => return self,
         };

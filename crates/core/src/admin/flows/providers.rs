@@ -26,6 +26,15 @@ pub enum Authenticator {
     EmailCode,
     EmailLink,
     IdentityProviderRedirector,
+    IdpAddOrganizationMember,
+    IdpAutoLink,
+    IdpConfirmLink,
+    IdpConfirmOverrideLink,
+    IdpCreateUser,
+    IdpDetectExistingUser,
+    IdpEmailVerification,
+    IdpReviewProfile,
+    IdpUsernamePasswordForm,
     Organization,
     OtpForm,
     PasswordForm,
@@ -72,7 +81,7 @@ pub enum FormAction {
 /// The code behind a provider id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A step of a browser, direct grant, reset or registration flow.
+    /// A step of a browser, direct grant, reset, registration or broker login flow.
     Authenticator(Authenticator),
     /// A condition.
     Condition(Condition),
@@ -95,6 +104,8 @@ pub enum Configured {
     WithCredential,
     /// If the realm has organizations enabled.
     WithOrganizations,
+    /// If the identity provider of a first login belongs to an enabled organization.
+    WithProviderOrganization,
 }
 
 /// One row of the registry.
@@ -120,7 +131,7 @@ pub struct Provider {
     pub verifies: Option<&'static str>,
 }
 
-/// Verified by opening an emailed link.
+/// Verified by opening an emailed link, or by an identity provider that vouches for the account.
 pub const EMAIL: &str = "email";
 /// Verified by signing in with an emailed code or link.
 pub const EMAIL_FACTOR: &str = "keyraft-email";
@@ -274,15 +285,18 @@ pub static PROVIDERS: &[Provider] = {
         not_built("direct-grant-auth-x509-username"),
         not_built("docker-http-basic-authenticator"),
         not_built("http-basic-authenticator"),
-        not_built("idp-add-organization-member"),
-        not_built("idp-auto-link"),
-        not_built("idp-confirm-link"),
-        not_built("idp-confirm-override-link"),
-        not_built("idp-create-user-if-unique"),
-        not_built("idp-detect-existing-broker-user"),
-        not_built("idp-email-verification"),
-        not_built("idp-review-profile"),
-        not_built("idp-username-password-form"),
+
+        step("idp-review-profile", A::IdpReviewProfile, &[("update.profile.on.first.login", Run)]),
+        step("idp-create-user-if-unique", A::IdpCreateUser, &[("require.password.update.after.registration", Run)])
+            .verifying(NEW_ACCOUNT),
+        step("idp-detect-existing-broker-user", A::IdpDetectExistingUser, &[]),
+        step("idp-confirm-link", A::IdpConfirmLink, &[]).configured(Configured::Never),
+        step("idp-confirm-override-link", A::IdpConfirmOverrideLink, &[]).configured(Configured::Never),
+        step("idp-email-verification", A::IdpEmailVerification, &[]).configured(Configured::Never).verifying(EMAIL),
+        step("idp-username-password-form", A::IdpUsernamePasswordForm, &[]).verifying(credential_type::PASSWORD),
+        step("idp-auto-link", A::IdpAutoLink, &[]).configured(Configured::Never).verifying(EMAIL),
+        step("idp-add-organization-member", A::IdpAddOrganizationMember, &[]).of_user()
+            .configured(Configured::WithProviderOrganization),
     ]
 };
 

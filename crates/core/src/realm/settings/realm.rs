@@ -70,6 +70,7 @@ pub const FIELDS: &[Settings] = &[
         "resetPasswordAllowed",
         "editUsernameAllowed",
         "browserFlow",
+        "firstBrokerLoginFlow",
         "registrationFlow",
         "directGrantFlow",
         "resetCredentialsFlow",
@@ -148,7 +149,7 @@ pub const FIELDS: &[Settings] = &[
     ),
     Settings::refuses(&["federatedUsers"], IF_SET, "these users cannot sign in"),
     Settings::harmless(
-        &["identityProviderMappers", "firstBrokerLoginFlow"],
+        &["identityProviderMappers"],
         Never,
         "applies only to logins through identity providers, which are refused",
     ),
@@ -241,6 +242,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         "actionTokenGeneratedByUserLifespan.reset-credentials",
         "actionTokenGeneratedByUserLifespan.verify-email",
         "actionTokenGeneratedByUserLifespan.update-email",
+        "actionTokenGeneratedByUserLifespan.idp-verify-account-via-email",
     ]),
     // Attributes in which Keycloak stores fields; see `aliases`.
     Settings::run(&[
@@ -276,11 +278,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         &["actionTokenGeneratedByUserLifespan.execute-actions"],
         Never,
         "as in Keycloak, these links last for actionTokenGeneratedByAdminLifespan or as long as the request says",
-    ),
-    Settings::harmless(
-        &["actionTokenGeneratedByUserLifespan.idp-verify-account-via-email"],
-        IF_SET,
-        "such links are never sent",
     ),
     Settings::harmless(&[realm_attribute::CIBA_TOKEN_DELIVERY_MODE], Unless(&["poll"]), CIBA),
     Settings::harmless(&[realm_attribute::CIBA_EXPIRES_IN], Unless(&["120"]), CIBA),

@@ -53,7 +53,7 @@ pub(super) static BINDINGS: [Binding; 7] = [
     Binding {
         key: "firstBrokerLoginFlow",
         label: "First broker login flow",
-        purpose: None,
+        purpose: Some(Purpose::FirstBrokerLogin),
         stored: |realm| &realm.first_broker_login_flow,
     },
     Binding {
@@ -75,6 +75,9 @@ impl Binding {
         match self.purpose {
             Some(Purpose::Registration) => realm.registration_allowed,
             Some(Purpose::ResetCredentials) => realm.reset_password_allowed,
+            Some(Purpose::FirstBrokerLogin) => {
+                realm.identity_providers().any(|provider| provider.is_enabled())
+            }
             purpose => purpose.is_some(),
         }
     }
@@ -123,6 +126,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let alias = binding.alias(&cx.realm);
         let note = match binding.purpose {
             None => Some("Stored only: Keyraft does not run it"),
+            Some(Purpose::FirstBrokerLogin) => Some("For identity providers without a flow of their own"),
             Some(_) if !binding.is_in_use(&cx.realm) => Some("Turned off in the realm's login settings"),
             Some(_) => None,
         };

@@ -65,10 +65,12 @@ pub(super) fn likely_purpose(realm: &RealmView, flow: &Flow) -> Option<Purpose> 
             .filter_map(|step| step.execution.authenticator.as_deref())
             .any(|id| id.starts_with(prefix))
     };
-    if !flow.top_level || has("idp-") || has("docker-") || has("http-basic-") {
+    if !flow.top_level || has("docker-") || has("http-basic-") {
         None
     } else if flow.provider_id == "client-flow" {
         Some(Purpose::Clients)
+    } else if has("idp-") {
+        Some(Purpose::FirstBrokerLogin)
     } else if has("direct-grant-") {
         Some(Purpose::DirectGrant)
     } else if has("reset-") {
@@ -154,6 +156,9 @@ fn reason(failure: &FlowFailure, purpose: Purpose) -> String {
         }
         FlowFailure::NoCredential if purpose == Purpose::ResetCredentials => {
             "Send Reset Email does not follow Choose User".to_owned()
+        }
+        FlowFailure::NoCredential if purpose == Purpose::FirstBrokerLogin => {
+            "no step creates an account or proves that the user owns one".to_owned()
         }
         FlowFailure::NoCredential => {
             "it checks no credential (Keycloak would admit anybody who knows a username)".to_owned()

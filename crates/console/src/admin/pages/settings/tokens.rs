@@ -9,6 +9,7 @@ use crate::admin::{form::duration::format as in_words, prelude::*};
 const RESET_LINK: &str = "actionTokenGeneratedByUserLifespan.reset-credentials";
 const VERIFICATION_LINK: &str = "actionTokenGeneratedByUserLifespan.verify-email";
 const EMAIL_CHANGE_LINK: &str = "actionTokenGeneratedByUserLifespan.update-email";
+const ACCOUNT_LINK: &str = "actionTokenGeneratedByUserLifespan.idp-verify-account-via-email";
 
 pub(super) fn fields() -> Groups {
     let algorithms = Algorithm::ALL.map(Algorithm::as_str);
@@ -45,6 +46,7 @@ pub(super) fn fields() -> Groups {
         Field::duration(attribute(RESET_LINK), "Password reset link lifespan").hint(inherited),
         Field::duration(attribute(VERIFICATION_LINK), "Email verification link lifespan").hint(inherited),
         Field::duration(attribute(EMAIL_CHANGE_LINK), "Email change link lifespan").hint(inherited),
+        Field::duration(attribute(ACCOUNT_LINK), "Account linking email lifespan").hint(inherited),
         duration("actionTokenGeneratedByAdminLifespan", "Lifespan of links that administrators send"),
     ];
     vec![
@@ -59,7 +61,10 @@ pub(super) fn fields() -> Groups {
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let lede = format!("Access tokens are valid for {}.", in_words(cx.realm.access_token_lifespan));
     let form = form(stored(&cx), fields(), |patch| {
-        check_lifespans(patch, &[PAR_REQUEST_URI_LIFESPAN, RESET_LINK, VERIFICATION_LINK, EMAIL_CHANGE_LINK])
+        check_lifespans(
+            patch,
+            &[PAR_REQUEST_URI_LIFESPAN, RESET_LINK, VERIFICATION_LINK, EMAIL_CHANGE_LINK, ACCOUNT_LINK],
+        )
     });
     serve(&cx, frame(&cx, lede), form).await
 }

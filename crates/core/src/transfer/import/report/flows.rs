@@ -1,6 +1,8 @@
 //! Reports the executions of bound flows that do not run, from the registry that the flow interpreter reads.
 
-use keyraft_model::{Execution, Flow, FlowId, Requirement};
+use std::collections::BTreeSet;
+
+use keyraft_model::{Execution, Flow, FlowId, IdentityProvider, Requirement};
 
 use crate::{
     admin::flows::providers::{self, Config},
@@ -12,6 +14,9 @@ pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut V
     let (parts, realm) = (&data.parts, &data.parts.realm);
     let mut report = FlowReport { data, unbuilt, ignored };
     let by_policy = selected_flows(realm);
+    let first_logins: BTreeSet<_> = (realm.identity_providers().filter(IdentityProvider::is_enabled))
+        .map(|provider| provider.first_login_flow(realm).to_owned())
+        .collect();
     let bindings = [
         ("browserFlow", &realm.browser_flow, true),
         ("directGrantFlow", &realm.direct_grant_flow, true),
@@ -20,6 +25,7 @@ pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut V
     ];
     let bindings =
         bindings.into_iter().chain(by_policy.iter().map(|alias| ("auth-flow-enforcer", alias, true)));
+    let bindings = bindings.chain(first_logins.iter().map(|alias| ("firstBrokerLoginFlow", alias, true)));
     for (binding, alias, _) in bindings.filter(|(_, _, is_used)| *is_used) {
         match parts.flows.iter().find(|flow| flow.alias == *alias) {
             Some(flow) => report.flow(flow, &format!("{binding} {alias:?}"), &mut Vec::new()),

@@ -1,0 +1,276 @@
+//! Finds the account that a first brokered login collides with, and decides whether the provider's answer proves that
+//! the user owns it.
+//!
+//! A match is proof only if neither side of it could have been chosen by somebody else:
+//!
+//! - The provider's side must be verified there. Otherwise anybody could enter a victim's address or username at the
+//!   provider, or in the profile review, and take over the account.
+//! - The local side must be verified or assigned here. Otherwise anybody could register the victim's address first, and
+//!   keep a way into the account that the victim then uses (account pre-hijacking).
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::Kind;
+use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_model::{IdentityProvider, Realm, User, text, user_attribute};
+use keyraft_store::users;
+
+use crate::{Core, Error, RealmView, UserRecord, storage::read::is_unstorable};
+
+/// The key of an identity provider's configuration with which an administrator states that users cannot choose their
+/// usernames there.
+pub const TRUST_USERNAME: &str = "keyraft.trustUsername";
+
+/// An account that has the email address or the username of a proposed user. It may be a service account.
+#[derive(Clone, Debug)]
+pub struct ExistingAccount {
+    /// The account.
+    pub account: Arc<UserRecord>,
+    is_by_email: bool,
+}
+
+impl ExistingAccount {
+    /// The name and the value of the attribute that it shares with the proposed user.
+    pub fn shared(&self) -> (&'static str, &str) {
+        match self.account.user.email.as_deref().filter(|_| self.is_by_email) {
+            Some(address) => (user_attribute::EMAIL, address),
+            None => (user_attribute::USERNAME, &self.account.user.username),
+        }
+    }
+}
+
+/// A provider's answer, without anything that the user has typed since.
+#[derive(Clone, Copy, Debug)]
+pub struct Answer<'a> {
+    /// The provider.
+    pub provider: &'a IdentityProvider,
+    /// Its answer.
+    pub identity: &'a BrokeredIdentity,
+    /// The result of [`super::mappers::propose_user`].
+    pub proposed: &'a User,
+}
+
+impl Answer<'_> {
+    /// Whether the provider vouches for the user's control of this address.
+    fn has_address(&self, address: &str) -> bool {
+        let sent = self.identity.email.as_deref();
+        let is_trusted = match self.identity.email_verified {
+            Some(false) => false,
+            _ if self.provider.trust_email == Some(true) => true,
+            // The claim says nothing about an address that a mapper has taken from another claim.
+            Some(true) => sent.is_some_and(|sent| sent.eq_ignore_ascii_case(address)),
+            None => false,
+        };
+        is_trusted && is_same(self.proposed.email.as_deref(), sent, address)
+    }
+
+    /// Whether the provider vouches for this username.
+    fn has_username(&self, username: &str) -> bool {
+        self.provider.config(TRUST_USERNAME) == Some("true")
+            && is_same(Some(&self.proposed.username), Some(&self.identity.username), username)
+    }
+}
+
+/// Whether a proposed value is the local one. Lower-casing maps some other letters to ASCII, such as the Kelvin sign to
+/// `k`, so a value that was sent must not have become equal in that way.
+fn is_same(proposed: Option<&str>, sent: Option<&str>, local: &str) -> bool {
+    let is_lookalike =
+        sent.is_some_and(|sent| text::lower(sent) == local && sent.is_ascii() != local.is_ascii());
+    !local.is_empty() && !is_lookalike && proposed.is_some_and(|proposed| text::lower(proposed) == local)
+}
+
+/// The value of a match as proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Proof {
+    No,
+    /// Only if the account has no credential and no session, so that nobody holds it yet.
+    IfUnclaimed,
+    Yes,
+}
+
+fn proof(realm: &Realm, answer: Answer<'_>, account: &User) -> Proof {
+    if account.service_account_client.is_some() {
+        return Proof::No;
+    }
+    let address = account.email.as_deref().filter(|address| !address.is_empty());
+    if account.email_verified && address.is_some_and(|address| answer.has_address(address)) {
+        return Proof::Yes;
+    }
+    // Users choose their address and username when they register, and in the review of another brokered login.
+    let is_from_directory = account.federation_link.is_some();
+    if realm.registration_allowed || (!is_from_directory && account.federated_identities().next().is_some()) {
+        return Proof::No;
+    }
+    if answer.has_username(&account.username) {
+        return if realm.edit_username_allowed { unclaimed(is_from_directory) } else { Proof::Yes };
+    }
+    if answer.has_address(address.unwrap_or(&account.username)) {
+        unclaimed(is_from_directory)
+    } else {
+        Proof::No
+    }
+}
+
+/// The credentials of a directory's user are in the directory, so that account always has a holder.
+fn unclaimed(is_from_directory: bool) -> Proof {
+    if is_from_directory { Proof::No } else { Proof::IfUnclaimed }
+}
+
+impl Core {
+    /// Returns the account with the proposed user's email address, unless the realm allows duplicates, or else the one
+    /// with their username. Users of directories count.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn existing_account(
+        &self,
+        realm: &RealmView,
+        proposed: &User,
+    ) -> Result<Option<ExistingAccount>, Error> {
+        let email = proposed.email.as_deref().filter(|_| !realm.duplicate_emails_allowed);
+        for (name, is_by_email) in [(email.unwrap_or_default(), true), (&proposed.username, false)] {
+            let name = text::lower(name.trim());
+            if name.is_empty() || is_unstorable(&name) {
+                continue;
+            }
+            // This imports a directory's user. It hides service accounts and follows the realm's login settings, though.
+            self.find_user(realm, &name).await?;
+            let found = if is_by_email {
+                users::find_by_email(&self.store, &realm.id, &name).await?
+            } else {
+                users::find_by_username(&self.store, &realm.id, &name).await?
+            };
+            if let Some(found) = found
+                && let Some(account) = self.user(realm, &found.value.id).await?
+            {
+                return Ok(Some(ExistingAccount { account, is_by_email }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the provider's answer proves that its user owns `account`.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn is_vouched_for(
+        &self,
+        realm: &RealmView,
+        answer: Answer<'_>,
+        account: &User,
+    ) -> Result<bool, Error> {
+        Ok(match proof(realm, answer, account) {
+            Proof::No => false,
+            Proof::IfUnclaimed => {
+                self.credential_summaries(&realm.id, &account.id).await?.is_empty()
+                    && self
+                        .sessions
+                        .of_user(&realm.id, &account.id, &[Kind::Online, Kind::Offline])
+                        .await?
+                        .is_empty()
+            }
+            Proof::Yes => true,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::FederatedIdentity;
+
+    use super::*;
+
+    /// A provider's answer for Kate and her verified account, which are proof.
+    struct Case {
+        realm: Realm,
+        provider: IdentityProvider,
+        identity: BrokeredIdentity,
+        proposed: User,
+        account: User,
+    }
+
+    fn proof_after(change: impl FnOnce(&mut Case)) -> Proof {
+        let email = Some("kate@example.com".to_owned());
+        let proposed = User { username: "kate".into(), email: email.clone(), ..User::default() };
+        let mut case = Case {
+            realm: Realm { registration_allowed: false, edit_username_allowed: false, ..Realm::default() },
+            provider: IdentityProvider::default(),
+            identity: BrokeredIdentity {
+                username: "Kate".into(),
+                email,
+                email_verified: Some(true),
+                ..BrokeredIdentity::default()
+            },
+            account: User { email_verified: true, ..proposed.clone() },
+            proposed,
+        };
+        change(&mut case);
+        let Case { realm, provider, identity, proposed, account } = &case;
+        proof(realm, Answer { provider, identity, proposed }, account)
+    }
+
+    #[test]
+    fn auto_link_needs_an_address_that_the_provider_vouches_for() {
+        for (trusts, claim, expected) in [
+            (false, Some(true), Proof::Yes),
+            (false, None, Proof::No),
+            (false, Some(false), Proof::No),
+            (true, None, Proof::Yes),
+            (true, Some(false), Proof::No),
+        ] {
+            let found = proof_after(|case| {
+                (case.provider.trust_email, case.identity.email_verified) = (Some(trusts), claim)
+            });
+            assert_eq!(found, expected, "trustEmail {trusts}, email_verified {claim:?}");
+        }
+        assert_eq!(
+            proof_after(|case| case.identity.email = Some("mapped-from@example.com".into())),
+            Proof::No
+        );
+        assert_eq!(proof_after(|case| case.account.service_account_client = Some("c".into())), Proof::No);
+        let kelvin = |case: &mut Case| {
+            (case.provider.trust_email, case.identity.email) =
+                (Some(true), Some("\u{212a}ate@example.com".into()));
+        };
+        assert_eq!(proof_after(kelvin), Proof::No);
+    }
+
+    #[test]
+    fn auto_link_accepts_an_unverified_account_only_if_nobody_can_hold_it() {
+        let unverified = |change: fn(&mut Case)| {
+            proof_after(|case| {
+                case.account.email_verified = false;
+                change(case);
+            })
+        };
+        assert_eq!(unverified(|_| {}), Proof::IfUnclaimed);
+        assert_eq!(
+            unverified(|case| (case.account.username, case.account.email) = ("kate@example.com".into(), None)),
+            Proof::IfUnclaimed
+        );
+        assert_eq!(unverified(|case| case.realm.registration_allowed = true), Proof::No);
+        assert_eq!(unverified(|case| case.account.federation_link = Some("ldap".into())), Proof::No);
+        assert_eq!(
+            unverified(|case| case.account.add_federated_identity(&FederatedIdentity::default())),
+            Proof::No
+        );
+    }
+
+    #[test]
+    fn auto_link_by_username_needs_the_administrators_trust() {
+        let by_name = |is_trusted: bool, change: fn(&mut Case)| {
+            proof_after(|case| {
+                case.account.email = Some("other@example.com".into());
+                case.provider.config =
+                    Some([(TRUST_USERNAME.to_owned(), is_trusted.to_string())].into_iter().collect());
+                change(case);
+            })
+        };
+        assert_eq!(by_name(false, |_| {}), Proof::No);
+        assert_eq!(by_name(true, |_| {}), Proof::Yes);
+        assert_eq!(by_name(true, |case| case.account.federation_link = Some("ldap".into())), Proof::Yes);
+        assert_eq!(by_name(true, |case| case.realm.edit_username_allowed = true), Proof::IfUnclaimed);
+        assert_eq!(by_name(true, |case| case.realm.registration_allowed = true), Proof::No);
+        assert_eq!(by_name(true, |case| case.proposed.username = "other".into()), Proof::No);
+    }
+}

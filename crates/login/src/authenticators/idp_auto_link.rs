@@ -1,0 +1,22 @@
+//! `idp-auto-link`: accepts the identity provider's answer as proof of owning the existing account.
+//!
+//! Keycloak accepts any match. [`keyraft_core::broker::existing`] has the conditions under which a match is proof.
+
+use crate::flow::{
+    Context, FlowFailure, Outcome,
+    first_login::{FirstLoginFacts, NoAccount},
+    tree::NodeId,
+};
+
+pub(super) fn authenticate(
+    node: NodeId,
+    first: FirstLoginFacts,
+    context: &mut Context<'_>,
+) -> Result<Outcome, FlowFailure> {
+    let existing = context.account_to_prove(first)?.ok_or(FlowFailure::NoAlternativeSucceeded)?;
+    if !existing.is_vouched_for {
+        return Err(FlowFailure::NoAccount(NoAccount::NotVouchedFor));
+    }
+    context.accept(node);
+    Ok(Outcome::Success)
+}

@@ -1,0 +1,53 @@
+//! `idp-confirm-link`: asks whether to link the existing account or to change the profile. It proves nothing.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::{Error, admin::flows::providers::Authenticator, broker::existing::ExistingAccount};
+use keyraft_web::{Fields, Page};
+
+use crate::{
+    auth_context::AuthContext,
+    flow::{Context, Outcome, first_login::FirstLoginFacts},
+    pages::IdpConfirmPage,
+    view::{self, StepForm},
+};
+
+pub(super) fn authenticate(first: FirstLoginFacts, context: &Context<'_>) -> Outcome {
+    match first.existing.filter(|_| context.has_found_account) {
+        None => Outcome::Attempted,
+        Some(existing) if existing.is_confirmed => Outcome::Success,
+        Some(_) => Outcome::Challenge,
+    }
+}
+
+pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
+    let (field, value) = cx.candidates.existing.as_ref().map(ExistingAccount::shared).unwrap_or_default();
+    let link = ("linkAccount", "confirmLinkIdpContinue");
+    let review = ("updateProfile", "confirmLinkIdpReviewProfile");
+    let page = IdpConfirmPage {
+        t: form.t,
+        frame: form.frame,
+        action: form.action,
+        notice: form.notice,
+        title: "confirmLinkIdpTitle",
+        detail: &form.t.with("federatedIdentityConfirmLinkMessage", &[field, value]),
+        confirm: link,
+        other: cx.first_login_has(&[Authenticator::IdpReviewProfile]).then_some(review),
+        restart: form.restart,
+        has_other_way: form.has_other_way,
+    };
+    Page::new(&page, form.t).into_response()
+}
+
+pub(super) async fn verify(cx: &mut AuthContext, form: &Fields) -> Result<Option<Response>, Error> {
+    let existing = cx.candidates.existing.as_ref().map(|found| found.account.user.id.clone());
+    match form.get("submitAction") {
+        Some("linkAccount") => cx.change_first_login(|first| first.confirmed = existing).await?,
+        Some("updateProfile") => {
+            cx.change_first_login(|first| first.is_reopened = true).await?;
+            cx.forget_answers();
+        }
+        _ => return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage"))),
+    }
+    Ok(None)
+}

@@ -1,0 +1,59 @@
+//! `idp-confirm-override-link`: asks whether to replace the account's link to the same identity provider.
+//!
+//! The answer counts only for the account that the page named. It proves nothing.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_web::{Fields, Page};
+
+use crate::{
+    auth_context::AuthContext,
+    flow::{Context, FlowFailure, Outcome, first_login::FirstLoginFacts, tree::NodeId},
+    pages::IdpConfirmPage,
+    view::{self, StepForm},
+};
+
+pub(super) fn authenticate(
+    _: NodeId,
+    first: FirstLoginFacts,
+    context: &mut Context<'_>,
+) -> Result<Outcome, FlowFailure> {
+    if !context.is_user_known && context.account_to_prove(first)?.is_none() && !first.names_other_user {
+        return Err(FlowFailure::NoAlternativeSucceeded);
+    }
+    if first.has_other_link {
+        return Ok(Outcome::Challenge);
+    }
+    context.completion.first_login.replaces_link = true;
+    Ok(Outcome::Success)
+}
+
+pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
+    let (provider, new) = cx.brokered_names(form.t);
+    let account = cx.user.as_ref().map_or("", |user| &user.user.username);
+    let old = cx.other_link().and_then(|link| link.user_name).unwrap_or_default();
+    let names = [account, &provider, &new, &provider, &old];
+    let page = IdpConfirmPage {
+        t: form.t,
+        frame: form.frame,
+        action: form.action,
+        notice: form.notice,
+        title: "confirmOverrideIdpTitle",
+        detail: &form.t.with("federatedIdentityConfirmOverrideMessage", &names),
+        confirm: ("confirmOverride", "confirmOverrideIdpContinue"),
+        other: None,
+        restart: form.restart,
+        has_other_way: form.has_other_way,
+    };
+    Page::new(&page, form.t).into_response()
+}
+
+pub(super) async fn verify(cx: &mut AuthContext, form: &Fields) -> Result<Option<Response>, Error> {
+    if form.get("submitAction") != Some("confirmOverride") {
+        return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")));
+    }
+    let user = cx.user.as_ref().map(|user| user.user.id.clone());
+    cx.change_first_login(|first| first.overridden = user).await?;
+    Ok(None)
+}

@@ -1,0 +1,39 @@
+//! `idp-create-user-if-unique`: decides on a new account, unless one has the email address or username.
+//!
+//! The account is created when the flow has succeeded.
+
+use keyraft_core::realm::required_actions::Action;
+
+use crate::flow::{
+    Context, FlowFailure, Outcome,
+    first_login::{FirstLoginFacts, NoAccount, Profile},
+    tree::NodeId,
+};
+
+pub(super) fn authenticate(
+    node: NodeId,
+    first: FirstLoginFacts,
+    context: &mut Context<'_>,
+) -> Result<Outcome, FlowFailure> {
+    let step = &context.tree.nodes[node];
+    if first.existing.is_some() {
+        let was_found = std::mem::replace(&mut context.has_found_account, true);
+        if was_found || step.is_alternative() {
+            return Ok(Outcome::Attempted);
+        }
+        return Err(FlowFailure::NoAccount(NoAccount::Exists));
+    }
+    // Prevents account takeover: being new must not count as a credential of a user whose name was typed.
+    if first.names_other_user {
+        return Ok(Outcome::Attempted);
+    }
+    if first.profile == Profile::Nameless {
+        return Err(FlowFailure::Broken(step.name.to_owned()));
+    }
+    if step.config.flag("require.password.update.after.registration") {
+        context.completion.enrolments.push(Action::UpdatePassword);
+    }
+    context.completion.first_login.creates_user = true;
+    context.accept(node);
+    Ok(Outcome::Success)
+}

@@ -1,0 +1,176 @@
+//! `idp-email-verification`: proves ownership of the existing account with a link that is sent to its email address.
+//!
+//! Opening the link consumes its action token, and the step is passed once the Raft log has that mark. So the link
+//! works in a browser that knows nothing of the login, and signs nobody in there. The token's nonce is drawn for one
+//! answer of the provider and one account, and all links that are sent for them share it.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::{
+    Error, UserRecord,
+    auth::action_tokens::{ActionToken, Purpose, Ticket},
+};
+use keyraft_crypto::random;
+use keyraft_model::{EventType, UserId};
+use keyraft_web::{
+    Page,
+    mail::{MailedLink, RenderedEmail},
+    page::redirect,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    action_link::{self, VerifiedLink},
+    auth_context::AuthContext,
+    flow::{
+        Context, FlowFailure, Outcome, Prompt,
+        first_login::{EmailProof, FirstLoginFacts},
+        tree::NodeId,
+    },
+    mailing,
+    pages::IdpLinkEmailPage,
+    view::{self, Confirmation, Notice},
+};
+
+const SEND_FAILED: Notice = Notice::Problem("emailSendErrorMessage");
+const RATE_LIMITED: Notice = Notice::Problem("rateLimitedMessage");
+
+/// The link that was sent for a login.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SentLink {
+    user: UserId,
+    address: String,
+    nonce: String,
+    ticket: Ticket,
+}
+
+pub(super) fn authenticate(
+    node: NodeId,
+    first: FirstLoginFacts,
+    context: &mut Context<'_>,
+) -> Result<Outcome, FlowFailure> {
+    let is_unavailable = first.existing.is_none_or(|existing| existing.email == EmailProof::Unavailable);
+    let existing = if is_unavailable { None } else { context.account_to_prove(first)? };
+    Ok(match existing.map(|existing| existing.email) {
+        None | Some(EmailProof::Unavailable) => Outcome::Attempted,
+        Some(EmailProof::Pending) => Outcome::Challenge,
+        Some(EmailProof::Opened) => {
+            context.accept(node);
+            Outcome::Success
+        }
+    })
+}
+
+/// The link that this login has sent to the account's present address.
+fn sent_to<'a>(cx: &'a AuthContext, account: &UserRecord) -> Option<&'a SentLink> {
+    let sent = cx.brokered.as_ref()?.first.sent_link.as_ref()?;
+    (sent.user == account.user.id && Some(&sent.address) == account.user.email.as_ref()).then_some(sent)
+}
+
+/// Whether a link that this login has sent to the account was opened.
+pub(crate) async fn is_opened(cx: &AuthContext, account: &UserRecord) -> Result<bool, Error> {
+    let Some(sent) = sent_to(cx, account) else { return Ok(false) };
+    cx.core().is_action_token_consumed(&cx.browser.realm, &sent.user, &sent.ticket).await
+}
+
+fn is_sent(cx: &AuthContext) -> bool {
+    cx.user.as_ref().is_some_and(|user| sent_to(cx, user).is_some())
+}
+
+/// Sends the first email before the page is shown, and returns the page's notice.
+pub(super) async fn prepare(cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Notice, Error> {
+    if is_sent(cx) || matches!(notice, Notice::Problem(_)) { Ok(notice) } else { send(cx, prompt).await }
+}
+
+/// Handles the page's form, which asks for another email.
+pub(super) async fn verify(cx: &mut AuthContext, prompt: &Prompt) -> Result<Option<Response>, Error> {
+    let notice = send(cx, prompt).await?;
+    cx.page(prompt, notice).await.map(Some)
+}
+
+async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
+    // An earlier step's attempt must not stay reserved while a slow SMTP server answers.
+    cx.attempt.settle(&cx.login.services().core.sessions).await?;
+    let user = cx.user.clone().ok_or(Error::NotFound("user"))?;
+    let (realm, address) = (Arc::clone(&cx.browser.realm), user.user.email.clone().unwrap_or_default());
+    match cx.core().admit_verification_mail(&realm, &user.user.id, cx.browser.origin.client_ip).await {
+        Err(Error::RateLimited) => return Ok(RATE_LIMITED),
+        admitted => admitted?,
+    }
+    let t = view::texts_for(cx, &user);
+    let (provider, username) = cx.brokered_names(&t);
+    let (token, lifespan) = mailing::token(cx, Purpose::LinkIdentityProvider, &user);
+    let token = ActionToken {
+        nonce: sent_to(cx, &user).map_or_else(random::uuid, |sent| sent.nonce.clone()),
+        idpu: Some(username.clone()),
+        idpa: cx.brokered.as_ref().map(|brokered| brokered.alias.clone()),
+        ..token
+    };
+    let href = mailing::link_url(cx, &token, Some(prompt.execution.as_str())).await?;
+    let email = RenderedEmail::link_identity(&t, &provider, &username, MailedLink { href: &href, lifespan });
+    if mailing::send(cx, EventType::SendIdentityProviderLink, &user, &address, email).await.is_err() {
+        return Ok(SEND_FAILED);
+    }
+    let sent = SentLink { user: user.user.id.clone(), address, ticket: token.ticket(), nonce: token.nonce };
+    cx.change_first_login(|first| first.sent_link = Some(sent)).await?;
+    Ok(Notice::None)
+}
+
+/// Renders the page. It also reports a failure to send, so that the user can still try another way.
+pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
+    let status = if *notice == SEND_FAILED {
+        StatusCode::INTERNAL_SERVER_ERROR
+    } else if *notice == RATE_LIMITED {
+        StatusCode::TOO_MANY_REQUESTS
+    } else {
+        StatusCode::OK
+    };
+    view::step(cx, prompt, notice, |cx, form| {
+        let (provider, username) = cx.brokered_names(form.t);
+        let sent = form.t.with("emailLinkIdp1", &[&provider, &username, cx.browser.realm.title()]);
+        let page = IdpLinkEmailPage {
+            t: form.t,
+            frame: form.frame,
+            action: form.action,
+            notice: form.notice,
+            provider: &provider,
+            sent: is_sent(cx).then_some(&*sent),
+            next: &cx.url(cx.endpoint(), None, false),
+            has_other_way: form.has_other_way,
+        };
+        Page::new(&page, form.t).status(status).into_response()
+    })
+}
+
+/// Handles the link. The browser that asked for it continues its login; any other must confirm first.
+pub(crate) async fn follow(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
+    let (realm, user) = (&cx.browser.realm, &link.user.user);
+    let [alias, username] =
+        [&link.token.idpa, &link.token.idpu].map(|name| name.as_deref().unwrap_or_default());
+    if !link.is_own {
+        let provider = crate::broker::first_login::provider_title(&cx, alias, &view::texts(&cx));
+        return action_link::confirm(&cx, &link, Confirmation::Identity { provider: &provider, username })
+            .await;
+    }
+    if !cx.core().consume_action_token(realm, &user.id, &link.token.ticket(), cx.now).await? {
+        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, "expiredActionMessage"));
+    }
+    if !user.email_verified {
+        // The address may have changed since the link was checked.
+        let verify = |user: &mut keyraft_model::User| user.email_verified |= user.email == link.token.eml;
+        cx.core().change_user(realm, &user.id, verify).await?;
+    }
+    let details = [
+        ("email", user.email.as_deref().unwrap_or_default()),
+        ("identity_provider", alias),
+        ("identity_provider_identity", username),
+    ];
+    cx.event_about(Some(&link.user), EventType::IdentityProviderLinkAccount, None, &details);
+    Ok(cx.with_cookies(if link.is_confirmed() {
+        view::info(&cx, "emailVerifiedMessageHeader", "identityProviderLinkSuccess", None)
+    } else {
+        redirect(StatusCode::FOUND, &cx.url(cx.endpoint(), None, false))
+    }))
+}

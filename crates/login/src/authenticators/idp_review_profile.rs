@@ -1,0 +1,91 @@
+//! `idp-review-profile`: lets the user complete or change the profile that the identity provider's answer proposes.
+
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{
+    Error,
+    realm::user_profile::{self, Fault},
+};
+use keyraft_model::{
+    EventType, MultiAttributes,
+    user_attribute::{EMAIL, USERNAME},
+};
+use keyraft_web::{Fields, Page};
+
+use crate::{
+    actions::pages::profile_fields,
+    auth_context::AuthContext,
+    flow::{
+        Context, Outcome, Prompt,
+        first_login::{FirstLoginFacts, Profile},
+        tree::NodeId,
+    },
+    pages::IdpReviewProfilePage,
+    profile_form,
+    view::{self, Notice},
+};
+
+pub(super) fn authenticate(node: NodeId, first: FirstLoginFacts, context: &Context<'_>) -> Outcome {
+    let mode = context.config(node).get("update.profile.on.first.login").unwrap_or("missing");
+    let asks = match first.profile {
+        Profile::Reviewed => false,
+        Profile::Nameless | Profile::Reopened => true,
+        Profile::Invalid => matches!(mode, "on" | "missing"),
+        Profile::Valid => mode == "on",
+    };
+    if asks { Outcome::Challenge } else { Outcome::Success }
+}
+
+pub(super) fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
+    let proposed = user_profile::values_of(&cx.candidates.new.user);
+    let (values, faults): (_, &[Fault]) = match notice {
+        Notice::Profile(submitted, faults) => (submitted, faults),
+        _ => (&proposed, &[]),
+    };
+    view::step(cx, prompt, notice, |cx, form| {
+        let is_name_fixed = cx.browser.realm.registration_email_as_username;
+        let fields = profile_fields(cx, form.t, values, faults, is_name_fixed);
+        // The summary shows the first error, also if the user cannot see its field.
+        let summary = faults.first().map(|fault| {
+            keyraft_web::Notice::new(keyraft_web::Tone::Error, profile_form::error_text(form.t, fault))
+        });
+        let page = IdpReviewProfilePage {
+            t: form.t,
+            frame: form.frame,
+            action: form.action,
+            notice: summary.or(form.notice),
+            fields: &fields,
+            has_other_way: form.has_other_way,
+        };
+        Page::new(&page, form.t).into_response()
+    })
+}
+
+pub(super) async fn verify(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    let before = user_profile::values_of(&cx.candidates.new.user);
+    let submitted = profile_form::read(cx.browser.realm.profile(), &before, form);
+    let after = match cx.check_proposed_profile(&before, &submitted) {
+        Ok(after) => after,
+        Err(faults) => return cx.page(prompt, Notice::Profile(submitted, faults)).await.map(Some),
+    };
+    cx.change_first_login(|first| {
+        (first.reviewed, first.is_reopened, first.confirmed) = (Some(after.clone()), false, None);
+    })
+    .await?;
+    emit_changes(cx, &before, &after);
+    Ok(None)
+}
+
+fn emit_changes(cx: &AuthContext, before: &MultiAttributes, after: &MultiAttributes) {
+    for (name, kind) in [(USERNAME, EventType::UpdateProfile), (EMAIL, EventType::UpdateEmail)] {
+        let [previous, updated] = [before, after]
+            .map(|values| values.get(name).and_then(|values| values.first()).map_or("", String::as_str));
+        if previous != updated {
+            let (was, is) = (format!("previous_{name}"), format!("updated_{name}"));
+            cx.event_about(None, kind, None, &[("context", "IDP_REVIEW"), (&was, previous), (&is, updated)]);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Looks up the accounts that a first login could end with, and derives the interpreter's facts from them.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    Error, UserRecord,
+    admin::flows::providers::Authenticator,
+    auth::eligibility,
+    broker::{
+        existing::{Answer, ExistingAccount},
+        mappers::propose_user,
+        organizations,
+    },
+    realm::user_profile,
+    services::mail::Smtp,
+};
+use keyraft_model::User;
+
+use super::FirstLogin;
+use crate::{
+    auth_context::AuthContext,
+    authenticators::idp_email_verification,
+    flow::{
+        FlowFailure,
+        first_login::{EmailProof, Existing, FirstLoginFacts, Profile},
+    },
+};
+
+/// The accounts that a first login could end with, as of the last run of the flow.
+#[derive(Debug, Default)]
+pub(crate) struct Candidates {
+    /// The user who would be created, with the realm's default role and groups.
+    pub(crate) new: UserRecord,
+    /// The account that has the same email address or username.
+    pub(crate) existing: Option<ExistingAccount>,
+    /// The facts for the interpreter; `None` outside a first login.
+    pub(crate) facts: Option<FirstLoginFacts>,
+}
+
+impl Candidates {
+    /// The user whom the steps see if no stored one is concerned.
+    pub(crate) fn unstored_user(&self) -> Option<&UserRecord> {
+        self.facts.filter(|facts| facts.existing.is_none() && !facts.names_other_user).map(|_| &self.new)
+    }
+}
+
+impl AuthContext {
+    /// Sets [`AuthContext::candidates`], and [`AuthContext::user`] to the user whom a form has named or else to the
+    /// existing account. That user is not authenticated until the flow has succeeded.
+    pub(crate) async fn load_candidates(&mut self) -> Result<Result<(), FlowFailure>, Error> {
+        let (Some(provider), Some(login)) = (self.broker_provider(), self.brokered.clone()) else {
+            return Ok(Err(FlowFailure::NoAlternativeSucceeded));
+        };
+        let realm = Arc::clone(&self.browser.realm);
+        let proposed = match propose_user(&realm, &provider, &login.identity) {
+            Err(Error::Invalid { rule, .. }) => return Ok(Err(FlowFailure::NotBuilt(rule))),
+            proposed => proposed?,
+        };
+        let answer = Answer { provider: &provider, identity: &login.identity, proposed: &proposed };
+        let mut user = proposed.clone();
+        if let Some(reviewed) = &login.first.reviewed {
+            user_profile::set_values(&mut user, reviewed.clone());
+        }
+        let looks =
+            self.first_login_has(&[Authenticator::IdpCreateUser, Authenticator::IdpDetectExistingUser]);
+        let existing = if looks { self.core().existing_account(&realm, &user).await? } else { None };
+        let names_other_user = self.choose_user(existing.as_ref());
+        let facts = FirstLoginFacts {
+            profile: self.profile_state(&login.first, &user),
+            existing: match &existing {
+                Some(found) => Some(self.facts_of(&found.account, answer, &user, &login.first).await?),
+                None => None,
+            },
+            names_other_user,
+            has_other_link: self.other_link().is_some()
+                && login.first.overridden.as_ref() != self.user.as_ref().map(|user| &user.user.id),
+            has_organization: organizations::of_provider(&realm, &provider).is_some(),
+        };
+        let (roles, groups) = (vec![realm.default_role.clone()], realm.default_groups.clone());
+        let new = UserRecord { user, roles, groups, ..UserRecord::default() };
+        *self.candidates = Candidates { new, existing, facts: Some(facts) };
+        Ok(Ok(()))
+    }
+
+    /// Sets the login's user, and returns whether a form has named another one than the existing account.
+    fn choose_user(&mut self, existing: Option<&ExistingAccount>) -> bool {
+        let account = existing.map(|found| &found.account);
+        let account = account.filter(|account| account.user.service_account_client.is_none());
+        let named = self.auth_session.user.as_ref();
+        if named.is_none() {
+            // An answer without a user is that of an unknown username. The browser's session has no say either way.
+            self.user = account.filter(|_| self.auth_session.passed.is_empty()).cloned();
+            self.credentials = None;
+            return !self.auth_session.passed.is_empty();
+        }
+        named != account.map(|account| &account.user.id)
+    }
+
+    fn profile_state(&self, first: &FirstLogin, user: &User) -> Profile {
+        let values = user_profile::values_of(user);
+        let by_email = self.browser.realm.registration_email_as_username;
+        let name = if by_email { user.email.as_deref() } else { Some(user.username.as_str()) };
+        if first.is_reopened {
+            Profile::Reopened
+        } else if name.is_none_or(|name| name.trim().is_empty()) {
+            Profile::Nameless
+        } else if first.reviewed.is_some() {
+            Profile::Reviewed
+        } else if self.check_proposed_profile(&values, &values).is_ok() {
+            Profile::Valid
+        } else {
+            Profile::Invalid
+        }
+    }
+
+    async fn facts_of(
+        &self,
+        account: &UserRecord,
+        answer: Answer<'_>,
+        reviewed: &User,
+        first: &FirstLogin,
+    ) -> Result<Existing, Error> {
+        let realm = &self.browser.realm;
+        // A user who may type any address or username could have a link sent to every account.
+        let is_edited =
+            reviewed.username != answer.proposed.username || reviewed.email != answer.proposed.email;
+        let has_mailbox = account.user.service_account_client.is_none()
+            && account.user.email.as_deref().is_some_and(|address| !address.is_empty());
+        let email = if is_edited || !has_mailbox || Smtp::of(&realm.smtp_server).is_err() {
+            EmailProof::Unavailable
+        } else if idp_email_verification::is_opened(self, account).await? {
+            EmailProof::Opened
+        } else {
+            EmailProof::Pending
+        };
+        Ok(Existing {
+            ineligible: eligibility::check_user(realm, account).err(),
+            is_confirmed: first.confirmed.as_ref() == Some(&account.user.id),
+            is_vouched_for: self.first_login_has(&[Authenticator::IdpAutoLink])
+                && self.core().is_vouched_for(realm, answer, &account.user).await?,
+            email,
+        })
+    }
+}

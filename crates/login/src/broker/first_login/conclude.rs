@@ -1,0 +1,177 @@
+//! Ends a first broker login flow: creates or links the user, or shows why there is none.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_model::{EventType, IdentityProvider, User};
+
+use crate::{
+    auth_context::AuthContext,
+    broker::failure,
+    flow::{FlowFailure, first_login::NoAccount},
+    view,
+};
+
+/// The stored user, or the page that ends the login.
+type Stored = Result<Arc<UserRecord>, Box<Response>>;
+
+impl AuthContext {
+    /// Performs the writes of a flow that has succeeded, and continues the login as that of a linked user.
+    pub(crate) async fn conclude_first_login(&mut self) -> Result<Response, Error> {
+        // An OTP is verified only once the Raft log has consumed it.
+        self.attempt.settle(&self.login.services().core.sessions).await?;
+        let (Some(provider), Some(login)) = (self.broker_provider(), self.brokered.clone()) else {
+            return Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await);
+        };
+        let (realm, result) = (Arc::clone(&self.browser.realm), self.completion.first_login);
+        let stored = if result.creates_user {
+            self.create_user(&provider, &login.identity).await?
+        } else {
+            self.link_user(&provider, &login.identity).await?
+        };
+        let id = match stored {
+            Ok(user) => user.user.id.clone(),
+            Err(page) => return Ok(self.with_cookies(*page)),
+        };
+        if result.joins_organization {
+            self.core().add_brokered_member(&realm, &provider, &id, result.creates_user).await?;
+        }
+        self.user = self.core().user(&realm, &id).await?;
+        (self.auth_session.user, self.credentials) = (Some(id), None);
+        *self.candidates = super::Candidates::default();
+        Box::pin(self.continue_as_linked()).await
+    }
+
+    /// The actions that steps have asked for. They are stored with the account, because its next login skips this flow.
+    fn actions_of_steps(&self) -> Vec<Action> {
+        [&self.completion.enrolments[..], &self.completion.resets].concat()
+    }
+
+    async fn create_user(
+        &self,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+    ) -> Result<Stored, Error> {
+        let mut user = self.candidates.new.user.clone();
+        require(&mut user, &self.actions_of_steps());
+        let created =
+            match self.core().create_brokered_user(&self.browser.realm, provider, identity, user).await {
+                // Another request has taken the name or the identity since the lookup.
+                Err(Error::Conflict { .. }) => {
+                    self.event(EventType::LoginError, Some("federated_identity_account_exists"), &[]);
+                    return Ok(Err(Box::new(view::error(self, StatusCode::CONFLICT, "confirmLinkIdpTitle"))));
+                }
+                Err(error @ Error::Invalid { .. }) => return Ok(Err(Box::new(self.not_stored(&error)))),
+                created => created?,
+            };
+        let mut details = vec![("register_method", "broker"), ("username", created.user.username.as_str())];
+        details.extend(created.user.email.as_deref().map(|email| ("email", email)));
+        self.event_about(Some(&created), EventType::Register, None, &details);
+        Ok(Ok(created))
+    }
+
+    async fn link_user(
+        &self,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+    ) -> Result<Stored, Error> {
+        let realm = &self.browser.realm;
+        let Some(user) = self.user.as_ref().filter(|user| user.user.service_account_client.is_none()) else {
+            return Ok(Err(Box::new(self.refuse(&FlowFailure::NoAlternativeSucceeded).await)));
+        };
+        if let Some(page) = self.refuse_account(user).await? {
+            return Ok(Err(Box::new(page)));
+        }
+        let is_agreed = self
+            .brokered
+            .as_ref()
+            .is_some_and(|login| login.first.overridden.as_ref() == Some(&user.user.id));
+        let replaced = self.other_link().filter(|_| is_agreed && self.completion.first_login.replaces_link);
+        let actions = self.actions_of_steps();
+        if !actions.is_empty() {
+            self.core().change_user(realm, &user.user.id, |user| require(user, &actions)).await?;
+        }
+        let linking =
+            self.core().link_brokered_user(realm, provider, identity, &user.user.id, replaced.is_some());
+        let linked = match linking.await {
+            Ok(linked) => Ok(linked),
+            Err(Error::Conflict { what: "link", .. }) => return Ok(Err(Box::new(self.already_linked()))),
+            // The link is stored, but the sync mode could not update the profile.
+            Err(Error::Conflict { .. }) => {
+                Err(Box::new(view::error(self, StatusCode::CONFLICT, "emailExistsMessage")))
+            }
+            Err(error @ Error::Invalid { .. }) => return Ok(Err(Box::new(self.not_stored(&error)))),
+            Err(error) => return Err(error),
+        };
+        let username = ("username", user.user.username.as_str());
+        if let Some(previous) = replaced {
+            let name =
+                ("previous_identity_provider_identity", previous.user_name.as_deref().unwrap_or_default());
+            self.event(EventType::FederatedIdentityOverrideLink, None, &[username, name]);
+        }
+        self.event(EventType::FederatedIdentityLink, None, &[username]);
+        Ok(linked)
+    }
+
+    /// Returns the page for an answer that cannot be stored, such as one with a name that is too long.
+    fn not_stored(&self, error: &Error) -> Response {
+        self.event(EventType::LoginError, Some("identity_provider_error"), &[("reason", &error.to_string())]);
+        view::error(self, StatusCode::INTERNAL_SERVER_ERROR, failure::UNEXPECTED)
+    }
+
+    /// Returns the page for an account that is disabled, locked out or at its session limit.
+    async fn refuse_account(&self, user: &UserRecord) -> Result<Option<Response>, Error> {
+        if let Some(error) = self.obstacle_of(user).await? {
+            self.event(EventType::LoginError, Some(error), &[]);
+            return Ok(Some(view::error(self, StatusCode::BAD_REQUEST, "accountDisabledMessage")));
+        }
+        match self.limited(user).denial(self.core()).await? {
+            Some(failure) => Ok(Some(self.refuse(&failure).await)),
+            None => Ok(None),
+        }
+    }
+
+    fn already_linked(&self) -> Response {
+        let (provider, _) = self.brokered_names(&view::texts(self));
+        let key = if self.other_link().is_some() {
+            "identityProviderAlreadyLinkedToCurrentUserMessage"
+        } else {
+            "identityProviderAlreadyLinkedMessage"
+        };
+        self.event(EventType::LoginError, Some("identity_provider_already_linked"), &[]);
+        view::error_with(self, StatusCode::CONFLICT, key, &[&provider])
+    }
+
+    /// Emits the event and renders the page of a flow that has found no account to create or link.
+    pub(crate) fn refuse_first_login(&self, why: NoAccount) -> Response {
+        let reason = why.to_string();
+        let Some(existing) = &self.candidates.existing else {
+            let details = [("authenticator", "DetectExistingBrokerUser"), ("reason", &reason)];
+            self.event(EventType::LoginError, Some("user_not_found"), &details);
+            let alias = self.brokered.as_ref().map_or("", |login| &login.alias);
+            let names = [&self.candidates.new.user.username, alias];
+            return view::error_with(
+                self,
+                StatusCode::UNAUTHORIZED,
+                "federatedIdentityUnavailableMessage",
+                &names,
+            );
+        };
+        let (field, value) = existing.shared();
+        let details = [(&*format!("existing_{field}"), value), ("reason", &reason)];
+        let error = Some("federated_identity_account_exists");
+        self.event_about(Some(&existing.account), EventType::LoginError, error, &details);
+        view::error_with(self, StatusCode::CONFLICT, "federatedIdentityExistsMessage", &[field, value])
+    }
+}
+
+fn require(user: &mut User, actions: &[Action]) {
+    for alias in actions.iter().map(|action| action.alias()) {
+        if !user.required_actions.iter().any(|due| due == alias) {
+            user.required_actions.push(alias.to_owned());
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Validates the profile that a first login proposes.
+
+use keyraft_core::{
+    broker::users::fits_organization,
+    realm::user_profile::{Change, Editor, Fault, ROOT},
+};
+use keyraft_model::{
+    MultiAttributes,
+    user_attribute::{EMAIL, USERNAME},
+};
+
+use crate::auth_context::AuthContext;
+
+impl AuthContext {
+    /// Validates the attributes of the review form, and returns `proposed` with them applied.
+    ///
+    /// They are checked as those of a registration are, except that a taken username or email address is no error here.
+    /// Mapped attributes that the user may not edit are kept.
+    pub(crate) fn check_proposed_profile(
+        &self,
+        proposed: &MultiAttributes,
+        submitted: &MultiAttributes,
+    ) -> Result<MultiAttributes, Vec<Fault>> {
+        let (realm, scopes) = (&self.browser.realm, self.scope_names());
+        let profile = realm.profile();
+        let mut managed = submitted.clone();
+        managed.retain(|name, _| ROOT.contains(&name.as_str()) || profile.attribute(name).is_some());
+        let checked = profile.check(&Change {
+            editor: Editor::User,
+            stored: None,
+            submitted: &managed,
+            username_editable: true,
+            email_as_username: realm.registration_email_as_username,
+            scopes: &scopes,
+        });
+        let edited = checked.map_err(|faults| {
+            let named = |one: Fault| {
+                if one.field.is_empty() { fault(USERNAME, "missingUsernameMessage") } else { one }
+            };
+            faults.into_iter().map(named).collect::<Vec<_>>()
+        })?;
+        let is_cleared = |name: &str| {
+            submitted.get(name).is_some_and(Vec::is_empty)
+                && profile
+                    .attribute(name)
+                    .is_some_and(|attribute| attribute.is_selected(Editor::User, &scopes))
+        };
+        let mut values = proposed.clone();
+        values.retain(|name, _| !is_cleared(name));
+        values.extend(edited);
+        let email = values.get(EMAIL).and_then(|values| values.first()).map(String::as_str);
+        if self.broker_provider().is_some_and(|provider| !fits_organization(realm, &provider, email)) {
+            let message = if email.is_some() { "emailOutsideOrganization" } else { "missingEmailMessage" };
+            return Err(vec![fault(EMAIL, message)]);
+        }
+        Ok(values)
+    }
+}
+
+fn fault(field: &str, message: &str) -> Fault {
+    Fault { field: field.into(), message: message.into(), params: Vec::new() }
+}

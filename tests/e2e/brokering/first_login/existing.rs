@@ -1,0 +1,143 @@
+//! A first login that collides with an existing account, and proves ownership by password or email.
+
+use anyhow::Result;
+use keyraft_harness::{Agent, Answer, Mailbox, Person, code_now};
+use serde_json::{Value, json};
+
+use super::{Broker, REVIEW, arrive, link_of, press, realm_of_flows, user};
+use crate::{
+    flow_engine::{assert_page, has_code, submit},
+    keyraft,
+};
+
+const EMAIL_SENT: &str = "We sent an email";
+const REAUTHENTICATE: &str = "Authenticate to link your account with upstream";
+
+/// Signs in at the provider and chooses to link the existing account.
+async fn choose_to_link(broker: &Broker<'_>, name: &str, claims: Value) -> Result<(Agent, Answer)> {
+    let (mut agent, page) = arrive(broker, name, claims).await?;
+    assert_page(&page, 200, "Account already exists");
+    let page = press(&mut agent, &page, "linkAccount").await?;
+    Ok((agent, page))
+}
+
+async fn give_password(agent: &mut Agent, page: &Answer, person: &Person) -> Result<Answer> {
+    submit(agent, page, &[("username", &person.name), ("password", &person.password)]).await
+}
+
+#[tokio::test]
+async fn first_login_links_the_user_who_gives_their_password_and_otp() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("first-login-password", json!({ "eventsEnabled": true })).await?;
+    let broker = Broker::open(&realm, json!({ "trustEmail": true })).await?;
+    let (alice, bob, carol) =
+        (realm.person_with_otp("alice").await?, realm.person("bob").await?, realm.person("carol").await?);
+
+    let (mut agent, page) = arrive(&broker, "alice", json!({})).await?;
+    assert_page(&page, 200, "User with email alice@example.com already exists.");
+    assert_eq!(press(&mut agent, &page, "other").await?.status, 400);
+    let skipped = page.url.as_str().replace("first-broker-login", "required-action");
+    assert!(!has_code(&agent.open(&skipped).await?));
+    let page = press(&mut agent, &page, "linkAccount").await?;
+    assert_page(&page, 200, REAUTHENTICATE);
+    assert!(page.form()?.fields.contains(&("username".into(), "alice".into())));
+    let page = submit(&mut agent, &page, &[("password", "wrong")]).await?;
+    assert_page(&page, 200, "Invalid username or password.");
+    let page = give_password(&mut agent, &page, &alice).await?;
+    assert_eq!(link_of(&realm, &alice.id).await?, Value::Null);
+    let back = submit(&mut agent, &page, &[("otp", &code_now(&alice.otp_secret))]).await?;
+    assert_eq!(broker.id_claims(&back).await?["sub"], alice.id);
+    assert_eq!(broker.event("FEDERATED_IDENTITY_LINK").await?["userId"], alice.id);
+
+    // Carol signs in where Bob's address collides, and an older cookie cannot move the link afterwards.
+    let (mut agent, page) = choose_to_link(&broker, "bob", json!({})).await?;
+    let mut before = agent.clone();
+    assert_eq!(broker.id_claims(&give_password(&mut agent, &page, &carol).await?).await?["sub"], carol.id);
+    assert!(!has_code(&give_password(&mut before, &page, &bob).await?));
+    assert_eq!(link_of(&realm, &bob.id).await?, Value::Null);
+
+    let (mut agent, page) = choose_to_link(&broker, "carol", json!({})).await?;
+    assert_page(&give_password(&mut agent, &page, &carol).await?, 409, "already linked");
+    assert_eq!(link_of(&realm, &carol.id).await?, "bob-upstream");
+
+    let (mut agent, page) = arrive(&broker, "bob", json!({ "sub": "namesake" })).await?;
+    let page = press(&mut agent, &page, "updateProfile").await?;
+    assert_page(&page, 200, REVIEW);
+    let back = submit(&mut agent, &page, &[("username", "bob2"), ("email", "bob2@example.com")]).await?;
+    assert_eq!(broker.id_claims(&back).await?["preferred_username"], "bob2");
+    Ok(())
+}
+
+#[tokio::test]
+async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let settings = json!({ "eventsEnabled": true, "smtpServer": mailbox.settings() });
+    let realm = keyraft.realm("first-login-email", settings).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person_with("alice", json!({ "emailVerified": false })).await?;
+    let (bob, carol) = (realm.person("bob").await?, realm.person("carol").await?);
+
+    let (mut agent, page) = choose_to_link(&broker, "alice", json!({})).await?;
+    assert_page(&page, 200, EMAIL_SENT);
+    assert_page(&agent.open(&page.link("first-broker-login?client_id")?).await?, 200, EMAIL_SENT);
+    assert_page(&submit(&mut agent, &page, &[]).await?, 200, EMAIL_SENT);
+    let links = [mailbox.get(0).await?.link()?, mailbox.get(1).await?.link()?];
+    assert_eq!(mailbox.all().len(), 2, "a reload sends nothing");
+    assert_eq!(broker.id_claims(&agent.open(&links[0]).await?).await?["sub"], alice.id);
+    assert_eq!(user(&realm, "alice").await?["emailVerified"], true);
+    assert_page(&broker.agent().open(&links[1]).await?, 400, "Action expired");
+    assert_eq!(broker.event("SEND_IDENTITY_PROVIDER_LINK").await?["details"]["email"], "alice@example.com");
+    assert_eq!(broker.event("IDENTITY_PROVIDER_LINK_ACCOUNT").await?["userId"], alice.id);
+
+    // Bob confirms one of two logins for his address, in a third browser.
+    let (mut own, page) = choose_to_link(&broker, "bob", json!({})).await?;
+    let (mut foreign, foreign_page) = choose_to_link(&broker, "bob", json!({ "sub": "foreign" })).await?;
+    let (mut phone, next) = (broker.agent(), page.link("first-broker-login?client_id")?);
+    let question = phone.open(&mailbox.get(2).await?.link()?).await?;
+    assert_page(&question, 200, "The upstream account bob will be able to sign in as you.");
+    assert_page(&own.open(&next).await?, 200, EMAIL_SENT);
+    assert_page(&phone.open(&question.link("action-token")?).await?, 200, "Go back to the browser");
+    assert_page(&foreign.open(&foreign_page.link("first-broker-login?client_id")?).await?, 200, EMAIL_SENT);
+    assert_eq!(broker.id_claims(&own.open(&next).await?).await?["sub"], bob.id);
+    assert_eq!(link_of(&realm, &bob.id).await?, "bob-upstream");
+
+    // An address that was typed in the review gets no email.
+    let (mut agent, page) = arrive(&broker, "dave", json!({ "family_name": null })).await?;
+    let page = submit(&mut agent, &page, &[("email", "carol@example.com"), ("lastName", "Typed")]).await?;
+    assert_page(&press(&mut agent, &page, "linkAccount").await?, 200, REAUTHENTICATE);
+    assert_eq!((mailbox.all().len(), link_of(&realm, &carol.id).await?), (4, Value::Null));
+
+    // The limit on emails leaves the password.
+    let (mut agent, mut page) = choose_to_link(&broker, "carol", json!({})).await?;
+    let limits =
+        json!({ "keyraft.abuseLimits.mailsPerUser": "1/1h", "keyraft.abuseLimits.exemptNetworks": "none" });
+    realm.change(json!({ "attributes": limits })).await?;
+    for _ in 0..2 {
+        page = submit(&mut agent, &page, &[]).await?;
+    }
+    assert_page(&page, 429, "try-another-way");
+    Ok(())
+}
+
+#[tokio::test]
+async fn first_login_replaces_a_link_after_confirmation_and_proof() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let flow = "R idp-detect-existing-broker-user, R idp-confirm-override-link, R idp-username-password-form";
+    let realm = realm_of_flows(&keyraft, &[("firstBrokerLoginFlow", flow)]).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let (alice, bob) = (broker.linked_person("alice").await?, broker.linked_person("bob").await?);
+
+    let (mut agent, page) =
+        arrive(&broker, "alice", json!({ "sub": "new", "preferred_username": "ally" })).await?;
+    assert_page(&page, 200, "The account alice is linked to alice at upstream. If you link ally instead");
+    let page = press(&mut agent, &page, "confirmOverride").await?;
+    assert_eq!(link_of(&realm, &alice.id).await?, "alice-upstream");
+    // The confirmation was for Alice's link.
+    assert_page(&give_password(&mut agent.clone(), &page, &bob).await?, 200, "The account bob is linked");
+    assert!(has_code(&give_password(&mut agent, &page, &alice).await?));
+
+    assert_eq!([link_of(&realm, &alice.id).await?, link_of(&realm, &bob.id).await?], ["new", "bob-upstream"]);
+    let event = broker.event("FEDERATED_IDENTITY_OVERRIDE_LINK").await?;
+    assert_eq!(event["details"]["previous_identity_provider_identity"], "alice");
+    Ok(())
+}
