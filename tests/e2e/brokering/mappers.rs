@@ -11,7 +11,7 @@ use crate::{flow_engine::has_code, keyraft};
 impl Broker<'_> {
     async fn map(&self, kind: &str, config: Value) -> Result<String> {
         let mapper = json!({
-            "name": uuid::Uuid::new_v4().to_string(), "identityProviderAlias": ALIAS, "identityProviderMapper": kind,
+            "name": keyraft_crypto::random::uuid(), "identityProviderAlias": ALIAS, "identityProviderMapper": kind,
             "config": overridden(json!({ "syncMode": "INHERIT" }), &config),
         });
         self.realm.create(&format!("/identity-provider/instances/{ALIAS}/mappers"), mapper).await
