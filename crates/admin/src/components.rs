@@ -86,8 +86,11 @@ fn map_core_error(error: CoreError) -> Error {
 
 /// `GET components/{id}/sub-component-types`: the providers that can be created below a component.
 pub(crate) async fn sub_types(cx: Context) -> Result<Reply, Error> {
-    find_component(&cx).map_err(|_| Error::not_found("Could not find parent component"))?;
+    let parent = find_component(&cx).map_err(|_| Error::not_found("Could not find parent component"))?;
     let kind = cx.query.filled("type").ok_or_else(|| Error::plain("must specify a subtype"))?;
+    if kind == components::ldap::LDAP_MAPPER {
+        return Ok(Reply::Json(described(&components::ldap::mapper_types(parent))));
+    }
     let providers = components::of_type(kind).ok_or_else(Error::malformed)?;
     Ok(Reply::Json(described(providers)))
 }

@@ -22,6 +22,9 @@ pub(crate) enum Error {
     /// `{"errorMessage":…}`.
     #[error("{0}: {1}")]
     Message(StatusCode, String),
+    /// 400 `{"errorMessage":…,"error_description":…}`.
+    #[error("{0}: {1}")]
+    Explained(String, String),
     /// An invalid request body.
     #[error(transparent)]
     Body(#[from] Fault),
@@ -110,6 +113,9 @@ impl Error {
                 (*status, json!({"error": error, "error_description": description}))
             }
             Self::Message(status, sentence) => (*status, json!({"errorMessage": sentence})),
+            Self::Explained(name, cause) => {
+                (StatusCode::BAD_REQUEST, json!({"errorMessage": name, "error_description": cause}))
+            }
             Self::Body(fault) => (StatusCode::BAD_REQUEST, unreadable(fault)),
             Self::Core(error) => map_core_error(error),
         }
@@ -134,6 +140,9 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
         E::NotFound(what) => (StatusCode::NOT_FOUND, json!({"error": format!("Could not find {what}")})),
         E::Conflict { what, name } => (StatusCode::CONFLICT, conflict(what, name)),
         E::Denied(_) => (StatusCode::FORBIDDEN, json!({"error": "HTTP 403 Forbidden"})),
+        E::Invalid { field, rule } if field == keyraft_core::directory::MEMBERSHIP_FIELD => {
+            (StatusCode::BAD_REQUEST, json!({"error": rule, "error_description": rule}))
+        }
         E::Invalid { rule, .. } => (StatusCode::BAD_REQUEST, json!({"errorMessage": rule})),
         E::Password(violation) => {
             let sentence = violation.sentence();

@@ -156,6 +156,9 @@ pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleInput>, Error> {
 fn refused(error: CoreError) -> Error {
     match error {
         CoreError::NotFound("role") => Error::not_found("Role not found"),
+        CoreError::Invalid { field, rule } if field == keyraft_core::directory::MEMBERSHIP_FIELD => {
+            Error::Described(http::StatusCode::BAD_REQUEST, "invalid_request", rule)
+        }
         other => other.into(),
     }
 }

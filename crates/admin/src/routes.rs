@@ -43,7 +43,7 @@ pub(crate) struct Route {
 impl Route {
     /// Whether the operation is implemented. Others always return 501.
     pub(crate) fn is_built(&self) -> bool {
-        self.operation.is_some() && self.module != "unbuilt" && !VALIDATE_ONLY.contains(&self.path)
+        self.operation.is_some() && self.module != "unbuilt"
     }
 
     /// Whether Keycloak does not have the operation yet either, so that it always returns 405.
@@ -56,10 +56,6 @@ impl Route {
         self.path.replacen('~', "/admin/realms/{realm}", 1)
     }
 }
-
-/// Paths that reject invalid requests as Keycloak does and return 501 for valid ones.
-const VALIDATE_ONLY: [&str; 3] =
-    ["~/testLDAPConnection", "~/user-storage/{id}/sync", "~/user-storage/{parentId}/mappers/{id}/sync"];
 
 /// Writes rows: `METHOD "path" Permission => module::function;`, without the arrow for one that is not built.
 macro_rules! routes {

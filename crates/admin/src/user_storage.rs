@@ -1,11 +1,14 @@
-//! `user-storage` and LDAP operations. This release has no user federation, so they respond as Keycloak does for a
-//! missing or unreachable directory.
+//! `user-storage` and the tests of LDAP connections.
 
-use keyraft_core::realm::federation::USER_STORAGE;
+use keyraft_core::{
+    admin::input::Input as _,
+    directory::{ConnectionTestInput, SyncKind},
+    realm::federation::USER_STORAGE,
+};
 use keyraft_model::Component;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::{context::Context, error::Error, json as body, reply::Reply};
+use crate::{context::Context, error::Error, query::Query, reply::Reply};
 
 fn storage(cx: &Context, variable: &str) -> Result<Component, Error> {
     let id = cx.parameter(variable);
@@ -18,11 +21,6 @@ fn storage(cx: &Context, variable: &str) -> Result<Component, Error> {
     }
 }
 
-fn unbuilt() -> Error {
-    let what = "User federation is not part of this release".to_owned();
-    Error::Described(http::StatusCode::NOT_IMPLEMENTED, "Not implemented", what)
-}
-
 /// `GET user-storage/{id}/name`.
 pub(crate) async fn name(cx: Context) -> Result<Reply, Error> {
     let found = storage(&cx, "id")?;
@@ -31,11 +29,18 @@ pub(crate) async fn name(cx: Context) -> Result<Reply, Error> {
 
 /// `POST user-storage/{id}/sync`.
 pub(crate) async fn sync(cx: Context) -> Result<Reply, Error> {
-    storage(&cx, "id")?;
-    match cx.query.filled("action") {
-        None => Err(Error::plain("Missing action")),
-        Some("triggerFullSync" | "triggerChangedUsersSync") => Err(unbuilt()),
-        Some(action) => Err(Error::plain(format!("Unknown action: {action}"))),
+    let provider = storage(&cx, "id")?;
+    let action = cx.query.filled("action").ok_or_else(|| Error::plain("Missing action"))?;
+    let kind = [SyncKind::Full, SyncKind::Changed].into_iter().find(|kind| kind.action() == action);
+    run(&cx, &provider, kind.ok_or_else(|| Error::plain(format!("Unknown action: {action}")))?).await
+}
+
+/// Responds when the sync has ended. A failed sync is a 400 with its cause; Keycloak reports one of users as a success.
+async fn run(cx: &Context, provider: &Component, kind: SyncKind) -> Result<Reply, Error> {
+    let run = cx.core.start_directory_sync(&cx.actor, &cx.realm, &provider.id, kind).await?.finish().await?;
+    match run.failure {
+        None => Ok(Reply::Json(json!(run.result))),
+        Some(failure) => Err(Error::Explained(failure.name, failure.message)),
     }
 }
 
@@ -55,22 +60,36 @@ pub(crate) async fn unlink(cx: Context) -> Result<Reply, Error> {
 
 /// `POST user-storage/{parentId}/mappers/{id}/sync`.
 pub(crate) async fn sync_mapper(cx: Context) -> Result<Reply, Error> {
-    storage(&cx, "parentId").map_err(|_| Error::not_found("Parent model not found"))?;
-    Err(unbuilt())
+    let provider = storage(&cx, "parentId").map_err(|_| Error::not_found("Parent model not found"))?;
+    let mut mappers = cx.realm.components.iter().filter(|mapper| mapper.parent_id == provider.id.as_str());
+    let mapper = mappers.find(|mapper| mapper.id.as_str() == cx.parameter("id"));
+    let id = &mapper.ok_or_else(|| Error::not_found("Mapper model not found"))?.id;
+    let direction = cx.query.get("direction").unwrap_or("null");
+    let kinds = [SyncKind::FromDirectory(id.clone()), SyncKind::ToDirectory(id.clone())];
+    let kind = kinds.into_iter().find(|kind| kind.action() == direction);
+    run(&cx, &provider, kind.ok_or_else(|| Error::plain(format!("Unknown direction: {direction}")))?).await
 }
 
-/// `POST testLDAPConnection`: validates the request but never connects.
+/// `POST testLDAPConnection`, with JSON or with the deprecated form.
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
-    let representation = cx.object("TestLdapConnectionRepresentation")?;
-    let text = |name: &str| body::text(&representation, name).filter(|text| !text.is_empty());
-    if !matches!(text("action"), Some("testConnection" | "testAuthentication")) {
-        return Err(Error::message("NamingError"));
-    }
-    match text("connectionUrl") {
-        None => Err(Error::message("UnknownError")),
-        Some(address) if !["ldap://", "ldaps://"].iter().any(|scheme| address.starts_with(scheme)) => {
-            Err(Error::message("MalformedURL"))
-        }
-        Some(_) => Err(unbuilt()),
-    }
+    let input =
+        if cx.require_media_type("application/json").is_ok() { cx.input()? } else { form_input(&cx)? };
+    cx.core.test_directory_connection(&cx.actor, &cx.realm, &input).await?;
+    Ok(Reply::NoContent)
+}
+
+fn form_input(cx: &Context) -> Result<ConnectionTestInput, Error> {
+    cx.require_media_type("application/x-www-form-urlencoded")?;
+    let form = Query::read(std::str::from_utf8(&cx.body).ok());
+    let names =
+        "action connectionUrl bindDn bindCredential useTruststoreSpi connectionTimeout componentId startTls";
+    let fields = names.split(' ').map(|name| (name.to_owned(), json!(form.get(name))));
+    let input = ConnectionTestInput::from_object(fields.collect())?;
+    Ok(ConnectionTestInput { auth_type: Some("simple".to_owned()), ..input })
+}
+
+/// `POST ldap-server-capabilities`.
+pub(crate) async fn capabilities(cx: Context) -> Result<Reply, Error> {
+    let found = cx.core.directory_capabilities(&cx.actor, &cx.realm, &cx.input()?).await?;
+    Ok(Reply::Json(found.iter().map(|one| json!({"oid": one.oid, "type": one.kind})).collect::<Value>()))
 }

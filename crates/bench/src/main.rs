@@ -11,6 +11,7 @@ mod browser;
 mod cluster;
 mod http;
 mod import;
+mod ldap_sync;
 mod measure;
 mod peer;
 mod process;
@@ -55,6 +56,8 @@ enum Benchmark {
     Cluster(cluster::Options),
     /// Measure the import of a large realm, then user searches in it.
     Import(import::Options),
+    /// Measure a full sync of an LDAP directory, which needs `slapd` and `slapadd`.
+    LdapSync(ldap_sync::Options),
     /// Measure start, memory and the list of realms with many realms.
     Realms(realms::Options),
     /// Run one node of the cluster benchmark.
@@ -116,9 +119,10 @@ fn main() -> Result<()> {
     // The load generator shares the machine with the server, so it gets one thread. A node is itself being measured.
     let mut runtime = match cli.verb {
         Some(Benchmark::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
-        Some(Benchmark::Cluster(_) | Benchmark::Import(_) | Benchmark::Realms(_)) | None => {
-            tokio::runtime::Builder::new_current_thread()
-        }
+        Some(
+            Benchmark::Cluster(_) | Benchmark::Import(_) | Benchmark::LdapSync(_) | Benchmark::Realms(_),
+        )
+        | None => tokio::runtime::Builder::new_current_thread(),
     };
     let runtime = runtime.enable_all().build()?;
     match cli.verb {
@@ -128,6 +132,7 @@ fn main() -> Result<()> {
             runtime.block_on(cluster::log::serve(node, log.handle().clone()))
         }
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
+        Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
         Some(Benchmark::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(run(cli.options)),

@@ -41,6 +41,7 @@ pub mod consents;
 pub mod credentials;
 pub mod data_keys;
 pub mod dependents;
+pub mod directory_syncs;
 pub mod events;
 pub mod flows;
 pub mod groups;
@@ -89,6 +90,7 @@ pub fn statements() -> Vec<Sql> {
         consents::ALL,
         credentials::ALL,
         data_keys::ALL,
+        directory_syncs::ALL,
         dependents::ALL,
         events::ALL,
         flows::ALL,

@@ -52,6 +52,7 @@ const FILES: &[(&str, &str)] = &[
     ("0014", include_str!("../../../migrations/0014_branding_images.sql")),
     ("0015", include_str!("../../../migrations/0015_broker_logins.sql")),
     ("0016", include_str!("../../../migrations/0016_broker_tokens.sql")),
+    ("0017", include_str!("../../../migrations/0017_directory_sync.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -52,6 +52,7 @@ statements! {
     SWEEP_FLOW = sweep!("flow", "id");
     SWEEP_CONFIG = sweep!("authenticator_config", "id");
     SWEEP_ACTION = sweep!("required_action", "alias");
+    SWEEP_DIRECTORY_SYNC = sweep!("directory_sync", "id");
     SWEEP_COMPONENT = sweep!("component", "id");
     SWEEP_ORG = sweep!("org", "id");
     SWEEP_ORG_DOMAIN = sweep!("org_domain", "name");
@@ -69,7 +70,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 26] = [
+const SWEEPS: [Sql; 27] = [
     SWEEP_USER,
     SWEEP_SHORTLIST,
     SWEEP_NAMING,
@@ -87,6 +88,7 @@ const SWEEPS: [Sql; 26] = [
     SWEEP_CONFIG,
     SWEEP_ACTION,
     SWEEP_COMPONENT,
+    SWEEP_DIRECTORY_SYNC,
     SWEEP_ORG,
     SWEEP_ORG_DOMAIN,
     SWEEP_ORG_INVITATION,

@@ -59,8 +59,11 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     let moved = console.try_submit(page, &[("config/tokenUrl", "https://other.example/token")]).await?;
     assert!(moved.has("[name='config/clientSecret'][aria-invalid]"), "{}", moved.text());
 
-    let none = console.open(&format!("{page}/mappers")).await?;
-    let types = console.follow(&none, "Add mapper").await?;
+    for name in ["a", "b"] {
+        realm.create("/groups", json!({"name": name})).await?;
+    }
+    let defaults = console.open(&format!("{page}/mappers")).await?;
+    let types = console.follow(&defaults, "Add mapper").await?;
     let form = console.follow(&types, "Hardcoded Role").await?;
     let id = console
         .post(&form, &[("name", MARKUP), ("config/role", "offline_access")])
@@ -95,7 +98,7 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-federation", json!({})).await?;
     let mut console = Console::of(&realm).await?;
-    assert!(console.open("user-federation").await?.text().contains("contacts no directory"));
+    assert!(console.open("user-federation").await?.text().contains("has no user federation provider"));
     console.submit("user-federation/new/kerberos", &[("name", "tickets")]).await?;
     let fields = [
         ("name", MARKUP),
@@ -120,8 +123,10 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let form = console.follow(&types, "hardcoded-ldap-group-mapper").await?;
     let mapper_id =
         console.post(&form, &[("name", MARKUP), ("config/group", "/a")]).await?.ok()?.last_segment();
-    let (mapper, children) =
-        (format!("{page}/mappers/{mapper_id}"), realm.path(&format!("/components?parent={id}")));
+    let (mapper, children) = (
+        format!("{page}/mappers/{mapper_id}"),
+        realm.path(&format!("/components?parent={id}&providerId=hardcoded-ldap-group-mapper")),
+    );
     console.submit(&mapper, &[("config/group", "/b")]).await?;
     assert_eq!(keyraft.read(&children).await?[0]["config"], json!({"group": ["/b"]}));
     for path in [

@@ -34,7 +34,7 @@ routes! {
     GET "~/events/config" ViewEvents => events::config;
     PUT "~/events/config" ManageEvents => events::set_config;
     GET "~/keys" ViewRealm => keys::list;
-    POST "~/ldap-server-capabilities" ManageRealm;
+    POST "~/ldap-server-capabilities" ManageRealm => user_storage::capabilities;
     GET "~/localization" AnyAdmin => localization::locales;
     GET "~/localization/{locale}" AnyAdmin => localization::texts;
     POST "~/localization/{locale}" ManageRealm => localization::put_all;

@@ -4,6 +4,7 @@
 //! keeps the stored one.
 
 pub(crate) mod keys;
+pub mod ldap;
 mod providers;
 
 use keyraft_model::{
@@ -23,7 +24,7 @@ use crate::{
         merge::{fits, invalid},
     },
     directory::kerberos::executions as spnego,
-    realm::{federation::USER_STORAGE, user_profile::UserProfile},
+    realm::user_profile::UserProfile,
 };
 
 const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
@@ -118,6 +119,7 @@ impl Core {
         let written = self
             .write_audited(&audit, async |tx| {
                 components::insert(&tx, of, stored).await?;
+                ldap::follow(&tx, of, None, Some(stored)).await?;
                 spnego::follow(&tx, of, None, Some(stored)).await
             })
             .await;
@@ -151,21 +153,21 @@ impl Core {
             extra: was.extra.clone(),
         };
         provider(&component.provider_type, &component.provider_id).ok_or_else(unknown)?;
-        let mut is_masked = false;
+        let mut keeps_secret = true;
         let config = input.config();
         // An entry that is `null` or an empty list removes the stored one.
         component.config.retain(|name, _| {
             config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
         });
         for (name, values) in config {
-            is_masked |= name == BIND_SECRET && values.iter().any(|value| value == MASKED);
+            keeps_secret &= name != BIND_SECRET || values.iter().any(|value| value == MASKED);
             if values.iter().all(|value| value.trim().is_empty()) {
                 component.config.shift_remove(&name);
             } else if !values.iter().any(|value| value == MASKED) {
                 component.config.insert(name, values);
             }
         }
-        if is_masked {
+        if keeps_secret && component.config(BIND_SECRET).is_some() {
             check_secret_destination(&component, &was)?;
         }
         self.prepare(realm, &mut component, Some(&was)).await?;
@@ -174,6 +176,7 @@ impl Core {
         let written = self
             .write_audited(&audit, async |tx| {
                 components::update(&tx, of, stored, found.ver).await?;
+                ldap::follow(&tx, of, Some(was), Some(stored)).await?;
                 spnego::follow(&tx, of, Some(was), Some(stored)).await
             })
             .await;
@@ -198,7 +201,9 @@ impl Core {
             if !components::delete(&tx, of, id).await? {
                 return Err(Error::NotFound("component"));
             }
-            Ok(spnego::follow(&tx, of, realm.components.iter().find(|was| was.id == *id), None).await?)
+            let was = realm.components.iter().find(|was| was.id == *id);
+            ldap::follow(&tx, of, was, None).await?;
+            Ok(spnego::follow(&tx, of, was, None).await?)
         })
         .await
     }
@@ -220,9 +225,8 @@ impl Core {
                 keys::prepare(component, was, &realm.name, now).await
             }
             USER_PROFILE => check_profile(realm, component),
-            USER_STORAGE if component.provider_id == "ldap" && component.config("editMode").is_none() => {
-                Err(invalid("editMode", "Edit Mode is mandatory"))
-            }
+            ldap::LDAP_MAPPER => self.check_ldap_mapper(realm, component).await,
+            _ if ldap::is_ldap(component) => ldap::prepare_provider(component, was.is_none()),
             _ => policy(component),
         }
     }

@@ -19,13 +19,14 @@ use crate::{
         organizations,
         roles::taken,
     },
+    directory::groups::maps_groups,
 };
 
 /// Longest name of a group.
 const MAX_NAME: usize = 255;
 
 /// The maximum depth of the group tree.
-const MAX_DEPTH: usize = 30;
+pub(crate) const MAX_DEPTH: usize = 30;
 
 /// The input for creating, changing or moving a group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -120,6 +121,13 @@ impl Core {
         let tree = Tree::of(realm, parent);
         tree.require(actor, realm, parent)?;
         let name = name_of(input)?;
+        // Prevents privilege escalation: a directory gives the members of its group of that name the parent's roles.
+        if tree == Tree::Realm
+            && maps_groups(realm)
+            && parent.is_some_and(|parent| !may_join(realm, parent, actor))
+        {
+            return Err(Error::Denied("the parent group grants permissions that the caller lacks"));
+        }
         let siblings = parent.map_or(&realm.groups, |parent| realm.tree_of(parent)).children(parent);
         if siblings.iter().any(|sibling| sibling.name == name) {
             return Err(conflict(parent, name));
@@ -165,6 +173,10 @@ impl Core {
         let tree = Tree::of(realm, Some(&group.id));
         tree.require(actor, realm, Some(&group.id))?;
         let name = name_of(input)?;
+        // Prevents privilege escalation: a directory fills a group with the members of its group of that name.
+        if name != group.name && maps_groups(realm) {
+            may_delete(realm, &group.id, actor)?;
+        }
         let siblings = realm.tree_of(&group.id).children(group.parent.as_ref());
         if siblings.iter().any(|sibling| sibling.name == name && sibling.id != group.id) {
             return Err(Error::Conflict { what: "sibling group", name: name.to_owned() });

@@ -14,6 +14,7 @@ use crate::{
         input::Input,
         roles::{self, RoleInput},
     },
+    directory::groups::Edit,
 };
 
 /// A list of roles that the admin API changes as one resource.
@@ -102,6 +103,7 @@ impl Core {
     ) -> Result<(), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
         let (roles, audit) = list.prepare(actor, realm, Operation::Create, roles)?;
+        self.change_directory_roles(actor, realm, (list.holder, &roles), Edit::Add).await?;
         let (of, roles) = (&realm.id, &roles);
         self.write_audited(&audit, async |tx| role_lists::add(&tx, of, list.holder, roles).await).await
     }
@@ -119,7 +121,7 @@ impl Core {
     ) -> Result<(), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
         let (roles, audit) = list.prepare(actor, realm, Operation::Delete, roles)?;
-        self.revoke_audited(&audit, realm, list.holder, &roles).await
+        self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
     }
 
     /// Removes all of the holder's realm roles, or all of its roles of one client.
@@ -140,7 +142,7 @@ impl Core {
         check_grants(realm, &roles, actor)?;
         let audit = list.audit(actor, realm, Operation::Delete)?;
         let audit = audit.verbatim(|| roles::representation::roles(realm, held, true));
-        self.revoke_audited(&audit, realm, list.holder, &roles).await
+        self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
     }
 
     /// Removes realm and client roles together, for `ui-ext/role-mapping-delete`. It requires `manage-realm` for every
@@ -160,16 +162,18 @@ impl Core {
             return Err(Error::Denied("the group belongs to an organization"));
         }
         check_grants(realm, roles, actor)?;
-        self.revoke_audited(&Audit::default(), realm, holder, roles).await
+        self.revoke_audited(actor, &Audit::default(), realm, holder, roles).await
     }
 
     async fn revoke_audited(
         &self,
+        actor: &Actor,
         audit: &Audit,
         realm: &RealmView,
         holder: RolesOf<'_>,
         roles: &[RoleId],
     ) -> Result<(), Error> {
+        self.change_directory_roles(actor, realm, (holder, roles), Edit::Remove).await?;
         let of = &realm.id;
         self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
     }

@@ -17,6 +17,7 @@ use crate::{
         input::{Input, List, MultiAttributesInput},
         merge::{fits, invalid},
     },
+    directory::groups::maps_roles,
 };
 
 /// Longest name of a role.
@@ -176,6 +177,10 @@ impl Core {
         fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
         if name != role.name && actor.is_admin_role(&role.id) {
             return Err(Error::Denied("an admin role keeps its name"));
+        }
+        // Prevents privilege escalation: a directory gives a role to the members of its group of that name.
+        if name != role.name && maps_roles(realm) && !actor.may_grant(realm, &role.id) {
+            return Err(Error::Denied("the role carries permissions that the caller lacks"));
         }
         let audit = actor.audit(realm, Operation::Update, resource_type(role), path(role)).input(input);
         let (of, id) = (&realm.id, &role.id);

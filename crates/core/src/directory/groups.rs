@@ -1,14 +1,40 @@
 //! Runs the mappers of groups and roles.
+//!
+//! Memberships are copied to a user's stored groups and roles whenever the user is read from the directory. The user
+//! records which ones were copied, so that they end with the directory's and local ones stay.
+
+mod changes;
+mod export;
+mod import;
+mod lookup;
+mod mapper;
+mod origins;
+mod tree;
+
+use std::sync::Arc;
 
 use keyraft_federation::ldap::users::UserEntry;
 use keyraft_model::{Component, GroupId, RoleId, User};
 
+pub(crate) use self::{
+    changes::{Edit, maps_groups, maps_roles},
+    mapper::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER, user_attributes},
+    origins::{local_memberships, release},
+    tree::NOT_A_TREE,
+};
+use self::{
+    mapper::{Mode, Target},
+    origins::{Decided, Origins},
+};
 use super::LdapProvider;
 use crate::{Core, Error, RealmView};
 
 /// The groups and roles that a directory decides for one user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Memberships {}
+pub(crate) struct Memberships {
+    groups: Decided<GroupId>,
+    roles: Decided<RoleId>,
+}
 
 impl Memberships {
     /// Changes a user's groups and roles accordingly. `is_new` says that the user is being imported.
@@ -21,13 +47,11 @@ impl Memberships {
         groups: &mut Vec<GroupId>,
         roles: &mut Vec<RoleId>,
     ) {
-        todo!()
+        let mut origins = Origins::of(user);
+        self.groups.apply(is_new, &mut origins.groups, groups);
+        self.roles.apply(is_new, &mut origins.roles, roles);
+        origins.store(user);
     }
-}
-
-/// The attributes of a user's entry that the mappers of groups and roles read.
-pub(crate) fn user_attributes(mappers: &[Component]) -> Vec<String> {
-    todo!()
 }
 
 impl Core {
@@ -41,6 +65,73 @@ impl Core {
         provider: &LdapProvider,
         entries: &[UserEntry],
     ) -> Result<Vec<Memberships>, Error> {
-        todo!()
+        let mappers = Mapper::all(provider)?;
+        let common = self.common_memberships(realm, provider, &mappers).await?;
+        let mut all = vec![common; entries.len()];
+        let directory = provider.users.directory();
+        for mapper in &mappers {
+            let found = mapper.memberships(directory, entries).await?;
+            let is_import = mapper.mode == Mode::Import;
+            let users = all.iter_mut().zip(&found.of_users);
+            match &mapper.target {
+                Target::Groups(settings) => {
+                    let ids = self.local_groups(realm, directory, (mapper, settings), &found.groups).await?;
+                    for (user, indexes) in users {
+                        user.groups.add(is_import, indexes.iter().filter_map(|at| ids.get(*at).cloned()));
+                    }
+                }
+                Target::Roles(client) => {
+                    let names: Vec<&str> = found.groups.iter().map(|group| group.name.as_str()).collect();
+                    let (ids, _) = self.local_roles(realm, client.as_deref(), &names).await?;
+                    for (user, indexes) in users {
+                        user.roles.add(is_import, indexes.iter().filter_map(|at| ids.get(*at)?.clone()));
+                    }
+                }
+            }
+        }
+        Ok(all)
     }
+
+    /// The part that is the same for all users: the hardcoded memberships, and those that `LDAP_ONLY` hides.
+    async fn common_memberships(
+        &self,
+        realm: &RealmView,
+        provider: &LdapProvider,
+        mappers: &[Mapper],
+    ) -> Result<Memberships, Error> {
+        let mut common = Memberships::default();
+        common.groups.add(false, hardcoded_groups(realm, &provider.mappers));
+        common.roles.add(false, self.hardcoded_roles(realm, &provider.mappers).await?);
+        for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::LdapOnly) {
+            match &mapper.target {
+                Target::Groups(settings) if settings.path.is_none() => {
+                    let all = realm.groups.iter().map(|group| group.id.clone());
+                    Arc::make_mut(&mut common.groups.exclusive).extend(all);
+                }
+                Target::Groups(_) => {}
+                Target::Roles(client) => {
+                    let Some(owner) = self.role_owner(realm, client.as_deref()).await? else { continue };
+                    let all = realm.roles.of(owner.client.as_ref()).map(|role| role.id.clone());
+                    Arc::make_mut(&mut common.roles.exclusive).extend(all);
+                }
+            }
+        }
+        Ok(common)
+    }
+
+    /// The roles of the hardcoded role mappers. As in Keycloak, one that no longer exists is skipped.
+    async fn hardcoded_roles(&self, realm: &RealmView, mappers: &[Component]) -> Result<Vec<RoleId>, Error> {
+        let mut roles = Vec::new();
+        for mapper in mappers.iter().filter(|mapper| mapper.provider_id == HARDCODED_ROLE) {
+            roles.extend(self.role_named(realm, mapper.config("role").unwrap_or_default()).await?);
+        }
+        Ok(roles)
+    }
+}
+
+/// The groups of the hardcoded group mappers. As in Keycloak, one that no longer exists is skipped.
+fn hardcoded_groups(realm: &RealmView, mappers: &[Component]) -> Vec<GroupId> {
+    let mappers = mappers.iter().filter(|mapper| mapper.provider_id == HARDCODED_GROUP);
+    let groups = mappers.filter_map(|mapper| realm.groups.find_by_path(mapper.config("group")?));
+    groups.map(|group| group.id.clone()).collect()
 }

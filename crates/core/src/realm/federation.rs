@@ -107,6 +107,7 @@ impl Core {
                 for id in linked {
                     if let Some(mut found) = users::load(&tx, of, id).await? {
                         actor.require_permissions_of_user(realm, &found.value)?;
+                        crate::directory::groups::release(&tx, of, &mut found.value).await?;
                         found.value.user.federation_link = None;
                         users::update(&tx, of, &found.value.user, found.ver, unique_email).await?;
                     }

@@ -139,6 +139,7 @@ pub fn own() -> Vec<Job> {
             hurries: false,
             round: Arc::new(|core| Box::pin(crate::realm::key_rotation::round(core))),
         },
+        crate::directory::sync::schedule::job(),
     ]
 }
 

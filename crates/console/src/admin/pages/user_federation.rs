@@ -1,11 +1,14 @@
-//! User federation providers. They are stored, but no directory is contacted.
+//! User federation providers: LDAP directories and Kerberos realms.
 
 mod fields;
 mod mappers;
+mod settings;
+mod sync;
 
 use keyraft_core::{admin::components, realm::federation::USER_STORAGE};
 use keyraft_model::Component;
 
+use self::settings::VENDORS;
 use crate::admin::{history, prelude::*};
 
 const PATH: &str = "user-federation";
@@ -31,14 +34,8 @@ pub(super) fn routes() -> Vec<Route> {
         Route::page(format!("{one}/history"), ViewRealm, show_history),
     ];
     routes.extend(mappers::routes());
+    routes.extend(sync::routes());
     routes
-}
-
-fn notice() -> Notice {
-    Notice::warning(
-        "This release contacts no directory and runs no mapper. Linked users sign in only with a password that is \
-         stored in Keyraft. Of a provider's settings, only Enabled and Edit mode take effect.",
-    )
 }
 
 fn storage_path(storage: &Component) -> String {
@@ -75,16 +72,17 @@ fn subpage(cx: &Context, title: &str, lede: impl Into<String>) -> Page {
 fn frame(cx: &Context, storage: &Component) -> Page {
     let (base, mappers) = (storage_path(storage), mappers::of(cx, storage).len());
     let button = |text, page: &str| cx.link(text, &format!("{base}/{page}")).button().dialog();
-    let lede =
-        format!("{} is stored as a provider of the type {}.", name(storage), type_name(&storage.provider_id));
-    let has_mappers = mappers > 0 || storage.provider_id == "ldap";
+    let lede = format!("{} is a provider of the type {}.", name(storage), type_name(&storage.provider_id));
+    let is_ldap = components::ldap::is_ldap(storage);
     subpage(cx, name(storage), lede)
+        .action(cx.link("Test", &format!("{base}/test")).button().post().only_if(is_ldap))
         .action(button("Unlink users…", "unlink-users"))
         .action(button("Delete linked users…", "remove-imported-users"))
         .action(button("Delete…", "delete"))
         .tabs([
             cx.link("Settings", &base),
-            cx.link("Mappers", &format!("{base}/mappers")).count(mappers).only_if(has_mappers),
+            cx.link("Mappers", &format!("{base}/mappers")).count(mappers).only_if(is_ldap || mappers > 0),
+            cx.link("Sync", &format!("{base}/sync")).only_if(is_ldap),
             cx.link("History", &format!("{base}/history")),
         ])
 }
@@ -98,12 +96,12 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let body =
             json!({"name": "staff", "providerId": "ldap", "providerType": USER_STORAGE, "config": config});
         let purpose =
-            "A user federation provider describes a directory that holds users, such as an LDAP server.";
+            "A user federation provider signs in the users of an LDAP directory or a Kerberos realm.";
         let empty = Empty::new(purpose, ldap, ApiCall::new("POST", "components").json(&body).command(&cx));
-        let page = Page::new("User federation", "No user federation provider is stored.");
-        return Ok(page.action(kerberos).with(notice()).with(empty));
+        let page = Page::new("User federation", "This realm has no user federation provider.");
+        return Ok(page.action(kerberos).with(empty));
     }
-    let lede = count(providers.len(), "provider is stored.", "providers are stored.");
+    let lede = count(providers.len(), "provider supplies users.", "providers supply users.");
     providers.sort_by_key(|storage| name(storage));
     let (providers, pager) = Paging::of(&cx).slice(&cx, providers);
     let row = |storage: &Component| {
@@ -120,26 +118,45 @@ async fn list(cx: Context) -> Result<Page, Error> {
     ];
     let table = Table::new("User federation providers", columns).rows(providers.into_iter().map(row));
     let page = Page::new("User federation", lede).action(kerberos).action(ldap.primary());
-    Ok(page.with(notice()).with(table.pager(pager)))
+    Ok(page.with(table.pager(pager)))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let kind = components::provider(USER_STORAGE, cx.parameter("provider"));
     let kind = kind.ok_or(Error::NotFound("provider type"))?;
-    let form =
-        fields::new(kind, USER_STORAGE, cx.realm.id.as_str(), "Add provider").cancel(cx.link("Cancel", PATH));
-    let lede = format!("Store the settings of a provider of the type {}.", type_name(&kind.id));
-    form.serve(&cx, subpage(&cx, "Add provider", lede).with(notice()), async |submission| {
-        let storage = cx.core.create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
-        Ok(cx.done(&storage_path(&storage), format!("The provider {} is added.", name(&storage))))
-    })
-    .await
+    let mut page =
+        subpage(&cx, "Add provider", format!("Add a provider of the type {}.", type_name(&kind.id)));
+    let mut config = json!({});
+    if kind.id == "ldap" {
+        let chosen =
+            VENDORS.iter().find(|vendor| cx.query.get("vendor") == Some(vendor.id)).unwrap_or(&VENDORS[0]);
+        let tab = |vendor: &settings::Vendor| {
+            cx.link(vendor.name, &format!("{PATH}/new/ldap?vendor={}", vendor.id))
+                .current(vendor.id == chosen.id)
+        };
+        page = page
+            .detail("Choose the kind of server first: it fills in the attributes.")
+            .tabs(VENDORS.iter().map(tab));
+        config = chosen.config();
+    }
+    let form = fields::new(kind, USER_STORAGE, cx.realm.id.as_str(), "Add provider", &config);
+    form.cancel(cx.link("Cancel", PATH))
+        .serve(&cx, page, async |submission| {
+            let storage = cx.core.create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
+            Ok(cx.done(&storage_path(&storage), format!("The provider {} is added.", name(&storage))))
+        })
+        .await
 }
 
 /// Serves the form of a stored provider or mapper.
-async fn edit(cx: &Context, component: &Component, page: Page) -> Result<Reply, Error> {
-    let form = fields::edit(component);
-    form.serve(cx, page.with(notice()), async |submission| {
+async fn edit(
+    cx: &Context,
+    component: &Component,
+    kind: Option<&components::Provider>,
+    page: Page,
+) -> Result<Reply, Error> {
+    let form = fields::edit(component, kind);
+    form.serve(cx, page, async |submission| {
         cx.core.update_component(&cx.actor, &cx.realm, &component.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
@@ -148,7 +165,7 @@ async fn edit(cx: &Context, component: &Component, page: Page) -> Result<Reply, 
 
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let storage = storage(&cx, "id")?;
-    edit(&cx, storage, frame(&cx, storage)).await
+    edit(&cx, storage, components::provider(USER_STORAGE, &storage.provider_id), frame(&cx, storage)).await
 }
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
@@ -189,7 +206,7 @@ async fn remove_users(cx: Context) -> Result<Reply, Error> {
     let storage = storage(&cx, "id")?;
     let form = Form::destructive("Delete linked users")
         .consequence("Every user who is linked to it is deleted, with their credentials, roles and groups.")
-        .consequence("Keyraft cannot import them from the directory again.")
+        .consequence("The directory is not changed. They are imported again as new users.")
         .cancel(cx.link("Keep them", &storage_path(storage)));
     form.serve(
         &cx,

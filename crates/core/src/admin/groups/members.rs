@@ -15,6 +15,7 @@ use crate::{
         input::Input,
         merge::invalid,
     },
+    directory::groups::Edit,
 };
 
 impl Core {
@@ -83,6 +84,7 @@ impl Core {
             }
         }
         require_permissions_of_group(actor, realm, &group.id)?;
+        self.change_directory_group(actor, realm, (record, group), Edit::Add).await?;
         let audit = self.audit_membership(actor, realm, Operation::Create, user, group).await?;
         self.write_audited(&audit, async |tx| users::join_group(&tx, of, &user.id, &group.id).await).await?;
         Ok(())
@@ -102,6 +104,7 @@ impl Core {
         let (of, user) = (&realm.id, &record.user);
         require_manager(actor, realm, &user.id, &group.id)?;
         require_permissions_of_group(actor, realm, &group.id)?;
+        self.change_directory_group(actor, realm, (record, group), Edit::Remove).await?;
         let audit = self.audit_membership(actor, realm, Operation::Delete, user, group).await?;
         self.write_audited(&audit, async |tx| users::leave_group(&tx, of, &user.id, &group.id).await).await?;
         Ok(())

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{Labels, Options, object, parts::held};
 use crate::{
     Error,
+    directory::groups::local_memberships,
     transfer::realm_data::{RealmData, UserData},
 };
 
@@ -20,7 +21,8 @@ pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error>
     let credentials = data.credentials.iter().map(credential).collect::<Result<Vec<_>, _>>()?;
     fields.insert("credentials".into(), Value::Array(credentials));
     fields.insert("disableableCredentialTypes".into(), json!([]));
-    let (realm, client) = held(&data.roles, labels);
+    let (groups, roles) = local_memberships(&data.user, &data.groups, &data.roles);
+    let (realm, client) = held(&roles, labels);
     if !realm.is_empty() {
         fields.insert("realmRoles".into(), json!(realm));
     }
@@ -43,7 +45,7 @@ pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error>
     if !consents.is_empty() {
         fields.insert("clientConsents".into(), Value::Array(consents));
     }
-    let groups: Vec<_> = data.groups.iter().filter_map(|id| labels.group(id)).collect();
+    let groups: Vec<_> = groups.iter().filter_map(|id| labels.group(id)).collect();
     fields.insert("groups".into(), json!(groups));
     Ok(Value::Object(fields))
 }

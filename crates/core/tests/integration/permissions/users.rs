@@ -11,6 +11,7 @@ use keyraft_core::{
         federated_identities::FederatedIdentityInput,
         users::{NewPassword, UserInput, UserPatch, UserQuery},
     },
+    directory::{ConnectionTestInput, SyncKind},
     realm::user_profile::input::UserProfileInput,
     services::{events::Filter, mail::Message},
 };
@@ -107,6 +108,11 @@ async fn user_operations_deny_unprivileged_actors() {
         write move_credential(realm, id, credential, None);
         write add_federated_identity(realm, alice, "idp", &FederatedIdentityInput::default());
         write remove_federated_identity(realm, alice, "idp");
+        write start_directory_sync(realm, &"ldap".into(), SyncKind::Full);
+        read directory_sync_status(realm, &"ldap".into());
+        write test_directory_connection(realm, &ConnectionTestInput::default());
+        write directory_capabilities(realm, &ConnectionTestInput::default());
+        write diagnose_directory(realm, &"ldap".into());
         write unlink_users(realm, &"ldap".into());
         write remove_linked_users(realm, &"ldap".into());
         write check_action_email(realm, alice, options, &Emails);

@@ -21,7 +21,6 @@ const CHECKS: &[(Permission, Check)] = &[
     (Permission::ViewRealm, expiring_certificate),
     (Permission::ViewRealm, missing_email_server),
     (Permission::ViewIdentityProviders, identity_providers),
-    (Permission::ViewRealm, user_federation),
     (Permission::ViewClients, any_redirect_host),
     (Permission::ViewClients, implicit_flow),
     (Permission::ViewRealm, ssl_not_required),
@@ -136,19 +135,6 @@ fn identity_providers(cx: &Context, _: &Loaded) -> Option<Finding> {
             count(enabled, "identity provider is", "identity providers are") + " enabled but not run.",
             "Keyraft stores identity providers, but no user can sign in through them.",
             ("Open identity providers", "identity-providers"),
-        )
-    })
-}
-
-fn user_federation(cx: &Context, _: &Loaded) -> Option<Finding> {
-    let components = cx.realm.components.iter();
-    let found =
-        components.filter(|component| component.provider_type.ends_with(".UserStorageProvider")).count();
-    (found > 0).then(|| {
-        Finding::new(
-            count(found, "user federation provider is", "user federation providers are") + " not run.",
-            "Keyraft stores these providers, but checks no password against a directory.",
-            ("Open user federation", "user-federation"),
         )
     })
 }

@@ -6,81 +6,79 @@ use keyraft_core::{
 };
 use keyraft_model::Component;
 
+use super::settings;
 use crate::admin::{
     pages::identity_providers::{described, undescribed},
     prelude::*,
 };
 
-/// The labels of the keys that Keycloak describes without one, and whose names do not read well.
-const LABELS: [(&str, &str); 14] = [
-    ("connectionUrl", "Connection URL"),
-    ("bindDn", "Bind DN"),
-    ("usersDn", "Users DN"),
-    ("relativeCreateDn", "Relative user creation DN"),
-    ("authType", "Bind type"),
-    ("startTls", "Use StartTLS"),
-    ("importEnabled", "Import users"),
-    ("usernameLDAPAttribute", "Username LDAP attribute"),
-    ("rdnLDAPAttribute", "RDN LDAP attribute"),
-    ("uuidLDAPAttribute", "UUID LDAP attribute"),
-    ("usePasswordModifyExtendedOp", "Use the password modify extended operation"),
-    ("useTruststoreSpi", "Use the truststore"),
-    ("krbPrincipalAttribute", "Kerberos principal attribute"),
-    ("enableLdapPasswordPolicy", "Enable the LDAP password policy"),
+/// The hints of the mappers' settings whose effect their labels do not tell.
+const HINTS: [(&str, &str); 8] = [
+    (
+        "mode",
+        "LDAP_ONLY keeps memberships in the directory and writes changes to it. READ_ONLY adds the directory's to local \
+         ones. IMPORT copies them once, when a user is imported.",
+    ),
+    ("preserve.group.inheritance", "Nested groups become subgroups. No group may then have two parents."),
+    ("ignore.missing.groups", "Skips members that are named like a group, but are none of this mapper's."),
+    (
+        "drop.non.existing.groups.during.sync",
+        "Deletes every group below the groups path that the directory lacks.",
+    ),
+    ("groups.path", "The existing group that contains the directory's groups; / for the top level."),
+    ("mapped.group.attributes", "The LDAP attributes that are copied to each group, separated by commas."),
+    ("role", "The name of a realm role, or CLIENT.ROLE."),
+    ("group", "The path of a group, such as /staff."),
 ];
 
-/// The settings of a provider that take effect without its directory.
-fn effective(provider_id: &str) -> [Field; 2] {
-    let modes: &[&str] = if provider_id == "kerberos" {
-        &["READ_ONLY", "UNSYNCED"]
-    } else {
-        &["READ_ONLY", "WRITABLE", "UNSYNCED"]
-    };
-    let mode = Field::select("config/editMode", "Edit mode", modes.iter().copied())
-        .hint("With READ_ONLY, linked users cannot change their profile or password.");
-    [
-        Field::toggle("config/enabled", "Enabled")
-            .default("true")
-            .hint("Otherwise linked users cannot sign in."),
-        if provider_id == "ldap" { mode.required() } else { mode },
-    ]
-}
-
 /// Adds the fields of a component to a form. `config` is its masked configuration.
-fn with_fields(form: Form<'static>, provider_type: &str, provider_id: &str, config: &Value) -> Form<'static> {
-    let is_storage = provider_type == USER_STORAGE;
-    let mut fields = if is_storage { effective(provider_id).to_vec() } else { Vec::new() };
-    let first = fields.len();
-    for property in
-        components::provider(provider_type, provider_id).into_iter().flat_map(|kind| &kind.properties)
-    {
-        let mut field = described(property);
-        if let Some((_, label)) = LABELS.iter().find(|(name, _)| *name == field.name()) {
-            (*label).clone_into(&mut field.label);
+fn with_fields(
+    form: Form<'static>,
+    provider_type: &str,
+    kind: Option<&Provider>,
+    config: &Value,
+) -> Form<'static> {
+    let mut groups = match kind.filter(|_| provider_type == USER_STORAGE).map(|kind| kind.id.as_str()) {
+        Some("ldap") => settings::ldap(),
+        Some("kerberos") => settings::kerberos(),
+        _ => Vec::new(),
+    };
+    let mut fields: Vec<Field> = groups.iter().flat_map(|(_, fields)| fields.clone()).collect();
+    let arranged = fields.len();
+    for mut field in kind.into_iter().flat_map(|kind| &kind.properties).map(described) {
+        if let Some((_, hint)) = HINTS.iter().find(|(name, _)| *name == field.name()) {
+            field = field.hint(*hint);
         }
         if fields.iter().all(|own| own.key != field.key) {
             fields.push(field);
         }
     }
     fields.extend(undescribed(config, &fields));
-    let mut fields = fields.into_iter().map(Field::in_list);
-    form.field(Field::text("name", "Name").required())
-        .fields(fields.by_ref().take(first))
-        .heading(if is_storage { "Stored without effect" } else { "Configuration" })
-        .fields(fields)
+    groups.push((if arranged == 0 { "Configuration" } else { "Other settings" }, fields.split_off(arranged)));
+    let groups = groups.into_iter().filter(|(_, fields)| !fields.is_empty());
+    groups.fold(form.field(Field::text("name", "Name").required()), |form, (heading, fields)| {
+        form.heading(heading).fields(fields.into_iter().map(Field::in_list))
+    })
 }
 
-/// The form that creates a component.
-pub(super) fn new(kind: &Provider, provider_type: &str, parent: &str, submit: &str) -> Form<'static> {
-    let initial = json!({"providerId": kind.id, "providerType": provider_type, "parentId": parent});
-    with_fields(Form::action(submit).initial(initial), provider_type, &kind.id, &Value::Null)
+/// The form that creates a component, starting with `config`.
+pub(super) fn new(
+    kind: &Provider,
+    provider_type: &str,
+    parent: &str,
+    submit: &str,
+    config: &Value,
+) -> Form<'static> {
+    let initial =
+        json!({"providerId": kind.id, "providerType": provider_type, "parentId": parent, "config": config});
+    with_fields(Form::action(submit).initial(initial), provider_type, Some(kind), &Value::Null)
 }
 
 /// The form that edits a component.
 ///
 /// It sends an untouched secret as its mask, so that `core` refuses to keep the secret for another server.
-pub(super) fn edit(component: &Component) -> Form<'static> {
+pub(super) fn edit(component: &Component, kind: Option<&Provider>) -> Form<'static> {
     let current = json!(components::masked(component));
     let config = current["config"].clone();
-    with_fields(Form::edit(current), &component.provider_type, &component.provider_id, &config)
+    with_fields(Form::edit(current), &component.provider_type, kind, &config)
 }

@@ -1,13 +1,16 @@
 //! The mappers of a user federation provider.
 
-use keyraft_core::admin::components;
+use keyraft_core::{
+    admin::components::{
+        self,
+        ldap::{LDAP_MAPPER, is_ldap, mapper_types},
+    },
+    directory::SyncKind,
+};
 use keyraft_model::Component;
 
-use super::{PATH, edit, fields, frame, name, notice, storage, storage_path};
+use super::{PATH, edit, fields, frame, name, storage, storage_path, sync};
 use crate::admin::{history, prelude::*};
-
-/// `providerType` of LDAP mappers.
-const LDAP_MAPPER: &str = "org.keycloak.storage.ldap.mappers.LDAPStorageMapper";
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageRealm, ViewRealm};
@@ -41,12 +44,23 @@ fn mapper_path(storage: &Component, mapper: &Component) -> String {
 }
 
 /// The types of mapper that a provider can have.
-fn types(storage: &Component) -> &'static [components::Provider] {
-    components::of_type(LDAP_MAPPER).filter(|_| storage.provider_id == "ldap").unwrap_or_default()
+fn types(storage: &Component) -> Vec<components::Provider> {
+    if is_ldap(storage) { mapper_types(storage) } else { Vec::new() }
+}
+
+/// The syncs that a mapper supports.
+pub(super) fn syncs(mapper: &Component) -> Vec<SyncKind> {
+    let kind = components::provider(LDAP_MAPPER, &mapper.provider_id);
+    let mut syncs =
+        vec![SyncKind::FromDirectory(mapper.id.clone()), SyncKind::ToDirectory(mapper.id.clone())];
+    syncs.retain(|sync| {
+        kind.is_some_and(|kind| kind.metadata[format!("{}SyncSupported", sync.action())] == true)
+    });
+    syncs
 }
 
 /// The provider in the path, and its mapper in the path.
-fn mapper(cx: &Context) -> Result<(&Component, &Component), Error> {
+pub(super) fn mapper(cx: &Context) -> Result<(&Component, &Component), Error> {
     let storage = storage(cx, "parentId")?;
     let found = of(cx, storage).into_iter().find(|mapper| mapper.id.as_str() == cx.parameter("id"));
     Ok((storage, found.ok_or(Error::NotFound("mapper"))?))
@@ -60,7 +74,10 @@ fn subpage(cx: &Context, storage: &Component, title: &str, lede: impl Into<Strin
 fn mapper_frame(cx: &Context, storage: &Component, mapper: &Component) -> Page {
     let base = mapper_path(storage, mapper);
     let lede = format!("{} is a mapper of the type {}.", name(mapper), mapper.provider_id);
-    subpage(cx, storage, name(mapper), lede)
+    let page = subpage(cx, storage, name(mapper), lede);
+    syncs(mapper)
+        .iter()
+        .fold(page, |page, kind| page.action(sync::button(cx, &base, kind)))
         .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
         .tabs([cx.link("Settings", &base), cx.link("History", &format!("{base}/history"))])
 }
@@ -69,7 +86,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let storage = storage(&cx, "parentId")?;
     let add =
         cx.link("Add mapper", &format!("{}/new", list_path(storage))).only_if(!types(storage).is_empty());
-    let (page, mut mappers) = (frame(&cx, storage).with(notice()), of(&cx, storage));
+    let (page, mut mappers) = (frame(&cx, storage), of(&cx, storage));
     if mappers.is_empty() {
         let body = json!({
             "name": "email",
@@ -106,12 +123,12 @@ async fn choose(cx: Context) -> Result<Page, Error> {
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let storage = storage(&cx, "parentId")?;
-    let kind = types(storage).iter().find(|kind| kind.id == cx.parameter("type"));
+    let kind = types(storage).into_iter().find(|kind| kind.id == cx.parameter("type"));
     let kind = kind.ok_or(Error::NotFound("mapper type"))?;
-    let form = fields::new(kind, LDAP_MAPPER, storage.id.as_str(), "Add mapper")
+    let form = fields::new(&kind, LDAP_MAPPER, storage.id.as_str(), "Add mapper", &json!({}))
         .cancel(cx.link("Cancel", &list_path(storage)));
-    let page = subpage(&cx, storage, "Add mapper", format!("Store a mapper of the type {}.", kind.id));
-    form.serve(&cx, page.with(notice()), async |submission| {
+    let page = subpage(&cx, storage, "Add mapper", format!("Add a mapper of the type {}.", kind.id));
+    form.serve(&cx, page, async |submission| {
         let mapper = cx.core.create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
         Ok(cx.done(&mapper_path(storage, &mapper), "The mapper is added."))
     })
@@ -120,13 +137,14 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let (storage, mapper) = mapper(&cx)?;
-    edit(&cx, mapper, mapper_frame(&cx, storage, mapper)).await
+    let kind = types(storage).into_iter().find(|kind| kind.id == mapper.provider_id);
+    edit(&cx, mapper, kind.as_ref(), mapper_frame(&cx, storage, mapper)).await
 }
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let (storage, mapper) = mapper(&cx)?;
     let form = Form::destructive(format!("Delete {}", name(mapper)))
-        .consequence("Users keep their attributes, roles and groups.")
+        .consequence("Users keep their attributes. The roles and groups that it gives end when each user is next read.")
         .cancel(cx.link("Keep it", &mapper_path(storage, mapper)));
     let page = subpage(&cx, storage, name(mapper), format!("Delete the mapper {}?", name(mapper)));
     form.serve(&cx, page, async |_| {

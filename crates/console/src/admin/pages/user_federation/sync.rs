@@ -1,0 +1,223 @@
+//! The syncs of an LDAP provider and of its mappers, and the test of its settings.
+
+use keyraft_core::{
+    admin::components::ldap::is_ldap,
+    directory::{Step, StepResult, SyncKind, SyncRun},
+};
+use keyraft_model::Component;
+
+use super::{PATH, frame, mappers, name, storage, storage_path};
+use crate::admin::prelude::*;
+
+/// The interval at which the page of a running sync reloads, in seconds.
+const REFRESH: u32 = 2;
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageRealm, ViewRealm};
+    let (users, mapper) = ("POST user-storage/{id}/sync", "POST user-storage/{parentId}/mappers/{id}/sync");
+    vec![
+        Route::page(format!("{PATH}/{{id}}/sync"), ViewRealm, status),
+        Route::action(format!("{PATH}/{{id}}/sync/{{action}}"), ManageRealm, sync_users).fresh().api([users]),
+        Route::action(
+            format!("{PATH}/{{parentId}}/mappers/{{id}}/sync/{{direction}}"),
+            ManageRealm,
+            sync_mapper,
+        )
+        .fresh()
+        .api([mapper]),
+        Route::action(format!("{PATH}/{{id}}/test"), ManageRealm, test).api(["POST testLDAPConnection"]),
+    ]
+}
+
+fn ldap(cx: &Context) -> Result<&Component, Error> {
+    storage(cx, "id").ok().filter(|storage| is_ldap(storage)).ok_or(Error::NotFound("LDAP provider"))
+}
+
+pub(super) fn title(kind: &SyncKind) -> &'static str {
+    match kind {
+        SyncKind::Full => "Sync all users",
+        SyncKind::Changed => "Sync changed users",
+        SyncKind::FromDirectory(_) => "Sync from the directory",
+        SyncKind::ToDirectory(_) => "Sync to the directory",
+    }
+}
+
+/// The button that leads to a sync. `base` is the path of its provider or mapper.
+pub(super) fn button(cx: &Context, base: &str, kind: &SyncKind) -> Link {
+    cx.link(format!("{}…", title(kind)), &format!("{base}/sync/{}", kind.action())).button().dialog()
+}
+
+fn describe(cx: &Context, storage: &Component, run: &SyncRun, until: &str) -> Facts {
+    let mapper = mappers::of(cx, storage).into_iter().find(|mapper| Some(&mapper.id) == run.kind.mapper());
+    let number = |count: u64| Some(count).filter(|count| *count > 0).map(|count| count.to_string());
+    Facts::new()
+        .with("Kind", title(&run.kind))
+        .with("Mapper", mapper.map(name))
+        .with("Started", Text::time(run.started))
+        .with(until, Text::time(run.updated))
+        .with("Added", run.result.added.to_string())
+        .with("Updated", run.result.updated.to_string())
+        .with("Removed", number(run.result.removed))
+        .with("Failed (see the server's log)", number(run.result.failed))
+}
+
+async fn status(cx: Context) -> Result<Page, Error> {
+    let storage = ldap(&cx)?;
+    let status = cx.core.directory_sync_status(&cx.actor, &cx.realm, &storage.id).await?;
+    let mut users = Section::new("Users").with(match status.last_sync {
+        Some(at) => {
+            Paragraph::new(Text::join(["The last complete sync started".into(), Text::time(at)], " "))
+        }
+        None => {
+            Paragraph::new("The users have not been synchronized yet. Each is imported when first looked up.")
+        }
+    });
+    for kind in [SyncKind::Changed, SyncKind::Full] {
+        users = users.action(button(&cx, &storage_path(storage), &kind).only_if(status.running.is_none()));
+    }
+    let running = status
+        .running
+        .as_ref()
+        .map(|run| Section::new("In progress").with(describe(&cx, storage, run, "As of")));
+    let last = status.last.as_ref().map(|run| {
+        let outcome = match &run.failure {
+            Some(failure) => {
+                Notice::error(format!("It stopped early: {}.", failure.message.trim_end_matches('.')))
+            }
+            None if run.result.failed > 0 => Notice::warning("It finished, but skipped some entries."),
+            None => Notice::success("It finished."),
+        };
+        Section::new("Last sync").with(outcome).with(describe(&cx, storage, run, "Ended"))
+    });
+    let page = frame(&cx, storage).with(users).with_all(running).with_all(last);
+    Ok(if status.running.is_some() { page.refresh(REFRESH) } else { page })
+}
+
+async fn sync_users(cx: Context) -> Result<Reply, Error> {
+    let storage = ldap(&cx)?;
+    let kind =
+        [SyncKind::Full, SyncKind::Changed].into_iter().find(|kind| kind.action() == cx.parameter("action"));
+    let kind = kind.ok_or(Error::NotFound("kind of sync"))?;
+    let call = format!("{}?action={}", path!("user-storage/{}/sync", storage.id), kind.action());
+    start(
+        &cx,
+        storage,
+        kind,
+        (call, "Groups, roles and users are copied from the directory. No user is deleted."),
+    )
+    .await
+}
+
+async fn sync_mapper(cx: Context) -> Result<Reply, Error> {
+    let (storage, mapper) = mappers::mapper(&cx)?;
+    let kind = mappers::syncs(mapper).into_iter().find(|kind| kind.action() == cx.parameter("direction"));
+    let kind = kind.ok_or(Error::NotFound("kind of sync"))?;
+    let call = format!(
+        "{}?direction={}",
+        path!("user-storage/{}/mappers/{}/sync", storage.id, mapper.id),
+        kind.action()
+    );
+    let effect = if matches!(kind, SyncKind::ToDirectory(_)) {
+        "If the mapper's mode is LDAP_ONLY, the directory gets this realm's groups or roles."
+    } else {
+        "This realm gets the directory's groups or roles. Their members follow when users are synchronized or sign in."
+    };
+    start(&cx, storage, kind, (call, effect)).await
+}
+
+/// Serves the confirmation of a sync, with its call of the admin API and the sentence that describes it.
+async fn start(
+    cx: &Context,
+    storage: &Component,
+    kind: SyncKind,
+    (call, effect): (String, &str),
+) -> Result<Reply, Error> {
+    let status = format!("{}/sync", storage_path(storage));
+    // The sync writes its own admin event when it ends, so the form records no revision.
+    let mut form = Form::query(title(&kind))
+        .consequence(effect)
+        .api_calls(move |_| vec![ApiCall::new("POST", call.clone())])
+        .cancel(cx.link("Cancel", &status));
+    let involved =
+        mappers::of(cx, storage).into_iter().filter(|mapper| kind.mapper().is_none_or(|id| *id == mapper.id));
+    for mapper in
+        involved.filter(|mapper| mapper.config("drop.non.existing.groups.during.sync") == Some("true"))
+    {
+        form = form.consequence(format!(
+            "The mapper {} deletes the groups that the other side lacks.",
+            name(mapper)
+        ));
+    }
+    let page = super::subpage(cx, name(storage), format!("{}?", title(&kind)));
+    form.serve(cx, page, async |_| {
+        let started = cx.core.start_directory_sync(&cx.actor, &cx.realm, &storage.id, kind).await?;
+        let message =
+            if started.is_ignored { "Another sync is in progress." } else { "The sync has started." };
+        Ok(cx.done(&status, message))
+    })
+    .await
+}
+
+fn step_name(step: Step) -> &'static str {
+    match step {
+        Step::Url => "Read the connection settings",
+        Step::Connection => "Connect",
+        Step::Tls => "Encrypt the connection",
+        Step::Bind => "Bind",
+        Step::UsersDn => "Read the users DN",
+        Step::FirstUser => "Read a user",
+    }
+}
+
+fn report(page: Page, steps: &[StepResult]) -> Page {
+    let failed = steps.iter().find_map(|step| Some((step_name(step.step), step.failure.as_ref()?)));
+    let summary = failed.map_or_else(
+        || Notice::success("Every step succeeded."),
+        |(step, failure)| Notice::error(format!("The step “{step}” failed: {}", failure.message)),
+    );
+    let row = |step: &StepResult| {
+        let result = match &step.failure {
+            Some(failure) => Text::state(State::Failed, &failure.message),
+            None => Text::state(State::On, "Succeeded"),
+        };
+        Row::new(step_name(step.step)).cell(Text::code(&step.subject)).cell(result)
+    };
+    let table = Table::new(
+        "Steps of the test",
+        [Column::new("Step"), Column::secondary("Subject"), Column::new("Result")],
+    );
+    let user = steps.iter().find(|step| !step.attributes.is_empty()).map(|step| {
+        let facts = step
+            .attributes
+            .iter()
+            .fold(Facts::new(), |facts, (name, values)| facts.with(name, values.join(", ")));
+        Section::new("The first user").with(facts)
+    });
+    page.with(summary).with(table.rows(steps.iter().map(row))).with_all(user)
+}
+
+async fn test(cx: Context) -> Result<Reply, Error> {
+    let storage = ldap(&cx)?;
+    let body = json!({
+        "action": "testAuthentication",
+        "componentId": storage.id,
+        "connectionUrl": storage.config("connectionUrl"),
+        "startTls": storage.config("startTls"),
+        "authType": storage.config("authType"),
+        "bindDn": storage.config("bindDn"),
+        "bindCredential": keyraft_model::secrets::MASKED,
+    });
+    let form = Form::query("Test")
+        .initial(body)
+        .consequence("With the saved settings, it connects to each server, binds and reads one user.")
+        .cancel(cx.link("Cancel", &storage_path(storage)));
+    let page = |lede: String| {
+        super::subpage(&cx, "Test", lede).crumb(cx.link(name(storage), &storage_path(storage)))
+    };
+    form.serve(&cx, page(format!("Test the provider {}?", name(storage))), async |_| {
+        let steps = cx.core.diagnose_directory(&cx.actor, &cx.realm, &storage.id).await?;
+        let again = cx.link("Test again", &format!("{}/test", storage_path(storage))).button().post();
+        Ok(report(page(format!("The provider {} was tested.", name(storage))).action(again), &steps).into())
+    })
+    .await
+}

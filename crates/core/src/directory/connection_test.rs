@@ -1,0 +1,188 @@
+//! Tests the connection to a directory, with given or stored settings.
+
+use keyraft_federation::ldap::{self, Depth};
+pub use keyraft_federation::ldap::{Capability, Step, StepResult};
+use keyraft_model::{Component, ComponentId, secrets::MASKED};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        components::ldap::{is_ldap, is_on, setting},
+        input::Input,
+        merge::invalid,
+    },
+};
+
+/// The settings of a connection test.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are those of Keycloak's TestLdapConnectionRepresentation")]
+pub struct ConnectionTestInput {
+    pub action: Option<String>,
+    pub connection_url: Option<String>,
+    pub auth_type: Option<String>,
+    pub bind_dn: Option<String>,
+    pub bind_credential: Option<String>,
+    pub use_truststore_spi: Option<String>,
+    pub connection_timeout: Option<String>,
+    pub component_id: Option<String>,
+    pub start_tls: Option<String>,
+}
+
+impl Input for ConnectionTestInput {
+    const CLASS: &'static str = "TestLdapConnectionRepresentation";
+}
+
+impl ConnectionTestInput {
+    /// Returns a provider with these settings. The masked password stands for that of `componentId`.
+    fn provider(&self, stored: &[Component]) -> Component {
+        let timeout =
+            self.connection_timeout.as_ref().filter(|text| text.parse::<i32>().is_ok_and(|ms| ms > 0));
+        let config = [
+            ("connectionUrl", self.connection_url.as_ref()),
+            ("authType", self.auth_type.as_ref()),
+            ("bindDn", self.bind_dn.as_ref()),
+            ("bindCredential", self.bind_credential.as_ref()),
+            ("useTruststoreSpi", self.use_truststore_spi.as_ref()),
+            ("connectionTimeout", timeout),
+            ("readTimeout", timeout),
+            ("startTls", self.start_tls.as_ref()),
+        ];
+        let config =
+            config.into_iter().filter_map(|(key, value)| Some((key.to_owned(), vec![value?.clone()])));
+        let mut provider = Component { config: config.collect(), ..Component::default() };
+        let stored =
+            stored.iter().find(|of| is_ldap(of) && Some(of.id.as_str()) == self.component_id.as_deref());
+        if self.bind_credential.as_deref() == Some(MASKED)
+            && let Some(stored) = stored.filter(|stored| is_same_destination(stored, &provider))
+            && let Some(password) = stored.config.get("bindCredential")
+        {
+            provider.config.insert("bindCredential".to_owned(), password.clone());
+        }
+        provider
+    }
+}
+
+/// Prevents the exfiltration of a stored password: it goes only to its own servers, for its own account, and with no
+/// less encryption.
+fn is_same_destination(stored: &Component, tested: &Component) -> bool {
+    let [stored_dn, tested_dn] = [stored, tested].map(|of| setting(of, "bindDn").map(str::to_lowercase));
+    setting(stored, "connectionUrl") == setting(tested, "connectionUrl")
+        && stored_dn == tested_dn
+        && is_on(stored, "startTls", false) == is_on(tested, "startTls", false)
+}
+
+impl Core {
+    /// Connects to each server in the input and, for `testAuthentication`, binds.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's name for the first failure.
+    pub async fn test_directory_connection(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ConnectionTestInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let provider = input.provider(&realm.components);
+        let depth = match input.action.as_deref() {
+            Some("testConnection") => Depth::Connection,
+            Some("testAuthentication") => Depth::Bind,
+            _ => return Err(invalid("action", "NamingError")),
+        };
+        if depth == Depth::Bind
+            && input.auth_type.as_deref() == Some("simple")
+            && setting(&provider, "bindDn").is_none()
+        {
+            return Err(invalid("bindDn", "InvalidBindDN"));
+        }
+        if setting(&provider, "connectionUrl").is_none() {
+            return Err(invalid("connectionUrl", "UnknownError"));
+        }
+        let steps = ldap::diagnose(&provider, self.directory_network(), depth).await;
+        let Some(failure) = steps.into_iter().find_map(|step| step.failure) else { return Ok(()) };
+        tracing::info!(realm = %realm.name, cause = failure.message, "an LDAP connection test failed");
+        Err(invalid("connectionUrl", failure.name))
+    }
+
+    /// Reads the controls, extensions and features of a server. As in Keycloak, an unknown action finds none.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] if no server answers.
+    pub async fn directory_capabilities(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ConnectionTestInput,
+    ) -> Result<Vec<Capability>, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        if input.action.as_deref() != Some("queryServerCapabilities") {
+            return Ok(Vec::new());
+        }
+        ldap::capabilities(&input.provider(&realm.components), self.directory_network()).await.map_err(|error| {
+            tracing::info!(realm = %realm.name, %error, "failed to read the capabilities of an LDAP server");
+            invalid("connectionUrl", "ldapServerCapabilities error")
+        })
+    }
+
+    /// Tests a stored provider step by step, up to reading a user. Only a caller who may view users gets its attributes.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn diagnose_directory(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+    ) -> Result<Vec<StepResult>, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let found = realm.components.iter().find(|of| of.id == *provider && is_ldap(of));
+        let found = found.ok_or(Error::NotFound("LDAP provider"))?;
+        let mut steps = ldap::diagnose(found, self.directory_network(), Depth::Users).await;
+        if !actor.has(Permission::ViewUsers) {
+            for step in &mut steps {
+                step.attributes.clear();
+            }
+        }
+        Ok(steps)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::realm::federation::USER_STORAGE;
+
+    #[test]
+    fn stored_password_is_used_only_for_its_own_server_account_and_encryption() {
+        let text = |text: &str| Some(text.to_owned());
+        let input = ConnectionTestInput {
+            connection_url: text("ldap://people.test"),
+            bind_dn: text("cn=service"),
+            bind_credential: text(MASKED),
+            start_tls: text("true"),
+            component_id: text("id"),
+            ..ConnectionTestInput::default()
+        };
+        let stored = ConnectionTestInput { bind_credential: text("secret"), ..input.clone() }.provider(&[]);
+        let stored = [Component {
+            id: "id".into(),
+            provider_id: "ldap".into(),
+            provider_type: USER_STORAGE.into(),
+            ..stored
+        }];
+        let sends_it =
+            |input: ConnectionTestInput| input.provider(&stored).config("bindCredential") == Some("secret");
+
+        assert!(sends_it(ConnectionTestInput { bind_dn: text("CN=Service"), ..input.clone() }));
+        assert!(!sends_it(ConnectionTestInput {
+            connection_url: text("ldap://other.test"),
+            ..input.clone()
+        }));
+        assert!(!sends_it(ConnectionTestInput { bind_dn: text("cn=other"), ..input.clone() }));
+        assert!(!sends_it(ConnectionTestInput { start_tls: None, ..input.clone() }));
+        assert!(!sends_it(ConnectionTestInput { component_id: None, ..input }));
+    }
+}

@@ -1,0 +1,321 @@
+//! Applies an administrator's change of a user's groups or roles to the directory, or refuses it.
+//!
+//! These run before the local change. If that then fails, the next read from the directory corrects the user.
+
+use std::sync::Arc;
+
+use keyraft_federation::ldap::users::UserEntry;
+use keyraft_model::{Group, MultiAttributes, Role, RoleId, User};
+
+use super::{
+    hardcoded_groups,
+    mapper::{
+        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, Mode, ROLE_MAPPER, Target,
+    },
+    origins::Origins,
+    tree::{self, DirectoryGroup},
+};
+use crate::{
+    Core, Error, RealmView, RolesOf, UserRecord,
+    admin::{actor::Actor, groups::may_join, merge::invalid},
+    directory::{LdapProvider, MEMBERSHIP_FIELD},
+    realm::federation::link,
+};
+
+/// A change of one membership.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Edit {
+    Add,
+    Remove,
+}
+
+/// Whether a directory gives memberships in the realm's groups by their names.
+pub(crate) fn maps_groups(realm: &RealmView) -> bool {
+    realm
+        .components
+        .iter()
+        .any(|mapper| matches!(mapper.provider_id.as_str(), GROUP_MAPPER | HARDCODED_GROUP))
+}
+
+/// Whether a directory gives the realm's roles by their names.
+pub(crate) fn maps_roles(realm: &RealmView) -> bool {
+    realm.components.iter().any(|mapper| matches!(mapper.provider_id.as_str(), ROLE_MAPPER | HARDCODED_ROLE))
+}
+
+fn refused(rule: impl Into<String>) -> Error {
+    invalid(MEMBERSHIP_FIELD, rule)
+}
+
+/// A user with the provider that decides their memberships.
+struct Linked<'a> {
+    user: &'a User,
+    provider: Arc<LdapProvider>,
+    /// The provider's mappers of groups and roles.
+    mappers: Vec<Mapper>,
+}
+
+impl Linked<'_> {
+    async fn entry(&self) -> Result<UserEntry, Error> {
+        let id = self.user.attribute("LDAP_ID").ok_or(Error::NotFound("user"))?;
+        self.provider.users.by_id(id).await?.ok_or(Error::NotFound("user"))
+    }
+
+    async fn member_value(&self, mapper: &Mapper) -> Result<String, Error> {
+        let value = mapper.member_value(&self.entry().await?);
+        value.ok_or_else(|| refused("The user's entry lacks the membership user LDAP attribute"))
+    }
+
+    /// Refuses to end a membership that one of these `READ_ONLY` mappers gives. `kind` is `group` or `role`.
+    async fn require_removable(&self, mappers: &[&Mapper], kind: &str, name: &str) -> Result<(), Error> {
+        for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::ReadOnly) {
+            let found = mapper.memberships(self.provider.users.directory(), &[self.entry().await?]).await?;
+            if found.groups.iter().any(|group| group.name == name) {
+                return Err(refused(format!(
+                    "Not possible to delete LDAP {kind} mappings as mapper mode is READ_ONLY"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the user from the entries of that name of the `LDAP_ONLY` mappers among these.
+    async fn remove(&self, mappers: &[&Mapper], name: &str) -> Result<(), Error> {
+        let directory = self.provider.users.directory();
+        for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::LdapOnly) {
+            let member = self.member_value(mapper).await?;
+            for group in mapper.named(directory, name).await? {
+                mapper.remove_member(directory, &group.dn, &member).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Chooses among the `LDAP_ONLY` mappers the one that has an entry of that name, or else the first.
+    async fn writer<'m>(
+        &self,
+        mappers: &[&'m Mapper],
+        name: &str,
+    ) -> Result<Option<(&'m Mapper, Option<DirectoryGroup>)>, Error> {
+        let mut first = None;
+        for mapper in mappers.iter().copied().filter(|mapper| mapper.mode == Mode::LdapOnly) {
+            let mut found = mapper.named(self.provider.users.directory(), name).await?;
+            if found.len() > 1 {
+                return Err(refused(format!("The directory has several groups named {name}")));
+            }
+            if let Some(group) = found.pop() {
+                return Ok(Some((mapper, Some(group))));
+            }
+            first = first.or(Some((mapper, None)));
+        }
+        Ok(first)
+    }
+}
+
+impl Core {
+    /// Returns a user's provider, if it has mappers of groups or roles.
+    fn linked<'a>(&self, realm: &RealmView, user: &'a User) -> Result<Option<Linked<'a>>, Error> {
+        let has_mappers = |id: &&str| {
+            let own = realm.components.iter().filter(|mapper| mapper.parent_id == *id);
+            own.map(|mapper| mapper.provider_id.as_str())
+                .any(|kind| matches!(kind, GROUP_MAPPER | ROLE_MAPPER | HARDCODED_GROUP | HARDCODED_ROLE))
+        };
+        let Some(id) = link(user).filter(has_mappers) else { return Ok(None) };
+        let Some(provider) = self.ldap_provider(realm, &id.into())? else { return Ok(None) };
+        Ok(Some(Linked { user, mappers: Mapper::all(&provider)?, provider }))
+    }
+
+    /// Prepares that a user joins or leaves a group.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if a mapper refuses; [`Error::Denied`], [`Error::Unavailable`].
+    pub(crate) async fn change_directory_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        (record, group): (&UserRecord, &Group),
+        edit: Edit,
+    ) -> Result<(), Error> {
+        let Some(linked) = self.linked(realm, &record.user)? else { return Ok(()) };
+        let line = realm.groups.with_ancestors(&group.id);
+        let mut mappers = Vec::new();
+        for mapper in linked.mappers.iter().filter(|mapper| mapper.mode != Mode::Import) {
+            let Target::Groups(settings) = &mapper.target else { continue };
+            let base = settings.base(realm)?;
+            if !tree::below(&realm.groups, base).any(|below| below.id == group.id) {
+                continue;
+            }
+            let named = tree::by_name(&realm.groups, base, settings.is_tree)
+                .remove(group.name.as_str())
+                .unwrap_or_default();
+            let is_held = edit == Edit::Remove && record.groups.contains(&group.id);
+            if named.iter().any(|named| named.id == group.id) && (named.len() == 1 || is_held) {
+                let depth = line.iter().take_while(|above| Some(&above.id) != base).count();
+                mappers.push((depth, mapper));
+            } else if edit == Edit::Add && mapper.mode == Mode::LdapOnly {
+                // Prevents privilege escalation: the entry of that name would be read back as another group.
+                return Err(refused(format!(
+                    "The LDAP group mapper cannot tell this group by its name {}",
+                    group.name
+                )));
+            }
+        }
+        // The mapper whose `groups.path` is nearest comes first.
+        mappers.sort_by_key(|(depth, _)| *depth);
+        let depth =
+            mappers.iter().find(|(_, mapper)| mapper.mode == Mode::LdapOnly).map_or(0, |(depth, _)| *depth);
+        let mappers: Vec<&Mapper> = mappers.into_iter().map(|(_, mapper)| mapper).collect();
+        if edit == Edit::Remove {
+            if hardcoded_groups(realm, &linked.provider.mappers).contains(&group.id) {
+                return Err(refused("Not possible to delete group. It's hardcoded by LDAP mapper"));
+            }
+            linked.require_removable(&mappers, "group", &group.name).await?;
+            return linked.remove(&mappers, &group.name).await;
+        }
+        self.join_in_directory(actor, realm, (&linked, &mappers), &line[..depth]).await
+    }
+
+    /// Adds a user to the entry of `line[0]`, a group that is followed by its mapped ancestors.
+    async fn join_in_directory(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        (linked, mappers): (&Linked<'_>, &[&Mapper]),
+        line: &[&Group],
+    ) -> Result<(), Error> {
+        let Some(group) = line.first() else { return Ok(()) };
+        let Some((mapper, entry)) = linked.writer(mappers, &group.name).await? else { return Ok(()) };
+        let (directory, member) = (linked.provider.users.directory(), linked.member_value(mapper).await?);
+        let mut names: Vec<String> = line.iter().map(|group| group.name.clone()).collect();
+        if let (Some(entry), Target::Groups(GroupSettings { is_tree: true, .. })) = (&entry, &mapper.target) {
+            names.extend(mapper.lineage(directory, entry).await?.into_iter().map(|above| above.name));
+        }
+        for name in &names {
+            self.require_namesakes(actor, realm, (linked, mapper), name).await?;
+        }
+        let dn = match entry {
+            Some(entry) => entry.dn,
+            None => mapper.create_line(directory, line).await?.ok_or(Error::NotFound("group"))?,
+        };
+        mapper.add_member(directory, &dn, &member).await?;
+        self.change_origins(realm, linked.user, |origins| {
+            origins.groups.granted.insert(group.id.clone());
+        })
+        .await
+    }
+
+    /// Prepares that roles are granted or removed. It does nothing unless the holder is a user.
+    ///
+    /// # Errors
+    /// As [`Core::change_directory_group`].
+    pub(crate) async fn change_directory_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        (holder, roles): (RolesOf<'_>, &[RoleId]),
+        edit: Edit,
+    ) -> Result<(), Error> {
+        let RolesOf::User(id) = holder else { return Ok(()) };
+        if !maps_roles(realm) {
+            return Ok(());
+        }
+        let record = self.user(realm, id).await?.ok_or(Error::NotFound("user"))?;
+        let Some(linked) = self.linked(realm, &record.user)? else { return Ok(()) };
+        let mut changes: Vec<(&Role, Vec<&Mapper>)> = Vec::new();
+        for role in roles.iter().filter_map(|id| realm.roles.find(id)) {
+            let mut mappers = Vec::new();
+            for mapper in &linked.mappers {
+                if let Target::Roles(client) = &mapper.target
+                    && self
+                        .role_owner(realm, client.as_deref())
+                        .await?
+                        .is_some_and(|owner| owner.client == role.client)
+                {
+                    mappers.push(mapper);
+                }
+            }
+            changes.push((role, mappers));
+        }
+        if edit == Edit::Add {
+            return self.grant_in_directory(actor, realm, &linked, &changes).await;
+        }
+        if self.hardcoded_roles(realm, &linked.provider.mappers).await?.iter().any(|id| roles.contains(id)) {
+            return Err(refused("Not possible to delete role. It's hardcoded by LDAP mapper"));
+        }
+        for (role, mappers) in &changes {
+            linked.require_removable(mappers, "role", &role.name).await?;
+        }
+        for (role, mappers) in &changes {
+            linked.remove(mappers, &role.name).await?;
+        }
+        Ok(())
+    }
+
+    async fn grant_in_directory(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        linked: &Linked<'_>,
+        changes: &[(&Role, Vec<&Mapper>)],
+    ) -> Result<(), Error> {
+        let directory = linked.provider.users.directory();
+        for (role, mappers) in changes {
+            let Some((mapper, entry)) = linked.writer(mappers, &role.name).await? else { continue };
+            self.require_namesakes(actor, realm, (linked, mapper), &role.name).await?;
+            let member = linked.member_value(mapper).await?;
+            let dn = match entry {
+                Some(entry) => entry.dn,
+                None => mapper.create(directory, &role.name, &MultiAttributes::default()).await?,
+            };
+            mapper.add_member(directory, &dn, &member).await?;
+            self.change_origins(realm, linked.user, |origins| {
+                origins.roles.granted.insert(role.id.clone());
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Prevents privilege escalation: a mapper may read the entry of that name as a role or group with more permissions.
+    async fn require_namesakes(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        (linked, writer): (&Linked<'_>, &Mapper),
+        name: &str,
+    ) -> Result<(), Error> {
+        let overlaps =
+            |other: &Mapper| other.base.is_within(&writer.base) || writer.base.is_within(&other.base);
+        for other in &linked.mappers {
+            let is_allowed = match &other.target {
+                _ if !overlaps(other) => true,
+                Target::Groups(settings) => {
+                    let named = tree::by_name(&realm.groups, settings.base(realm)?, settings.is_tree);
+                    named.get(name).into_iter().flatten().all(|group| may_join(realm, &group.id, actor))
+                }
+                Target::Roles(client) => {
+                    let owner = self.role_owner(realm, client.as_deref()).await?;
+                    let role = owner.and_then(|owner| realm.roles.find_by_name(owner.client.as_ref(), name));
+                    role.is_none_or(|role| actor.may_grant(realm, &role.id))
+                }
+            };
+            if !is_allowed {
+                return Err(Error::Denied("the directory's group grants permissions that the caller lacks"));
+            }
+        }
+        Ok(())
+    }
+
+    async fn change_origins(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        change: impl Fn(&mut Origins) + Send + Sync,
+    ) -> Result<(), Error> {
+        self.change_user(realm, &user.id, |user| {
+            let mut origins = Origins::of(user);
+            change(&mut origins);
+            origins.store(user);
+        })
+        .await
+    }
+}

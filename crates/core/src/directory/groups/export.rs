@@ -1,0 +1,239 @@
+//! Writes groups, roles and memberships to the directory, for mappers in the mode `LDAP_ONLY`.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_federation::ldap::{Change, Directory, Dn, Filter, LdapError};
+use keyraft_model::{Group, MultiAttributes, RealmId};
+
+use super::{
+    mapper::{GroupSettings, Mapper, Mode, Target},
+    tree::{self, DirectoryGroup},
+};
+use crate::{Core, Error, RealmView, directory::SyncResult};
+
+/// Keycloak's member of a group that would otherwise have none.
+const PLACEHOLDER: &str = "cn=empty-membership-placeholder";
+/// The object classes whose entries get the placeholder when they are created.
+const NEEDS_MEMBER: [&str; 3] = ["groupOfNames", "groupOfEntries", "groupOfUniqueNames"];
+
+// Result codes of RFC 4511.
+const NO_SUCH_ATTRIBUTE: u16 = 16;
+const VALUE_EXISTS: u16 = 20;
+const OBJECT_CLASS_VIOLATION: u16 = 65;
+/// Active Directory's answer to a member that exists.
+const ENTRY_EXISTS: u16 = 68;
+
+fn bytes<'a>(values: impl IntoIterator<Item = &'a String>) -> Vec<Vec<u8>> {
+    values.into_iter().map(|value| value.as_bytes().to_vec()).collect()
+}
+
+impl Mapper {
+    /// Returns the entries whose name is exactly `name`.
+    ///
+    /// The server ignores letter case, but `Admins` is another local group than `admins`, with other permissions.
+    pub(super) async fn named(
+        &self,
+        directory: &Directory,
+        name: &str,
+    ) -> Result<Vec<DirectoryGroup>, LdapError> {
+        let mut found = self.find(directory, Some(Filter::equal(&self.name_attribute, name))).await?;
+        found.retain(|group| group.name == name);
+        Ok(found)
+    }
+
+    /// Creates the entry of a group or role.
+    pub(super) async fn create(
+        &self,
+        directory: &Directory,
+        name: &str,
+        local: &MultiAttributes,
+    ) -> Result<Dn, LdapError> {
+        let dn = self.create_base.child(&self.name_attribute, name);
+        let mut attributes = vec![
+            ("objectClass".to_owned(), bytes(&self.classes)),
+            (self.name_attribute.clone(), vec![name.into()]),
+        ];
+        if self.classes.iter().any(|class| NEEDS_MEMBER.iter().any(|known| known.eq_ignore_ascii_case(class)))
+        {
+            attributes.push((self.member_attribute.clone(), vec![PLACEHOLDER.into()]));
+        }
+        attributes.extend(self.writable().filter_map(|name| Some((name.clone(), bytes(local.get(name)?)))));
+        directory.add(&dn, attributes).await?;
+        Ok(dn)
+    }
+
+    /// The mapped attributes that are written. A group's attribute never sets its name or its members.
+    fn writable(&self) -> impl Iterator<Item = &String> {
+        let fixed =
+            [self.name_attribute.as_str(), &self.member_attribute, "objectClass", "objectGUID", "entryUUID"];
+        self.attributes.iter().filter(move |name| !fixed.iter().any(|fixed| fixed.eq_ignore_ascii_case(name)))
+    }
+
+    pub(super) async fn add_member(
+        &self,
+        directory: &Directory,
+        group: &Dn,
+        member: &str,
+    ) -> Result<(), LdapError> {
+        match directory
+            .modify(group, vec![Change::Add(self.member_attribute.clone(), vec![member.into()])])
+            .await
+        {
+            Err(LdapError::Result { code: VALUE_EXISTS | ENTRY_EXISTS, .. }) => Ok(()),
+            added => added,
+        }
+    }
+
+    pub(super) async fn remove_member(
+        &self,
+        directory: &Directory,
+        group: &Dn,
+        member: &str,
+    ) -> Result<(), LdapError> {
+        let remove = Change::Delete(self.member_attribute.clone(), vec![member.into()]);
+        match directory.modify(group, vec![remove.clone()]).await {
+            Err(LdapError::Result { code: NO_SUCH_ATTRIBUTE, .. }) => Ok(()),
+            Err(LdapError::Result { code: OBJECT_CLASS_VIOLATION, .. }) => {
+                let fill = Change::Add(self.member_attribute.clone(), vec![PLACEHOLDER.into()]);
+                directory.modify(group, vec![remove, fill]).await
+            }
+            removed => removed,
+        }
+    }
+
+    /// Creates the entry of `line[0]`, and those of its ancestors in the rest of `line` up to the first that has one.
+    pub(super) async fn create_line(
+        &self,
+        directory: &Directory,
+        line: &[&Group],
+    ) -> Result<Option<Dn>, LdapError> {
+        let (mut missing, mut parent) = (Vec::new(), None);
+        for group in line {
+            parent = self.named(directory, &group.name).await?.pop().map(|found| found.dn);
+            if parent.is_some() {
+                break;
+            }
+            missing.push(group);
+        }
+        for group in missing.into_iter().rev() {
+            let dn = self.create(directory, &group.name, &group.attributes).await?;
+            if let Some(parent) = &parent {
+                self.add_member(directory, parent, &dn.to_string()).await?;
+            }
+            parent = Some(dn);
+        }
+        Ok(parent)
+    }
+
+    /// Writes the groups below `groups.path`, and returns the numbers of added, updated and removed entries.
+    async fn export_tree(
+        &self,
+        directory: &Directory,
+        realm: &RealmView,
+        settings: &GroupSettings,
+    ) -> Result<[usize; 3], LdapError> {
+        let mut local: Vec<&Group> = tree::below(&realm.groups, settings.base(realm)?).collect();
+        local.sort_by_key(|group| group.name.to_lowercase());
+        if let Some(pair) =
+            local.windows(2).find(|pair| pair[0].name.to_lowercase() == pair[1].name.to_lowercase())
+        {
+            let [one, other] = [pair[0], pair[1]].map(|group| realm.groups.path(&group.id));
+            return Err(LdapError::Invalid(format!("the groups {one} and {other} would be the same entry")));
+        }
+        let listed = self.list(directory, settings.is_tree).await?;
+        let existing: HashMap<&str, &DirectoryGroup> =
+            listed.iter().map(|group| (group.name.as_str(), group)).collect();
+        let (mut dns, mut subgroups, mut added) = (Vec::new(), HashMap::<_, HashSet<Dn>>::new(), 0);
+        for group in &local {
+            let dn = if let Some(entry) = existing.get(group.name.as_str()) {
+                self.update(directory, entry, group).await?;
+                entry.dn.clone()
+            } else {
+                added += 1;
+                self.create(directory, &group.name, &group.attributes).await?
+            };
+            subgroups.entry(group.parent.as_ref()).or_default().insert(dn.clone());
+            dns.push(dn);
+        }
+        if settings.is_tree {
+            let known: HashSet<&Dn> = listed.iter().map(|group| &group.dn).collect();
+            for (group, dn) in local.iter().zip(&dns) {
+                let wanted = subgroups.remove(&Some(&group.id)).unwrap_or_default();
+                let has = existing
+                    .get(group.name.as_str())
+                    .map(|entry| entry.subgroups.as_slice())
+                    .unwrap_or_default();
+                for new in wanted.iter().filter(|new| !has.contains(new)) {
+                    self.add_member(directory, dn, &new.to_string()).await?;
+                }
+                // A member that is not a known group may be a user whose entry lies among the groups.
+                for old in has.iter().filter(|old| known.contains(old) && !wanted.contains(old)) {
+                    self.remove_member(directory, dn, &old.to_string()).await?;
+                }
+            }
+        }
+        let (names, mut removed) = (local.iter().map(|group| group.name.as_str()).collect::<HashSet<_>>(), 0);
+        for entry in listed.iter().filter(|entry| settings.drops && !names.contains(entry.name.as_str())) {
+            directory.delete(&entry.dn).await?;
+            removed += 1;
+        }
+        Ok([added, local.len() - added, removed])
+    }
+
+    async fn update(
+        &self,
+        directory: &Directory,
+        entry: &DirectoryGroup,
+        group: &Group,
+    ) -> Result<(), LdapError> {
+        let changes = self.writable().filter_map(|name| {
+            let values = group.attributes.get(name).cloned().unwrap_or_default();
+            let is_same = entry.attributes.iter().any(|(other, stored)| other == name && *stored == values);
+            (!is_same).then(|| Change::Replace(name.clone(), bytes(&values)))
+        });
+        let changes: Vec<Change> = changes.collect();
+        if changes.is_empty() { Ok(()) } else { directory.modify(&entry.dn, changes).await }
+    }
+}
+
+impl Core {
+    /// Copies all groups or roles of a mapper to the directory: Keycloak's `keycloakToFed`. In a mode other than
+    /// `LDAP_ONLY` it writes nothing.
+    pub(in crate::directory) async fn export_groups(
+        &self,
+        realm: &RealmId,
+        directory: &Directory,
+        mapper: &Mapper,
+    ) -> Result<SyncResult, Error> {
+        let (realm, writes) = (self.current_realm(realm).await?, mapper.mode == Mode::LdapOnly);
+        let client = match &mapper.target {
+            Target::Roles(client) => client,
+            Target::Groups(settings) => {
+                let counts =
+                    if writes { mapper.export_tree(directory, &realm, settings).await? } else { [0; 3] };
+                let [added, updated, removed] = counts;
+                let status = format!(
+                    "{added} groups imported to LDAP, {updated} groups updated to LDAP, {removed} groups removed from LDAP"
+                );
+                return Ok(SyncResult::of_mapper(counts, status));
+            }
+        };
+        let (mut added, mut updated) = (0, 0);
+        if writes && let Some(owner) = self.role_owner(&realm, client.as_deref()).await? {
+            let listed = mapper.list(directory, false).await?;
+            let existing: HashSet<String> = listed.into_iter().map(|group| group.name).collect();
+            let names: Vec<&str> =
+                realm.roles.of(owner.client.as_ref()).map(|role| role.name.as_str()).collect();
+            for name in names {
+                if existing.contains(name) {
+                    updated += 1;
+                } else {
+                    mapper.create(directory, name, &MultiAttributes::default()).await?;
+                    added += 1;
+                }
+            }
+        }
+        let status = format!("{added} roles imported to LDAP, {updated} roles already existed in LDAP");
+        Ok(SyncResult::of_mapper([added, updated, 0], status))
+    }
+}

@@ -1,0 +1,254 @@
+//! Creates the local groups and roles for a directory's groups.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
+
+use keyraft_federation::ldap::{Directory, LdapError};
+use keyraft_model::{ClientUuid, Group, GroupId, RealmId, Role, RoleId};
+use keyraft_store::{dependents::Owner, groups, roles};
+
+use super::{
+    mapper::{GroupSettings, Mapper, Target},
+    tree::{self, DirectoryGroup, Node, Plan},
+};
+use crate::{Core, Error, RealmView, admin::audit::Audit, directory::SyncResult};
+
+/// The most groups or roles in one transaction.
+const BATCH: usize = 200;
+/// The number of times that a write is planned, because a concurrent login may create the same names.
+const ATTEMPTS: usize = 4;
+
+/// The owner of a role mapper's roles.
+#[derive(Debug)]
+pub(super) struct RoleOwner {
+    /// The client; `None` for the realm.
+    pub(super) client: Option<ClientUuid>,
+}
+
+impl GroupSettings {
+    /// The group at `groups.path`. If it is gone, the mapper fails rather than use the top level.
+    pub(super) fn base<'a>(&self, realm: &'a RealmView) -> Result<Option<&'a GroupId>, LdapError> {
+        let Some(path) = &self.path else { return Ok(None) };
+        let missing = || LdapError::Misconfigured(format!("groups.path: the group {path} does not exist"));
+        Ok(Some(&realm.groups.find_by_path(path).ok_or_else(missing)?.id))
+    }
+}
+
+impl Core {
+    /// Returns the realm with the groups and roles that were created since it was read.
+    pub(in crate::directory) async fn current_realm(&self, id: &RealmId) -> Result<Arc<RealmView>, Error> {
+        self.realm_by_id(id).await?.ok_or(Error::NotFound("realm"))
+    }
+
+    /// Resolves a role mapper's `client.id`; `None` if that client does not exist.
+    pub(super) async fn role_owner(
+        &self,
+        realm: &RealmView,
+        client: Option<&str>,
+    ) -> Result<Option<RoleOwner>, Error> {
+        let Some(client_id) = client else { return Ok(Some(RoleOwner { client: None })) };
+        let found = self.client(realm, client_id).await?;
+        Ok(found.map(|found| RoleOwner { client: Some(found.client.id.clone()) }))
+    }
+
+    /// Copies all groups of a mapper from the directory: Keycloak's `fedToKeycloak`.
+    pub(in crate::directory) async fn import_groups(
+        &self,
+        realm: &RealmId,
+        directory: &Directory,
+        mapper: &Mapper,
+    ) -> Result<SyncResult, Error> {
+        let realm = self.current_realm(realm).await?;
+        let settings = match &mapper.target {
+            Target::Groups(settings) => settings,
+            Target::Roles(client) => {
+                let listed = mapper.list(directory, false).await?;
+                let names: Vec<&str> = listed.iter().map(|group| group.name.as_str()).collect();
+                let (ids, added) = self.local_roles(&realm, client.as_deref(), &names).await?;
+                let updated = ids.iter().flatten().count().saturating_sub(added);
+                let status = format!("{added} imported roles, {updated} roles already exists in Keycloak");
+                return Ok(SyncResult::of_mapper([added, updated, 0], status));
+            }
+        };
+        let base = settings.base(&realm)?;
+        let listed = mapper.list(directory, settings.is_tree).await?;
+        let nodes = tree::resolve(&listed, settings.ignores_missing).map_err(LdapError::from)?;
+        let (ids, added) = self.store_groups(&realm.id, settings, &nodes).await?;
+        let kept: HashSet<&GroupId> = ids.iter().collect();
+        let mut removed = 0;
+        // A service account that may not read the groups also gets an empty result.
+        if settings.drops && !listed.is_empty() {
+            // `realm` was read before the search, so a group that a login has created since is not among these.
+            let dropped: Vec<&Group> =
+                tree::below(&realm.groups, base).filter(|group| !kept.contains(&group.id)).collect();
+            removed = dropped.len();
+            for group in dropped {
+                let (of, id) = (&realm.id, &group.id);
+                self.delete_in_batches(&Audit::default(), of, Owner::Group(id), async |tx| {
+                    groups::delete(&tx, of, id).await
+                })
+                .await?;
+            }
+        }
+        let updated = kept.len().saturating_sub(added);
+        let status = format!("{added} imported groups, {updated} updated groups, {removed} removed groups");
+        Ok(SyncResult::of_mapper([added, updated, removed], status))
+    }
+
+    /// Returns the local group for each of a directory's groups, and creates those that are missing.
+    ///
+    /// As in Keycloak, a group is known by its name. The directory is asked for its ancestors only if no group or several
+    /// have that name.
+    pub(super) async fn local_groups(
+        &self,
+        realm: &RealmView,
+        directory: &Directory,
+        (mapper, settings): (&Mapper, &GroupSettings),
+        wanted: &[DirectoryGroup],
+    ) -> Result<Vec<GroupId>, Error> {
+        if wanted.is_empty() {
+            return Ok(Vec::new());
+        }
+        let realm = self.current_realm(&realm.id).await?;
+        let named = tree::by_name(&realm.groups, settings.base(&realm)?, settings.is_tree);
+        let (mut ids, mut lines) = (Vec::with_capacity(wanted.len()), Vec::new());
+        for (index, group) in wanted.iter().enumerate() {
+            if let Some([only]) = named.get(group.name.as_str()).map(Vec::as_slice) {
+                ids.push(only.id.clone());
+                continue;
+            }
+            ids.push(GroupId::default());
+            let line =
+                if settings.is_tree { mapper.lineage(directory, group).await? } else { vec![group.clone()] };
+            lines.push((index, line));
+        }
+        if lines.is_empty() {
+            return Ok(ids);
+        }
+        let (mut nodes, mut leaves) = (Vec::<Node<'_>>::new(), Vec::new());
+        for (index, line) in &lines {
+            let mut parent = None;
+            for group in line {
+                nodes.push((group, parent));
+                parent = Some(nodes.len() - 1);
+            }
+            leaves.extend(parent.map(|leaf| (*index, leaf)));
+        }
+        let (stored, _) = self.store_groups(&realm.id, settings, &nodes).await?;
+        for (index, leaf) in leaves {
+            ids[index] = stored[leaf].clone();
+        }
+        Ok(ids)
+    }
+
+    /// Creates or updates the group of each node. Returns their ids and the number of new ones.
+    async fn store_groups(
+        &self,
+        realm: &RealmId,
+        settings: &GroupSettings,
+        nodes: &[Node<'_>],
+    ) -> Result<(Vec<GroupId>, usize), Error> {
+        let mut attempt = 1;
+        loop {
+            let view = self.current_realm(realm).await?;
+            let plan = tree::plan(&view.groups, settings.base(&view)?, nodes).map_err(LdapError::from)?;
+            match self.write_plan(realm, &plan).await {
+                Err(Error::Conflict { .. }) => self.await_other_writer(&mut attempt).await?,
+                written => return written.map(|()| (plan.ids, plan.inserts.len())),
+            }
+        }
+    }
+
+    /// Gives a concurrent write the time to reach this node's cache, or fails after the last attempt.
+    async fn await_other_writer(&self, attempt: &mut usize) -> Result<(), Error> {
+        if *attempt == ATTEMPTS {
+            return Err(Error::Busy);
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(25 << *attempt)).await;
+        *attempt += 1;
+        self.sessions.view().await?;
+        Ok(())
+    }
+
+    async fn write_plan(&self, realm: &RealmId, plan: &Plan<'_>) -> Result<(), Error> {
+        for batch in plan.inserts.chunks(BATCH) {
+            self.write(async |tx| {
+                for group in batch {
+                    if let Some(parent) = &group.parent
+                        && groups::find(&tx, realm, parent).await?.is_none()
+                    {
+                        return Err(Error::Conflict { what: "group", name: group.name.clone() });
+                    }
+                    groups::insert(&tx, realm, group).await?;
+                }
+                Ok(())
+            })
+            .await?;
+        }
+        for batch in plan.updates.chunks(BATCH) {
+            self.write(async |tx| {
+                for (id, source) in batch {
+                    if let Some(mut found) = groups::find(&tx, realm, id).await? {
+                        source.copy_to(&mut found.value);
+                        groups::update(&tx, realm, &found.value, found.ver).await?;
+                    }
+                }
+                Ok::<_, Error>(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the role for each name and the number of roles that it created.
+    ///
+    /// A client that does not exist has no roles, and a management client gets no new ones.
+    pub(super) async fn local_roles(
+        &self,
+        realm: &RealmView,
+        client: Option<&str>,
+        names: &[&str],
+    ) -> Result<(Vec<Option<RoleId>>, usize), Error> {
+        let Some(RoleOwner { client }) = self.role_owner(realm, client).await? else {
+            return Ok((Vec::new(), 0));
+        };
+        let is_fixed = match &client {
+            Some(client) => self.is_management(realm, client).await?,
+            None => false,
+        };
+        let (mut added, mut attempt) = (0, 1);
+        loop {
+            let view = self.current_realm(&realm.id).await?;
+            let find =
+                |name: &str| view.roles.find_by_name(client.as_ref(), name).map(|role| role.id.clone());
+            let missing: BTreeSet<&str> = names.iter().copied().filter(|name| find(name).is_none()).collect();
+            if missing.is_empty() || is_fixed {
+                return Ok((names.iter().map(|name| find(name)).collect(), added));
+            }
+            let role = |name: &str| Role {
+                id: RoleId::random(),
+                name: name.to_owned(),
+                client: client.clone(),
+                ..Role::default()
+            };
+            let new: Vec<Role> = missing.into_iter().map(role).collect();
+            for batch in new.chunks(BATCH) {
+                let of = &realm.id;
+                match self
+                    .write(async |tx| roles::insert_all(&tx, of, batch).await)
+                    .await
+                    .map_err(Error::from)
+                {
+                    Ok(_) => added += batch.len(),
+                    Err(Error::Conflict { .. }) => {
+                        self.await_other_writer(&mut attempt).await?;
+                        break;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+    }
+}

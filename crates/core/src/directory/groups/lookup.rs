@@ -1,0 +1,188 @@
+//! Finds the directory groups of users, with few searches for a whole page of them.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, users::UserEntry};
+
+use super::{
+    mapper::{Mapper, Strategy},
+    tree::{DirectoryGroup, MAX_DEPTH, TreeError},
+};
+
+/// Active Directory's `LDAP_MATCHING_RULE_IN_CHAIN`.
+const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
+/// The most alternatives in one filter.
+const ALTERNATIVES: usize = 500;
+/// Up to this many users get a search each, which does not transfer the members of their groups.
+const FEW: usize = 4;
+
+/// The groups of some users.
+#[derive(Debug, Default)]
+pub(super) struct Found {
+    pub(super) groups: Vec<DirectoryGroup>,
+    /// For each user, indexes into `groups`.
+    pub(super) of_users: Vec<Vec<usize>>,
+    by_dn: HashMap<Dn, usize>,
+}
+
+impl Found {
+    /// Adds a group unless it is known, and returns its index.
+    fn insert(&mut self, group: DirectoryGroup) -> usize {
+        *self.by_dn.entry(group.dn.clone()).or_insert_with(|| {
+            self.groups.push(group);
+            self.groups.len() - 1
+        })
+    }
+}
+
+/// A value of the membership attribute, compared as the server does.
+#[derive(PartialEq, Eq, Hash)]
+enum Member {
+    Dn(Dn),
+    Uid(String),
+}
+
+impl Mapper {
+    /// The value that stands for a user in the membership attribute; `None` if the entry lacks the attribute.
+    pub(super) fn member_value(&self, user: &UserEntry) -> Option<String> {
+        match &self.uid_attribute {
+            Some(attribute) => user.entry.first(attribute).map(str::to_owned),
+            None => Some(user.entry.dn.to_string()),
+        }
+    }
+
+    fn member(&self, value: &str) -> Option<Member> {
+        if self.uid_attribute.is_none() {
+            return Dn::parse(value).ok().map(Member::Dn);
+        }
+        // RFC 2307 gives `memberUid` a case-sensitive matching rule.
+        let is_exact = self.member_attribute.eq_ignore_ascii_case("memberUid");
+        Some(Member::Uid(if is_exact { value.to_owned() } else { value.to_lowercase() }))
+    }
+
+    /// Finds the groups of users. It fails rather than return a part of them.
+    pub(super) async fn memberships(
+        &self,
+        directory: &Directory,
+        users: &[UserEntry],
+    ) -> Result<Found, LdapError> {
+        let mut found = Found { of_users: vec![Vec::new(); users.len()], ..Found::default() };
+        match &self.strategy {
+            Strategy::MemberOf(attribute) => {
+                self.by_member_of(directory, users, attribute, &mut found).await?;
+            }
+            Strategy::Member if users.len() > FEW => self.by_members(directory, users, &mut found).await?,
+            Strategy::Member | Strategy::Recursive => self.one_by_one(directory, users, &mut found).await?,
+        }
+        Ok(found)
+    }
+
+    async fn one_by_one(
+        &self,
+        directory: &Directory,
+        users: &[UserEntry],
+        found: &mut Found,
+    ) -> Result<(), LdapError> {
+        for (index, user) in users.iter().enumerate() {
+            let Some(value) = self.member_value(user) else { continue };
+            let condition = if self.strategy == Strategy::Recursive {
+                Filter::matching(&self.member_attribute, IN_CHAIN, &value)
+            } else {
+                Filter::equal(&self.member_attribute, &value)
+            };
+            for group in self.find(directory, Some(condition)).await? {
+                let at = found.insert(group);
+                found.of_users[index].push(at);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the groups that contain any of the users, with their members.
+    async fn by_members(
+        &self,
+        directory: &Directory,
+        users: &[UserEntry],
+        found: &mut Found,
+    ) -> Result<(), LdapError> {
+        let values =
+            users.iter().enumerate().filter_map(|(index, user)| Some((index, self.member_value(user)?)));
+        let values: Vec<(usize, String)> = values.collect();
+        for chunk in values.chunks(ALTERNATIVES) {
+            let mut wanted: HashMap<Member, Vec<usize>> = HashMap::new();
+            for (index, value) in chunk {
+                if let Some(member) = self.member(value) {
+                    wanted.entry(member).or_default().push(*index);
+                }
+            }
+            let condition =
+                Filter::any(chunk.iter().map(|(_, value)| Filter::equal(&self.member_attribute, value)));
+            let add = |group: DirectoryGroup, entry: &Entry| {
+                let at = found.insert(group);
+                let members = entry.values(&self.member_attribute).into_iter();
+                for index in members.filter_map(|value| wanted.get(&self.member(value)?)).flatten() {
+                    found.of_users[*index].push(at);
+                }
+            };
+            self.each_group(directory, (Some(condition), true), add).await?;
+        }
+        Ok(())
+    }
+
+    /// Reads the groups that the users name, because only those that match the mapper's filter count.
+    async fn by_member_of(
+        &self,
+        directory: &Directory,
+        users: &[UserEntry],
+        attribute: &str,
+        found: &mut Found,
+    ) -> Result<(), LdapError> {
+        let named_by = |user: &UserEntry| -> Vec<Dn> {
+            let names = user.entry.values(attribute).into_iter().filter_map(|name| Dn::parse(name).ok());
+            names.filter(|dn| dn.is_within(&self.base)).collect()
+        };
+        let named: Vec<Vec<Dn>> = users.iter().map(named_by).collect();
+        let distinct: HashSet<&Dn> = named.iter().flatten().collect();
+        let conditions: Vec<Filter> = distinct
+            .iter()
+            .filter_map(|dn| self.rdn(dn))
+            .map(|(name, value)| Filter::equal(name, value))
+            .collect();
+        for chunk in conditions.chunks(ALTERNATIVES) {
+            for group in self.find(directory, Some(Filter::any(chunk.iter().cloned()))).await? {
+                if distinct.contains(&group.dn) {
+                    found.insert(group);
+                }
+            }
+        }
+        let indexes = |names: &Vec<Dn>| names.iter().filter_map(|dn| found.by_dn.get(dn).copied()).collect();
+        found.of_users = named.iter().map(indexes).collect();
+        Ok(())
+    }
+
+    /// Returns a group's ancestors from the top, followed by the group.
+    pub(super) async fn lineage(
+        &self,
+        directory: &Directory,
+        group: &DirectoryGroup,
+    ) -> Result<Vec<DirectoryGroup>, LdapError> {
+        let mut line = vec![group.clone()];
+        while let Some(top) = line.first() {
+            let condition = Filter::equal(&self.member_attribute, &top.dn.to_string());
+            let mut parents = self.find(directory, Some(condition)).await?;
+            if parents.len() > 1 {
+                let names = parents.into_iter().map(|parent| parent.name).collect();
+                return Err(TreeError::MultipleParents(top.name.clone(), names).into());
+            }
+            let Some(parent) = parents.pop() else { break };
+            if line.iter().any(|known| known.dn == parent.dn) {
+                return Err(TreeError::Cycle(parent.name).into());
+            }
+            if line.len() >= MAX_DEPTH {
+                return Err(TreeError::TooDeep(group.name.clone()).into());
+            }
+            line.insert(0, parent);
+        }
+        Ok(line)
+    }
+}

@@ -1,0 +1,287 @@
+//! The settings of `group-ldap-mapper` and `role-ldap-mapper`, and the searches that follow from them.
+
+use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, Scope, Search};
+use keyraft_model::Component;
+
+use super::tree::DirectoryGroup;
+use crate::{
+    admin::components::ldap::{is_active_directory, is_on, setting, username_attribute},
+    directory::LdapProvider,
+    storage::read::is_unstorable,
+};
+
+pub(crate) const GROUP_MAPPER: &str = "group-ldap-mapper";
+pub(crate) const ROLE_MAPPER: &str = "role-ldap-mapper";
+pub(crate) const HARDCODED_GROUP: &str = "hardcoded-ldap-group-mapper";
+pub(crate) const HARDCODED_ROLE: &str = "hardcoded-ldap-role-mapper";
+
+/// The longest name of a group or role.
+const MAX_NAME: usize = 255;
+/// The most groups that one mapper reads. Every node holds a realm's groups and roles in memory.
+pub(super) const MAX_GROUPS: usize = 100_000;
+
+/// The place where memberships are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// In the directory alone; changes are written to it.
+    LdapOnly,
+    /// In both; the directory's cannot be changed.
+    ReadOnly,
+    /// Here; the directory's are copied when a user is imported.
+    Import,
+}
+
+/// The way in which a user's groups are found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Strategy {
+    /// By the membership attribute of groups.
+    Member,
+    /// By this attribute of the user.
+    MemberOf(String),
+    /// By the membership attribute, through nested groups (Active Directory).
+    Recursive,
+}
+
+/// The local counterparts of the directory's groups.
+#[derive(Clone, Debug)]
+pub(super) enum Target {
+    Groups(GroupSettings),
+    /// The roles of the client with this `clientId`, or the realm roles.
+    Roles(Option<String>),
+}
+
+/// The settings that only a group mapper has.
+#[derive(Clone, Debug)]
+pub(super) struct GroupSettings {
+    /// The path of the group that contains the mapped ones; `None` for the top level.
+    pub(super) path: Option<String>,
+    pub(super) is_tree: bool,
+    pub(super) ignores_missing: bool,
+    pub(super) drops: bool,
+}
+
+/// A mapper of groups or roles.
+#[derive(Clone, Debug)]
+pub(crate) struct Mapper {
+    pub(super) mode: Mode,
+    pub(super) strategy: Strategy,
+    pub(super) target: Target,
+    pub(super) base: Dn,
+    /// The parent of new entries.
+    pub(super) create_base: Dn,
+    pub(super) classes: Vec<String>,
+    pub(super) name_attribute: String,
+    pub(super) member_attribute: String,
+    /// The user's attribute whose value stands in the membership attribute; `None` for the DN.
+    pub(super) uid_attribute: Option<String>,
+    /// The attributes that are copied between an entry and its group.
+    pub(super) attributes: Vec<String>,
+    /// The attribute that is shown as a UUID if it is binary.
+    uuid_attribute: Option<String>,
+    scope: Scope,
+    filter: Filter,
+}
+
+/// The attributes of a user's entry that the mappers of groups and roles read.
+pub(crate) fn user_attributes(mappers: &[Component]) -> Vec<String> {
+    let mut names = Vec::new();
+    for mapper in mappers.iter().filter(|mapper| Mapper::runs(mapper)) {
+        if let Ok(Strategy::MemberOf(attribute)) = strategy(mapper) {
+            names.push(attribute);
+        }
+        if setting(mapper, "membership.attribute.type") == Some("UID") {
+            names.extend(setting(mapper, "membership.user.ldap.attribute").map(str::to_owned));
+        }
+    }
+    names
+}
+
+fn misconfigured(key: &str, rule: impl std::fmt::Display) -> LdapError {
+    LdapError::Misconfigured(format!("{key}: {rule}"))
+}
+
+fn strategy(mapper: &Component) -> Result<Strategy, LdapError> {
+    const KEY: &str = "user.roles.retrieve.strategy";
+    match setting(mapper, KEY).map(|name| name.replace("_ROLES_", "_GROUPS_")).as_deref() {
+        None | Some("LOAD_GROUPS_BY_MEMBER_ATTRIBUTE") => Ok(Strategy::Member),
+        Some("LOAD_GROUPS_BY_MEMBER_ATTRIBUTE_RECURSIVELY") => Ok(Strategy::Recursive),
+        Some("GET_GROUPS_FROM_USER_MEMBEROF_ATTRIBUTE") => Ok(Strategy::MemberOf(
+            setting(mapper, "memberof.ldap.attribute").unwrap_or("memberOf").to_owned(),
+        )),
+        Some(_) => Err(misconfigured(KEY, "unknown strategy")),
+    }
+}
+
+fn mode(mapper: &Component) -> Result<Mode, LdapError> {
+    match setting(mapper, "mode").map(str::to_ascii_uppercase).as_deref() {
+        Some("LDAP_ONLY") => Ok(Mode::LdapOnly),
+        Some("READ_ONLY") => Ok(Mode::ReadOnly),
+        Some("IMPORT") => Ok(Mode::Import),
+        _ => Err(misconfigured("mode", "expected LDAP_ONLY, READ_ONLY or IMPORT")),
+    }
+}
+
+fn target(mapper: &Component) -> Result<Target, LdapError> {
+    if mapper.provider_id == GROUP_MAPPER {
+        let path = setting(mapper, "groups.path").map(|path| path.trim_end_matches('/'));
+        return Ok(Target::Groups(GroupSettings {
+            path: path.filter(|path| !path.is_empty()).map(str::to_owned),
+            is_tree: is_on(mapper, "preserve.group.inheritance", false),
+            ignores_missing: is_on(mapper, "ignore.missing.groups", false),
+            drops: is_on(mapper, "drop.non.existing.groups.during.sync", false),
+        }));
+    }
+    if is_on(mapper, "use.realm.roles.mapping", true) {
+        return Ok(Target::Roles(None));
+    }
+    let client = setting(mapper, "client.id").ok_or_else(|| misconfigured("client.id", "it is missing"))?;
+    Ok(Target::Roles(Some(client.to_owned())))
+}
+
+fn list(text: &str) -> Vec<String> {
+    text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+impl Mapper {
+    /// Whether a component is a mapper of groups or roles.
+    pub(crate) fn runs(mapper: &Component) -> bool {
+        matches!(mapper.provider_id.as_str(), GROUP_MAPPER | ROLE_MAPPER)
+    }
+
+    /// Returns a provider's mappers of groups and roles.
+    pub(super) fn all(provider: &LdapProvider) -> Result<Vec<Self>, LdapError> {
+        let mappers = provider.mappers.iter().filter(|mapper| Self::runs(mapper));
+        mappers.map(|mapper| Self::new(&provider.component, mapper)).collect()
+    }
+
+    /// Reads the settings of a mapper, with Keycloak's defaults.
+    pub(crate) fn new(provider: &Component, mapper: &Component) -> Result<Self, LdapError> {
+        let kind = if mapper.provider_id == GROUP_MAPPER { "group" } else { "role" };
+        let own = |suffix: &str| setting(mapper, &format!("{kind}{suffix}"));
+        let refuse = |suffix: &str, error: LdapError| misconfigured(&format!("{kind}{suffix}"), error);
+        let base = own("s.dn").ok_or_else(|| misconfigured(&format!("{kind}s.dn"), "it is missing"))?;
+        let create_base = own("s.relative.create.dn")
+            .map_or_else(|| base.to_owned(), |relative| format!("{},{base}", relative.trim_end_matches(',')));
+        let default_class = if is_active_directory(provider) { "group" } else { "groupOfNames" };
+        let classes = list(own(".object.classes").unwrap_or(default_class));
+        let name_attribute = own(".name.ldap.attribute").unwrap_or("cn");
+        let custom = own("s.ldap.filter").map(Filter::parse).transpose();
+        let conditions = classes.iter().map(|class| Filter::equal("objectClass", class));
+        let conditions = conditions.chain([Filter::present(name_attribute)]);
+        let filter = Filter::all(conditions.chain(custom.map_err(|error| refuse("s.ldap.filter", error))?));
+        let uid_attribute = match setting(mapper, "membership.attribute.type") {
+            None | Some("DN") => None,
+            Some("UID") => {
+                setting(mapper, "membership.user.ldap.attribute").or(Some(username_attribute(provider)))
+            }
+            Some(_) => return Err(misconfigured("membership.attribute.type", "expected DN or UID")),
+        };
+        let uuid_attribute = setting(provider, "uuidLDAPAttribute").unwrap_or("objectGUID");
+        Ok(Self {
+            mode: mode(mapper)?,
+            strategy: strategy(mapper)?,
+            target: target(mapper)?,
+            base: Dn::parse(base).map_err(|error| refuse("s.dn", error))?,
+            create_base: Dn::parse(&create_base).map_err(|error| refuse("s.relative.create.dn", error))?,
+            name_attribute: name_attribute.to_owned(),
+            member_attribute: setting(mapper, "membership.ldap.attribute").unwrap_or("member").to_owned(),
+            uid_attribute: uid_attribute.map(str::to_owned),
+            attributes: list(setting(mapper, "mapped.group.attributes").unwrap_or_default()),
+            uuid_attribute: is_on(mapper, "decode.group.uuid.attribute", false)
+                .then(|| uuid_attribute.to_owned()),
+            scope: if setting(provider, "searchScope") == Some("1") {
+                Scope::OneLevel
+            } else {
+                Scope::Subtree
+            },
+            classes,
+            filter,
+        })
+    }
+
+    /// Passes each of the mapper's groups that matches `condition` to `visit`, page by page.
+    ///
+    /// It succeeds only if the result is complete. An entry whose name cannot be stored is logged and left out.
+    pub(super) async fn each_group(
+        &self,
+        directory: &Directory,
+        (condition, with_members): (Option<Filter>, bool),
+        mut visit: impl FnMut(DirectoryGroup, &Entry) + Send,
+    ) -> Result<(), LdapError> {
+        let mut attributes = self.attributes.clone();
+        attributes.push(self.name_attribute.clone());
+        attributes.extend(with_members.then(|| self.member_attribute.clone()));
+        let filter = Filter::all([self.filter.clone()].into_iter().chain(condition));
+        let mut pages =
+            directory.pages(Search { base: self.base.clone(), scope: self.scope, filter, attributes });
+        let mut count = 0;
+        while let Some(page) = pages.next().await? {
+            count += page.len();
+            if count > MAX_GROUPS {
+                return Err(LdapError::Invalid(format!("{} has more than {MAX_GROUPS} groups", self.base)));
+            }
+            for entry in &page {
+                if let Some(group) = self.group(entry) {
+                    visit(group, entry);
+                } else {
+                    tracing::warn!(dn = %entry.dn, "skipped an LDAP group whose name is missing or too long");
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the mapper's groups that match `condition`.
+    pub(super) async fn find(
+        &self,
+        directory: &Directory,
+        condition: Option<Filter>,
+    ) -> Result<Vec<DirectoryGroup>, LdapError> {
+        let mut found = Vec::new();
+        self.each_group(directory, (condition, false), |group, _| found.push(group)).await?;
+        Ok(found)
+    }
+
+    /// Returns all of the mapper's groups. With `is_tree`, each has its subgroups.
+    pub(super) async fn list(
+        &self,
+        directory: &Directory,
+        is_tree: bool,
+    ) -> Result<Vec<DirectoryGroup>, LdapError> {
+        let mut found = Vec::new();
+        let add = |group: DirectoryGroup, entry: &Entry| {
+            let members = if is_tree { entry.values(&self.member_attribute) } else { Vec::new() };
+            let members = members.into_iter().filter_map(|member| Dn::parse(member).ok());
+            let subgroups = members.filter(|dn| dn.is_within(&self.base) && self.rdn(dn).is_some());
+            found.push(DirectoryGroup { subgroups: subgroups.collect(), ..group });
+        };
+        self.each_group(directory, (None, is_tree), add).await?;
+        Ok(found)
+    }
+
+    /// The attribute and value that name a group in its DN. Active Directory always uses `cn`.
+    pub(super) fn rdn<'a>(&'a self, dn: &'a Dn) -> Option<(&'a str, &'a str)> {
+        [self.name_attribute.as_str(), "cn"].into_iter().find_map(|name| Some((name, dn.first_value(name)?)))
+    }
+
+    fn group(&self, entry: &Entry) -> Option<DirectoryGroup> {
+        let name = entry.first(&self.name_attribute)?;
+        if name.trim().is_empty() || name.chars().count() > MAX_NAME || is_unstorable(name) {
+            return None;
+        }
+        let attributes = self.attributes.iter().map(|name| (name.clone(), self.values(entry, name)));
+        Some(DirectoryGroup {
+            dn: entry.dn.clone(),
+            name: name.to_owned(),
+            attributes: attributes.collect(),
+            subgroups: Vec::new(),
+        })
+    }
+
+    fn values(&self, entry: &Entry, attribute: &str) -> Vec<String> {
+        if self.uuid_attribute.as_ref().is_some_and(|uuid| uuid.eq_ignore_ascii_case(attribute)) {
+            return entry.first(attribute).map(str::to_owned).into_iter().collect();
+        }
+        entry.values(attribute).into_iter().filter(|value| !value.contains('\0')).map(str::to_owned).collect()
+    }
+}

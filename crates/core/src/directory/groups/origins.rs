@@ -1,0 +1,150 @@
+//! Records which of a user's groups and roles came from a directory, and which local ones it hides.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use keyraft_model::{GroupId, RealmId, RoleId, User};
+use keyraft_store::{Error as StoreError, RolesOf, Tx, role_lists, users};
+use serde::{Deserialize, Serialize};
+
+use super::Memberships;
+use crate::{UserRecord, realm::federation::link};
+
+/// The field of the stored user. Its underscore keeps it out of exports and imports.
+const FIELD: &str = "_directory";
+
+/// The origins of a user's memberships.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Origins {
+    pub(super) groups: Origin<GroupId>,
+    pub(super) roles: Origin<RoleId>,
+}
+
+/// The origins of a user's groups, or of the roles.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Origin<T: Ord> {
+    /// The stored ones that the user has only through the directory.
+    pub(super) granted: BTreeSet<T>,
+    /// The local ones that are not stored while a mapper in the mode `LDAP_ONLY` hides them.
+    hidden: BTreeSet<T>,
+}
+
+impl Origins {
+    pub(super) fn of(user: &User) -> Self {
+        user.extra.get(FIELD).and_then(|field| Self::deserialize(field).ok()).unwrap_or_default()
+    }
+
+    pub(super) fn store(&self, user: &mut User) {
+        if self.groups.is_empty() && self.roles.is_empty() {
+            user.extra.shift_remove(FIELD);
+        } else {
+            user.extra.insert(FIELD.to_owned(), serde_json::json!(self));
+        }
+    }
+}
+
+impl<T: Ord> Origin<T> {
+    fn is_empty(&self) -> bool {
+        self.granted.is_empty() && self.hidden.is_empty()
+    }
+}
+
+/// The groups, or the roles, that the mappers decide for one user.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Decided<T> {
+    /// Those that the user has as long as the directory says so.
+    granted: BTreeSet<T>,
+    /// Those that a new user gets for good.
+    imported: BTreeSet<T>,
+    /// Those that only the directory can give.
+    pub(super) exclusive: Arc<BTreeSet<T>>,
+}
+
+impl<T: Clone + Ord> Decided<T> {
+    pub(super) fn add(&mut self, is_import: bool, ids: impl IntoIterator<Item = T>) {
+        let set = if is_import { &mut self.imported } else { &mut self.granted };
+        set.extend(ids);
+    }
+
+    /// Updates a stored list and its origins. A list that needs no change keeps its order.
+    pub(super) fn apply(&self, is_new: bool, origin: &mut Origin<T>, stored: &mut Vec<T>) {
+        let own = stored.iter().filter(|id| !origin.granted.contains(id)).chain(&origin.hidden);
+        let own = own.chain(self.imported.iter().filter(|_| is_new)).cloned();
+        let (hidden, local): (BTreeSet<T>, BTreeSet<T>) = own.partition(|id| self.exclusive.contains(id));
+        *origin = Origin { granted: &self.granted - &local, hidden };
+        let mut missing = &local | &self.granted;
+        stored.retain(|id| missing.remove(id));
+        stored.extend(missing);
+    }
+}
+
+/// Returns a user's groups and roles as they are without the directory, which is how Keycloak exports them.
+pub(crate) fn local_memberships(
+    user: &User,
+    groups: &[GroupId],
+    roles: &[RoleId],
+) -> (Vec<GroupId>, Vec<RoleId>) {
+    let (mut groups, mut roles) = (groups.to_vec(), roles.to_vec());
+    if link(user).is_some() {
+        Memberships::default().apply(false, &mut user.clone(), &mut groups, &mut roles);
+    }
+    (groups, roles)
+}
+
+/// Ends the memberships that a user has through the directory, and restores the hidden ones. The caller stores
+/// `record.user`.
+pub(crate) async fn release(tx: &Tx, realm: &RealmId, record: &mut UserRecord) -> Result<(), StoreError> {
+    let Origins { groups, roles } = Origins::of(&record.user);
+    record.user.extra.shift_remove(FIELD);
+    let id = &record.user.id;
+    for group in &groups.granted {
+        users::leave_group(tx, realm, id, group).await?;
+    }
+    for group in &groups.hidden {
+        users::join_group(tx, realm, id, group).await?;
+    }
+    if !roles.is_empty() {
+        role_lists::remove(tx, realm, RolesOf::User(id), &Vec::from_iter(roles.granted)).await?;
+        role_lists::add(tx, realm, RolesOf::User(id), &Vec::from_iter(roles.hidden)).await?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn decided(granted: &[u8], imported: &[u8], exclusive: &[u8]) -> Decided<u8> {
+        let set = |ids: &[u8]| ids.iter().copied().collect::<BTreeSet<_>>();
+        Decided { granted: set(granted), imported: set(imported), exclusive: Arc::new(set(exclusive)) }
+    }
+
+    #[test]
+    fn ended_membership_is_removed_and_a_local_one_stays() {
+        let (mut origin, mut stored) = (Origin::default(), vec![2, 1]);
+        decided(&[2, 3], &[], &[]).apply(false, &mut origin, &mut stored);
+        assert_eq!(stored, [2, 1, 3]);
+        decided(&[], &[], &[]).apply(false, &mut origin, &mut stored);
+        assert_eq!(stored, [2, 1]);
+        assert!(origin.is_empty());
+    }
+
+    #[test]
+    fn ldap_only_hides_local_memberships_until_the_mapper_is_gone() {
+        let (mut origin, mut stored) = (Origin::default(), vec![1, 2, 9]);
+        decided(&[2, 3], &[], &[1, 2, 3]).apply(false, &mut origin, &mut stored);
+        assert_eq!(stored, [2, 9, 3]);
+        decided(&[], &[], &[1, 2, 3]).apply(false, &mut origin, &mut stored);
+        assert_eq!(stored, [9]);
+        decided(&[], &[], &[]).apply(false, &mut origin, &mut stored);
+        assert_eq!(stored, [9, 1, 2]);
+    }
+
+    #[test]
+    fn import_mode_applies_only_to_a_new_user() {
+        let (mut origin, mut stored) = (Origin::default(), Vec::new());
+        decided(&[], &[1], &[]).apply(true, &mut origin, &mut stored);
+        decided(&[], &[2], &[]).apply(false, &mut origin, &mut stored);
+        assert_eq!(stored, [1]);
+    }
+}

@@ -1,0 +1,227 @@
+//! Arranges a directory's groups as a tree, and compares it with a realm's groups.
+
+use std::collections::HashMap;
+
+use keyraft_federation::ldap::{Dn, LdapError};
+use keyraft_model::{Group, GroupId};
+
+pub(super) use crate::admin::groups::MAX_DEPTH;
+use crate::realm::group_index::Groups;
+
+/// The start of the message of every [`TreeError`].
+pub(crate) const NOT_A_TREE: &str = "group inheritance cannot be preserved";
+
+/// A group in the directory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct DirectoryGroup {
+    pub(super) dn: Dn,
+    pub(super) name: String,
+    /// The mapped attributes. One that the entry lacks has no values.
+    pub(super) attributes: Vec<(String, Vec<String>)>,
+    /// The members that are named like groups, if they were read.
+    pub(super) subgroups: Vec<Dn>,
+}
+
+impl DirectoryGroup {
+    /// Copies the mapped attributes to a local group.
+    pub(super) fn copy_to(&self, group: &mut Group) {
+        for (name, values) in &self.attributes {
+            if values.is_empty() {
+                group.attributes.shift_remove(name);
+            } else {
+                group.attributes.insert(name.clone(), values.clone());
+            }
+        }
+    }
+}
+
+/// The reason why groups do not form a tree.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum TreeError {
+    #[error("the group {0:?} has several parents: {1:?}")]
+    MultipleParents(String, Vec<String>),
+    #[error("the group {0:?} is in or below a cycle of groups")]
+    Cycle(String),
+    #[error("the member {1} of the group {0:?} does not exist; ignore.missing.groups skips such members")]
+    Missing(String, String),
+    #[error("the group {0:?} is nested more than {MAX_DEPTH} levels deep")]
+    TooDeep(String),
+}
+
+impl From<TreeError> for LdapError {
+    fn from(error: TreeError) -> Self {
+        Self::Invalid(format!("{NOT_A_TREE}: {error}"))
+    }
+}
+
+/// A group with the index of its parent, which comes earlier in the same list.
+pub(super) type Node<'a> = (&'a DirectoryGroup, Option<usize>);
+
+/// Orders groups so that each follows its parent.
+pub(super) fn resolve(groups: &[DirectoryGroup], ignores_missing: bool) -> Result<Vec<Node<'_>>, TreeError> {
+    let by_dn: HashMap<&Dn, usize> = groups.iter().enumerate().map(|(at, group)| (&group.dn, at)).collect();
+    let mut parents: Vec<Option<usize>> = vec![None; groups.len()];
+    let mut children = vec![Vec::new(); groups.len()];
+    for (at, group) in groups.iter().enumerate() {
+        for dn in &group.subgroups {
+            let child = match by_dn.get(dn) {
+                Some(child) => *child,
+                None if ignores_missing => continue,
+                None => return Err(TreeError::Missing(group.name.clone(), dn.to_string())),
+            };
+            match parents[child].replace(at) {
+                None => children[at].push(child),
+                Some(other) if other == at => {}
+                Some(other) => {
+                    let names = vec![groups[other].name.clone(), group.name.clone()];
+                    return Err(TreeError::MultipleParents(groups[child].name.clone(), names));
+                }
+            }
+        }
+    }
+    let mut order: Vec<(usize, Option<usize>)> =
+        (0..groups.len()).filter(|at| parents[*at].is_none()).map(|at| (at, None)).collect();
+    let mut next = 0;
+    while let Some((at, _)) = order.get(next).copied() {
+        order.extend(children[at].iter().map(|child| (*child, Some(next))));
+        parents[at] = None;
+        next += 1;
+    }
+    // Only a group that no top-level group leads to still has its parent.
+    if let Some(unreached) = parents.iter().position(Option::is_some) {
+        return Err(TreeError::Cycle(groups[unreached].name.clone()));
+    }
+    Ok(order.into_iter().map(|(at, parent)| (&groups[at], parent)).collect())
+}
+
+/// The changes that give a realm the groups of a directory.
+#[derive(Debug, Default)]
+pub(super) struct Plan<'a> {
+    /// The local group of each node.
+    pub(super) ids: Vec<GroupId>,
+    /// The new groups, parents first.
+    pub(super) inserts: Vec<Group>,
+    /// The groups whose mapped attributes differ.
+    pub(super) updates: Vec<(GroupId, &'a DirectoryGroup)>,
+}
+
+/// Matches nodes with the groups below `base` by parent and name.
+pub(super) fn plan<'a>(
+    local: &Groups,
+    base: Option<&GroupId>,
+    nodes: &[Node<'a>],
+) -> Result<Plan<'a>, TreeError> {
+    let mut known: HashMap<(Option<GroupId>, &str), GroupId> =
+        local.iter().map(|group| ((group.parent.clone(), group.name.as_str()), group.id.clone())).collect();
+    let base_depth = base.map_or(0, |base| local.with_ancestors(base).len());
+    let (mut plan, mut depths) = (Plan::default(), Vec::<usize>::new());
+    for &(source, parent) in nodes {
+        let depth = parent.map_or(base_depth, |at| depths[at]) + 1;
+        if depth > MAX_DEPTH {
+            return Err(TreeError::TooDeep(source.name.clone()));
+        }
+        let parent = parent.map(|at| &plan.ids[at]).or(base).cloned();
+        let id = known.entry((parent.clone(), &source.name)).or_insert_with(|| {
+            let mut group =
+                Group { id: GroupId::random(), name: source.name.clone(), parent, ..Group::default() };
+            source.copy_to(&mut group);
+            let id = group.id.clone();
+            plan.inserts.push(group);
+            id
+        });
+        let differs = |group: &Group| {
+            let stored = |name: &String| group.attributes.get(name).map(Vec::as_slice).unwrap_or_default();
+            source.attributes.iter().any(|(name, values)| stored(name) != values.as_slice())
+        };
+        if local.find(id).is_some_and(differs) {
+            plan.updates.push((id.clone(), source));
+        }
+        plan.ids.push(id.clone());
+        depths.push(depth);
+    }
+    Ok(plan)
+}
+
+/// Returns the groups below `base`, at any depth.
+pub(super) fn below<'a>(local: &'a Groups, base: Option<&'a GroupId>) -> impl Iterator<Item = &'a Group> {
+    local.iter().filter(move |group| {
+        base.is_none_or(|base| local.with_ancestors(&group.id).iter().skip(1).any(|above| above.id == *base))
+    })
+}
+
+/// Indexes by name the groups that a directory's group can stand for: in a tree all below `base`, otherwise its children.
+pub(super) fn by_name<'a>(
+    local: &'a Groups,
+    base: Option<&'a GroupId>,
+    is_tree: bool,
+) -> HashMap<&'a str, Vec<&'a Group>> {
+    let mut named: HashMap<&str, Vec<&Group>> = HashMap::new();
+    for group in below(local, base).filter(|group| is_tree || group.parent.as_ref() == base) {
+        named.entry(&group.name).or_default().push(group);
+    }
+    named
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn groups(listed: &[(&str, &[&str])]) -> Vec<DirectoryGroup> {
+        let dn = |name: &str| Dn::default().child("cn", name);
+        let group = |(name, subgroups): &(&str, &[&str])| DirectoryGroup {
+            dn: dn(name),
+            name: (*name).to_owned(),
+            subgroups: subgroups.iter().map(|name| dn(name)).collect(),
+            ..DirectoryGroup::default()
+        };
+        listed.iter().map(group).collect()
+    }
+
+    #[test]
+    fn subgroups_follow_their_parents() {
+        let listed = groups(&[("leaf", &[]), ("middle", &["leaf", "gone"]), ("top", &["middle"])]);
+        let nodes = resolve(&listed, true).expect("a tree");
+        let names: Vec<_> = nodes.iter().map(|(group, parent)| (group.name.as_str(), *parent)).collect();
+        assert_eq!(names, [("top", None), ("middle", Some(0)), ("leaf", Some(1))]);
+        assert!(matches!(resolve(&listed, false), Err(TreeError::Missing(..))));
+    }
+
+    #[test]
+    fn cycles_and_multiple_parents_are_refused() {
+        for cycle in [groups(&[("a", &["a"])]), groups(&[("a", &["b"]), ("b", &["a"]), ("c", &[])])] {
+            assert_eq!(resolve(&cycle, true), Err(TreeError::Cycle("a".into())));
+        }
+        let shared = groups(&[("a", &["c"]), ("b", &["c"]), ("c", &[])]);
+        let expected = TreeError::MultipleParents("c".into(), vec!["a".into(), "b".into()]);
+        assert_eq!(resolve(&shared, true), Err(expected));
+    }
+
+    #[test]
+    fn plan_reuses_groups_by_parent_and_name() {
+        let group = |id: &str, name: &str, parent: Option<&str>| Group {
+            id: id.into(),
+            name: name.into(),
+            parent: parent.map(Into::into),
+            ..Group::default()
+        };
+        let local =
+            Groups::new(vec![group("1", "ldap", None), group("2", "a", Some("1")), group("3", "b", None)]);
+        let mut listed = groups(&[("a", &["b"]), ("b", &[])]);
+        listed[0].attributes = vec![("description".into(), vec!["new".into()])];
+
+        let nodes = resolve(&listed, false).expect("a tree");
+        let plan = plan(&local, Some(&"1".into()), &nodes).expect("is shallow");
+
+        assert_eq!(plan.ids, [GroupId::from("2"), plan.inserts[0].id.clone()]);
+        assert_eq!((plan.inserts.len(), &plan.inserts[0].parent), (1, &Some(GroupId::from("2"))));
+        assert_eq!(plan.updates.len(), 1);
+    }
+
+    #[test]
+    fn tree_deeper_than_the_limit_is_refused() {
+        let listed = groups(&[("a", &[])]);
+        let nodes: Vec<Node<'_>> = (0..=MAX_DEPTH).map(|at| (&listed[0], at.checked_sub(1))).collect();
+        assert!(plan(&Groups::default(), None, &nodes[..MAX_DEPTH]).is_ok());
+        assert!(plan(&Groups::default(), None, &nodes).is_err());
+    }
+}

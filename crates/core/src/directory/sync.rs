@@ -1,0 +1,107 @@
+//! Synchronizes an LDAP provider's users, groups and roles, on request and periodically.
+//!
+//! A lease in the database admits one sync per provider in the cluster. The sync is a task of its own, so it outlives
+//! the request that started it, and it stores its progress whenever it renews the lease.
+
+mod run;
+pub(crate) mod schedule;
+mod state;
+
+use keyraft_model::{ComponentId, Operation, ResourceType};
+use keyraft_store::directory_syncs;
+use serde_json::json;
+use tokio::task::JoinHandle;
+
+use self::state::State;
+pub use self::state::{SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus};
+use crate::{
+    Core, Error, RealmView,
+    admin::actor::{Actor, Permission, Resource},
+    realm::federation::USER_STORAGE,
+    services::spans,
+};
+
+/// A sync that was requested. Dropping it does not stop the sync.
+#[derive(Debug)]
+pub struct StartedSync {
+    /// Whether nothing was started, because another sync of the provider runs or the provider has no directory.
+    pub is_ignored: bool,
+    task: JoinHandle<Result<SyncRun, Error>>,
+}
+
+impl StartedSync {
+    /// Waits for the end of the sync.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if its result or its admin event cannot be stored.
+    pub async fn finish(self) -> Result<SyncRun, Error> {
+        self.task.await.map_err(|error| Error::Internal(format!("an LDAP sync ended abnormally: {error}")))?
+    }
+}
+
+impl Core {
+    /// Starts a sync of a provider or of one of its mappers. Its admin event is written when it ends.
+    ///
+    /// It requires `manage-realm`, because it can grant any role and delete groups here and in the directory.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Unavailable`].
+    pub async fn start_directory_sync(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+        kind: SyncKind,
+    ) -> Result<StartedSync, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let found = realm.components.iter().find(|of| of.id == *provider && of.provider_type == USER_STORAGE);
+        let is_ldap = found.ok_or(Error::NotFound("component"))?.provider_id == "ldap";
+        let path = match kind.mapper() {
+            None => format!("user-storage/{provider}/sync"),
+            Some(id)
+                if realm.components.iter().any(|of| of.id == *id && of.parent_id == provider.as_str()) =>
+            {
+                format!("user-storage/{provider}/mappers/{id}/sync")
+            }
+            Some(_) => return Err(Error::NotFound("mapper")),
+        };
+        let audit = actor.audit(realm, Operation::Action, ResourceType::Realm, path);
+        let acquired =
+            if is_ldap { self.acquire_sync(&realm.id, provider, kind.clone()).await? } else { None };
+        let (core, is_ignored) = (self.clone(), acquired.is_none());
+        let task = spans::spawn(async move {
+            let run = match acquired {
+                Some(sync) => sync.run().await?,
+                None => SyncRun {
+                    result: SyncResult::ignored(),
+                    ..SyncRun::new(kind, core.sessions.view().await?.now())
+                },
+            };
+            let audit = audit.verbatim(|| json!({"result": run.result, "action": run.kind.action()}));
+            core.write_audit(&audit).await?;
+            Ok(run)
+        });
+        Ok(StartedSync { is_ignored, task })
+    }
+
+    /// Returns the running and the last sync of a provider, on whichever node they ran.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn directory_sync_status(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+    ) -> Result<SyncStatus, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let Some((held_until, doc)) = directory_syncs::find(&self.store, &realm.id, provider).await? else {
+            return Ok(SyncStatus::default());
+        };
+        let mut state = State::read(&doc);
+        if held_until <= self.sessions.view().await?.now() {
+            state.close_abandoned();
+        }
+        Ok(state.status)
+    }
+}

@@ -1,0 +1,189 @@
+//! Runs one sync under its lease.
+
+use std::{sync::Arc, time::Duration};
+
+use keyraft_federation::ldap::{Entry, users::UserEntry};
+use keyraft_model::{ComponentId, DurationMs, RealmId, UnixMs};
+use keyraft_store::directory_syncs::{self, Lease};
+use tokio::{sync::watch, time::Instant};
+
+use super::state::{State, SyncFailure, SyncKind, SyncResult, SyncRun};
+use crate::{
+    Core, Error, RealmView,
+    admin::{components::ldap::is_on, merge::invalid},
+    directory::{LdapProvider, groups::Mapper},
+    error::chain,
+};
+
+/// The duration of the lease, which is also the pause in syncs after its holder dies.
+const LEASE: DurationMs = DurationMs::from_secs(30);
+/// The interval at which a sync renews its lease and stores its progress.
+const HEARTBEAT: Duration = Duration::from_secs(2);
+
+/// A sync that holds its provider's lease.
+#[derive(Debug)]
+pub(super) struct LeasedSync {
+    core: Core,
+    lease: Lease,
+    state: State,
+    run: SyncRun,
+}
+
+impl Core {
+    /// Acquires a provider's lease for a sync; `None` if another sync holds it.
+    pub(super) async fn acquire_sync(
+        &self,
+        realm: &RealmId,
+        provider: &ComponentId,
+        kind: SyncKind,
+    ) -> Result<Option<LeasedSync>, Error> {
+        let lease = Lease {
+            realm: realm.clone(),
+            provider: provider.clone(),
+            holder: keyraft_crypto::random::uuid(),
+        };
+        let now = self.sessions.view().await?.now();
+        let run = SyncRun::new(kind, now);
+        let (held, started) = (&lease, &run);
+        let state = self
+            .write(async |tx| {
+                let Some(doc) = directory_syncs::acquire(&tx, held, now, now.plus(LEASE)).await? else {
+                    return Ok(None);
+                };
+                let mut state = State::read(&doc);
+                state.close_abandoned();
+                state.status.running = Some(started.clone());
+                directory_syncs::update(&tx, held, now.plus(LEASE), &serde_json::json!(state).to_string())
+                    .await?;
+                Ok::<_, Error>(Some(state))
+            })
+            .await?;
+        Ok(state.map(|state| LeasedSync { core: self.clone(), lease, state, run }))
+    }
+}
+
+impl LeasedSync {
+    /// Runs the sync, stores its result and releases the lease.
+    pub(super) async fn run(self) -> Result<SyncRun, Error> {
+        let progress = watch::Sender::new(self.run.result.clone());
+        let outcome = tokio::select! {
+            outcome = Box::pin(self.work(&progress)) => outcome,
+            lost = self.keep_lease(&progress) => Err(lost),
+        };
+        let (realm, provider, action) = (&self.lease.realm, &self.lease.provider, self.run.kind.action());
+        let result = progress.borrow().clone();
+        match &outcome {
+            Ok(()) => tracing::info!(%realm, %provider, action, result = result.status, "LDAP sync finished"),
+            Err(error) => tracing::warn!(%realm, %provider, action, error = chain(error), "LDAP sync failed"),
+        }
+        let (updated, failure) =
+            (self.core.sessions.view().await?.now(), outcome.as_ref().err().map(SyncFailure::of));
+        let run = SyncRun { updated, result, failure, ..self.run.clone() };
+        let mut state = self.state.clone();
+        state.close(run.clone());
+        self.store(&state, UnixMs(0)).await?;
+        Ok(run)
+    }
+
+    /// Stores the state and a new end of the lease. Returns `false` if the lease is lost.
+    async fn store(&self, state: &State, until: UnixMs) -> Result<bool, Error> {
+        let (lease, doc) = (&self.lease, &serde_json::json!(state).to_string());
+        Ok(self.core.write(async |tx| directory_syncs::update(&tx, lease, until, doc).await).await?)
+    }
+
+    /// Renews the lease until that fails for as long as the lease lasts, or another sync has it.
+    async fn keep_lease(&self, progress: &watch::Sender<SyncResult>) -> Error {
+        let mut expires = Instant::now() + LEASE.to_std();
+        loop {
+            tokio::time::sleep(HEARTBEAT).await;
+            let (requested, result) = (Instant::now(), progress.borrow().clone());
+            match tokio::time::timeout_at(expires, self.renew(result)).await {
+                Ok(Ok(true)) => expires = requested + LEASE.to_std(),
+                Ok(Err(error)) if Instant::now() + HEARTBEAT < expires => {
+                    tracing::debug!(%error, "failed to renew the lease of an LDAP sync");
+                }
+                _ => return invalid("", "the sync lost its lease"),
+            }
+        }
+    }
+
+    async fn renew(&self, result: SyncResult) -> Result<bool, Error> {
+        let (now, mut state) = (self.core.sessions.view().await?.now(), self.state.clone());
+        state.status.running = Some(SyncRun { updated: now, result, ..self.run.clone() });
+        self.store(&state, now.plus(LEASE)).await
+    }
+
+    /// Returns the realm and the provider as they are now.
+    async fn current(&self) -> Result<(Arc<RealmView>, Arc<LdapProvider>), Error> {
+        let realm = self.core.current_realm(&self.lease.realm).await?;
+        let provider = self.core.ldap_provider(&realm, &self.lease.provider)?;
+        Ok((realm, provider.ok_or_else(|| invalid("", "the provider was deleted"))?))
+    }
+
+    async fn work(&self, progress: &watch::Sender<SyncResult>) -> Result<(), Error> {
+        let (realm, provider) = self.current().await?;
+        let (directory, only) = (provider.users.directory(), self.run.kind.mapper());
+        for component in &provider.mappers {
+            if !Mapper::runs(component) || only.is_some_and(|id| *id != component.id) {
+                continue;
+            }
+            let mapper = Mapper::new(&provider.component, component)?;
+            let result = if matches!(self.run.kind, SyncKind::ToDirectory(_)) {
+                self.core.export_groups(&realm.id, directory, &mapper).await?
+            } else {
+                self.core.import_groups(&realm.id, directory, &mapper).await?
+            };
+            if only.is_some() {
+                progress.send_replace(result);
+            }
+        }
+        if only.is_none() && is_on(&provider.component, "importEnabled", true) {
+            self.import_users(&provider, progress).await?;
+        }
+        Ok(())
+    }
+
+    /// Imports users page by page. The next page is read while one is written, so two are in memory.
+    async fn import_users(
+        &self,
+        provider: &LdapProvider,
+        progress: &watch::Sender<SyncResult>,
+    ) -> Result<(), Error> {
+        let since = self.state.status.last_sync.filter(|_| self.run.kind == SyncKind::Changed);
+        let mut pages = provider.users.pages(since);
+        let (mut added, mut updated, mut failed) = (0, 0, 0);
+        let mut next = pages.next().await?;
+        while let Some(page) = next {
+            let (realm, current) = self.current().await?;
+            // The entries were requested with the old mappers' attributes, so new mappers would read them wrongly.
+            if current.component != provider.component || current.mappers != provider.mappers {
+                return Err(invalid("", "the provider or one of its mappers was changed meanwhile"));
+            }
+            let (entries, malformed) = parse(provider, page);
+            let (imported, following) =
+                tokio::join!(self.core.import_page(&realm, provider, &entries), pages.next());
+            let imported = imported?;
+            added += imported.added;
+            updated += imported.updated;
+            failed += imported.failed + malformed;
+            progress.send_replace(SyncResult::of_users(added, updated, failed));
+            next = following?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the users among some entries, and the number of the others.
+fn parse(provider: &LdapProvider, page: Vec<Entry>) -> (Vec<UserEntry>, u64) {
+    let (mut entries, mut malformed) = (Vec::with_capacity(page.len()), 0);
+    for entry in page {
+        match provider.users.parse(entry) {
+            Ok(entry) => entries.push(entry),
+            Err(error) => {
+                tracing::warn!(provider = %provider.component.id, %error, "skipped a malformed LDAP entry");
+                malformed += 1;
+            }
+        }
+    }
+    (entries, malformed)
+}

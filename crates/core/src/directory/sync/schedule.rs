@@ -1,0 +1,113 @@
+//! Starts the syncs that `fullSyncPeriod` and `changedSyncPeriod` ask for.
+
+use std::{sync::Arc, time::Duration};
+
+use keyraft_model::{Component, DurationMs, UnixMs};
+use keyraft_store::directory_syncs;
+use tokio::sync::Semaphore;
+
+use super::state::{Attempt, State, SyncKind};
+use crate::{
+    Core, Error,
+    admin::components::ldap::{is_on, setting},
+    realm::federation::USER_STORAGE,
+    services::jobs::Job,
+};
+
+/// The most periodic syncs at a time, which bounds their memory and their database connections.
+const CONCURRENT: usize = 4;
+/// The longest pause after a failed sync.
+const RETRY: DurationMs = DurationMs::from_secs(300);
+
+/// Returns the job. A round only starts syncs, so a slow directory delays no other provider's.
+pub(crate) fn job() -> Job {
+    let permits = Arc::new(Semaphore::new(CONCURRENT));
+    Job {
+        name: "directory syncs",
+        every: Duration::from_secs(5),
+        hurries: false,
+        round: Arc::new(move |core| Box::pin(round(core, Arc::clone(&permits)))),
+    }
+}
+
+/// The periods of a provider's full and changed syncs.
+fn periods(provider: &Component) -> [Option<DurationMs>; 2] {
+    let runs = provider.provider_id == "ldap"
+        && is_on(provider, "enabled", true)
+        && is_on(provider, "importEnabled", true);
+    ["fullSyncPeriod", "changedSyncPeriod"].map(|key| {
+        let seconds = setting(provider, key)?.parse::<i64>().ok()?;
+        (runs && seconds > 0).then(|| DurationMs::from_secs(seconds))
+    })
+}
+
+/// Returns the sync that is due, and since when. The first is due one period after the provider was created, which
+/// leaves time to add its mappers.
+fn due(
+    periods: [Option<DurationMs>; 2],
+    state: &State,
+    created: UnixMs,
+    now: UnixMs,
+) -> Option<(UnixMs, SyncKind)> {
+    let kinds = [(SyncKind::Full, state.full), (SyncKind::Changed, state.changed)];
+    kinds.into_iter().zip(periods).find_map(|((kind, attempt), period)| {
+        let Attempt { ended, failed } = attempt.unwrap_or(Attempt { ended: created, failed: false });
+        let at = ended.plus(if failed { period?.min(RETRY) } else { period? });
+        (at <= now).then_some((at, kind))
+    })
+}
+
+async fn round(core: Core, permits: Arc<Semaphore>) -> Result<(), Error> {
+    let mut waiting = Vec::new();
+    for (realm, id, ver) in directory_syncs::providers(&core.store, USER_STORAGE).await? {
+        let Some(view) = core.realm_by_id(&realm).await? else { continue };
+        let periods =
+            view.components.iter().find(|provider| provider.id == id).map(periods).unwrap_or_default();
+        if periods == [None, None] {
+            continue;
+        }
+        let (held_until, doc) = directory_syncs::find(&core.store, &realm, &id).await?.unwrap_or_default();
+        let now = core.sessions.view().await?.now();
+        // A row's first version is its creation time in milliseconds, and each change adds one.
+        if let Some((since, kind)) =
+            due(periods, &State::read(&doc), UnixMs(ver), now).filter(|_| held_until <= now)
+        {
+            waiting.push((since, realm, id, kind));
+        }
+    }
+    waiting.sort_by_key(|(since, ..)| *since);
+    for (_, realm, id, kind) in waiting {
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else { break };
+        let Some(sync) = core.acquire_sync(&realm, &id, kind).await? else { continue };
+        tokio::spawn(async move {
+            if let Err(error) = sync.run().await {
+                tracing::warn!(%realm, provider = %id, %error, "failed to store the result of an LDAP sync");
+            }
+            drop(permit);
+        });
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sync_is_due_one_period_after_the_last_and_sooner_after_a_failure() {
+        let periods = [3_600, 600].map(|seconds| Some(DurationMs::from_secs(seconds)));
+        let at = |state: &State, seconds| {
+            due(periods, state, UnixMs(0), UnixMs::from_secs(seconds)).map(|(_, kind)| kind)
+        };
+        let mut state = State::default();
+        assert_eq!(
+            [599, 600, 3_600].map(|now| at(&state, now)),
+            [None, Some(SyncKind::Changed), Some(SyncKind::Full)]
+        );
+
+        state.full = Some(Attempt { ended: UnixMs::from_secs(3_600), failed: true });
+        state.changed = state.full;
+        assert_eq!([3_899, 3_900].map(|now| at(&state, now)), [None, Some(SyncKind::Full)]);
+        assert_eq!(due([None, None], &state, UnixMs(0), UnixMs(i64::MAX)), None);
+    }
+}

@@ -1,0 +1,220 @@
+//! The kinds, results and stored state of syncs.
+
+use keyraft_federation::ldap::LdapError;
+use keyraft_model::{ComponentId, UnixMs};
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, directory::groups::NOT_A_TREE};
+
+/// The subject and direction of a sync.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SyncKind {
+    /// All groups, roles and users.
+    Full,
+    /// All groups and roles, and the users that changed since the last sync.
+    Changed,
+    /// The groups or roles of one mapper, from the directory.
+    FromDirectory(ComponentId),
+    /// The groups or roles of one mapper, to the directory.
+    ToDirectory(ComponentId),
+}
+
+impl SyncKind {
+    /// The mapper, if the sync is of one.
+    pub fn mapper(&self) -> Option<&ComponentId> {
+        match self {
+            Self::Full | Self::Changed => None,
+            Self::FromDirectory(id) | Self::ToDirectory(id) => Some(id),
+        }
+    }
+
+    /// Keycloak's `action` or `direction`.
+    pub fn action(&self) -> &'static str {
+        match self {
+            Self::Full => "triggerFullSync",
+            Self::Changed => "triggerChangedUsersSync",
+            Self::FromDirectory(_) => "fedToKeycloak",
+            Self::ToDirectory(_) => "keycloakToFed",
+        }
+    }
+}
+
+/// Keycloak's `SynchronizationResult`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncResult {
+    /// Whether the sync did not run.
+    pub ignored: bool,
+    /// The number of new users, groups or roles.
+    pub added: u64,
+    /// The number of known ones, changed or not.
+    pub updated: u64,
+    /// The number of deleted groups. A sync deletes no user.
+    pub removed: u64,
+    /// The number of entries that are invalid or conflict with another user.
+    pub failed: u64,
+    /// The same in Keycloak's words.
+    pub status: String,
+}
+
+impl SyncResult {
+    pub(super) fn of_users(added: u64, updated: u64, failed: u64) -> Self {
+        let failures =
+            (failed > 0).then(|| format!(", {failed} users failed sync! See server log for more details"));
+        let status =
+            format!("{added} imported users, {updated} updated users{}", failures.unwrap_or_default());
+        Self { ignored: false, added, updated, removed: 0, failed, status }
+    }
+
+    /// The result for the numbers of added, updated and removed groups or roles.
+    pub(in crate::directory) fn of_mapper(counts: [usize; 3], status: String) -> Self {
+        let [added, updated, removed] = counts.map(|count| count as u64);
+        Self { ignored: false, added, updated, removed, failed: 0, status }
+    }
+
+    pub(super) fn ignored() -> Self {
+        let status = "Synchronization ignored as it's already in progress".to_owned();
+        Self { ignored: true, status, ..Self::of_users(0, 0, 0) }
+    }
+}
+
+/// The reason why a sync stopped early.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncFailure {
+    /// Keycloak's name for the error, such as `AuthenticationFailure`.
+    pub name: String,
+    /// The cause, for an administrator.
+    pub message: String,
+}
+
+/// The most characters of a failure's message, a part of which a directory chooses.
+const MAX_MESSAGE: usize = 1_000;
+
+impl SyncFailure {
+    pub(super) fn of(error: &Error) -> Self {
+        let cause = match error {
+            Error::Unavailable(source) => source.downcast_ref::<LdapError>(),
+            Error::Invalid { rule, .. } => return Self::new("UnknownError", rule),
+            _ => None,
+        };
+        let Some(cause) = cause else {
+            return Self::new(
+                "UnknownError",
+                "the database or the cluster failed; the server's log has the cause",
+            );
+        };
+        let name = match cause {
+            LdapError::Unreachable(_) => "CommunicationError",
+            LdapError::Result { code: 32, .. } => "NameNotFound",
+            LdapError::Result { code: 34, .. } => "InvalidName",
+            LdapError::Result { code: 49, .. } => "AuthenticationFailure",
+            LdapError::Result { .. } => "NamingError",
+            LdapError::Invalid(message) if message.starts_with(NOT_A_TREE) => "GroupsMultipleParents",
+            _ => "UnknownError",
+        };
+        Self::new(name, &cause.to_string())
+    }
+
+    fn new(name: &str, message: &str) -> Self {
+        let message = message.chars().filter(|letter| !letter.is_control()).take(MAX_MESSAGE).collect();
+        Self { name: name.to_owned(), message }
+    }
+}
+
+/// One sync.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncRun {
+    /// Its subject.
+    pub kind: SyncKind,
+    /// The time at which it started.
+    pub started: UnixMs,
+    /// The time at which it ended or last stored its progress.
+    pub updated: UnixMs,
+    /// Its result so far.
+    pub result: SyncResult,
+    /// The reason why it stopped early, if it did.
+    pub failure: Option<SyncFailure>,
+}
+
+impl SyncRun {
+    pub(super) fn new(kind: SyncKind, now: UnixMs) -> Self {
+        Self { kind, started: now, updated: now, result: SyncResult::of_users(0, 0, 0), failure: None }
+    }
+}
+
+/// The syncs of a provider.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SyncStatus {
+    /// The sync in progress.
+    pub running: Option<SyncRun>,
+    /// The last sync that has ended.
+    pub last: Option<SyncRun>,
+    /// The start of the last complete sync of users, from which a sync of changed users continues.
+    pub last_sync: Option<UnixMs>,
+}
+
+/// The end of the last sync of one kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Attempt {
+    pub(super) ended: UnixMs,
+    pub(super) failed: bool,
+}
+
+/// The document in a provider's row.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct State {
+    pub(super) status: SyncStatus,
+    pub(super) full: Option<Attempt>,
+    pub(super) changed: Option<Attempt>,
+}
+
+impl State {
+    /// Reads a document. Losing an unreadable one costs only a full sync.
+    pub(super) fn read(doc: &str) -> Self {
+        serde_json::from_str(doc).unwrap_or_default()
+    }
+
+    /// Records the running sync, whose lease has expired, as failed. A periodic one is then due again.
+    pub(super) fn close_abandoned(&mut self) {
+        if let Some(run) = self.status.running.take() {
+            let failure =
+                SyncFailure::new("UnknownError", "the node that ran it stopped or lost the database");
+            self.status.last = Some(SyncRun { failure: Some(failure), ..run });
+        }
+    }
+
+    /// Records the end of the running sync.
+    pub(super) fn close(&mut self, run: SyncRun) {
+        let attempt = Attempt { ended: run.updated, failed: run.failure.is_some() };
+        if run.kind == SyncKind::Full {
+            self.full = Some(attempt);
+        }
+        if run.kind.mapper().is_none() {
+            self.changed = Some(attempt);
+            if !attempt.failed {
+                self.status.last_sync = Some(run.started);
+            }
+        }
+        (self.status.running, self.status.last) = (None, Some(run));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_complete_sync_of_users_advances_last_sync() {
+        let mut state = State::default();
+        state.close(SyncRun { updated: UnixMs(9), ..SyncRun::new(SyncKind::Full, UnixMs(1)) });
+        let failure = Some(SyncFailure::of(&LdapError::Unreachable("timeout".into()).into()));
+        state.close(SyncRun { failure, ..SyncRun::new(SyncKind::Changed, UnixMs(20)) });
+        state.close(SyncRun::new(SyncKind::FromDirectory("mapper".into()), UnixMs(30)));
+        state.status.running = Some(SyncRun::new(SyncKind::Full, UnixMs(40)));
+        state.close_abandoned();
+
+        assert_eq!(state.status.last_sync, Some(UnixMs(1)));
+        assert!(state.status.running.is_none() && state.status.last.is_some_and(|run| run.failure.is_some()));
+    }
+}
