@@ -1,11 +1,16 @@
 //! Directory servers on loopback.
 
 mod client;
+mod ds389;
+mod namespace;
 mod openldap;
+mod samba;
 
 pub use self::{
     client::{Attributes, LdapClient},
+    ds389::Ds389,
     openldap::OpenLdap,
+    samba::Samba,
 };
 
 use serde_json::{Value, json};

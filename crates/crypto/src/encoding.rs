@@ -40,7 +40,7 @@ pub fn hex(bytes: &[u8]) -> String {
 }
 
 /// Encodes as a lower-case UUID with hyphens.
-pub(crate) fn uuid(bytes: &[u8; 16]) -> String {
+pub fn uuid(bytes: &[u8; 16]) -> String {
     let hex = hex(bytes);
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
 }

@@ -1,18 +1,26 @@
 //! The client of LDAP directories and Active Directory.
 
+mod connection;
 mod diagnose;
 mod directory;
 mod dn;
 mod entry;
 mod filter;
+mod message;
+mod pool;
+mod search;
+mod settings;
+#[cfg(test)]
+mod tests;
 pub mod users;
 
 pub use self::{
     diagnose::{Capability, Depth, Failure, Step, StepResult, capabilities, diagnose},
-    directory::{Change, Directory, Pages, Scope, Search},
+    directory::{Change, Directory},
     dn::Dn,
     entry::Entry,
     filter::Filter,
+    search::{Pages, Scope, Search},
 };
 
 /// The reason why a directory operation failed. The texts contain no password.
@@ -38,4 +46,25 @@ pub enum LdapError {
     /// A name, a filter or an entry is malformed or exceeds a limit.
     #[error("invalid LDAP data: {0}")]
     Invalid(String),
+}
+
+/// The result codes of RFC 4511 that decide something here.
+mod code {
+    pub(super) const SIZE_LIMIT_EXCEEDED: u16 = 4;
+    pub(super) const CONSTRAINT_VIOLATION: u16 = 19;
+    pub(super) const NO_SUCH_OBJECT: u16 = 32;
+    pub(super) const INVALID_DN_SYNTAX: u16 = 34;
+    pub(super) const INAPPROPRIATE_AUTHENTICATION: u16 = 48;
+    pub(super) const INVALID_CREDENTIALS: u16 = 49;
+    pub(super) const BUSY: u16 = 51;
+    pub(super) const UNAVAILABLE: u16 = 52;
+    pub(super) const UNWILLING_TO_PERFORM: u16 = 53;
+    pub(super) const ENTRY_ALREADY_EXISTS: u16 = 68;
+}
+
+/// The seeded configuration of property tests.
+#[cfg(test)]
+fn seeded() -> proptest::test_runner::Config {
+    use proptest::test_runner::{Config, RngSeed};
+    Config { cases: 1_000, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() }
 }

@@ -130,7 +130,7 @@ fn parse(record: &str) -> Result<Attributes> {
     Ok(attributes)
 }
 
-fn succeeded(output: &Output) -> Result<()> {
+pub(super) fn succeeded(output: &Output) -> Result<()> {
     ensure!(output.status.success(), "{}: {}", output.status, String::from_utf8_lossy(&output.stderr));
     Ok(())
 }

@@ -1,11 +1,20 @@
 //! Tests a provider's settings step by step, for the console and the admin API.
 
-use std::sync::Arc;
+use std::{io, sync::Arc};
 
+use futures::future::join_all;
 use keyraft_model::Component;
 
-use super::LdapError;
+use super::{
+    Directory, Dn, LdapError, Search, code,
+    connection::Connection,
+    settings::{Security, Server, Settings, service_bind, setting},
+    users::Users,
+};
 use crate::network::Network;
+
+/// The attributes of the first user that are shown beside its id and username. Others could be secret.
+const SAMPLE: [&str; 4] = ["cn", "givenName", "sn", "mail"];
 
 /// The last step of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +77,26 @@ pub struct Capability {
 
 /// Tests each server of a provider up to `depth`. The steps of a server end with its first failure.
 pub async fn diagnose(provider: &Component, network: Arc<dyn Network>, depth: Depth) -> Vec<StepResult> {
-    todo!()
+    let settings = match Settings::of(provider) {
+        Ok(settings) => settings,
+        Err(error) => {
+            let failure = Some(Failure::new("MalformedURL", &error));
+            return vec![StepResult {
+                step: Step::Url,
+                subject: String::new(),
+                failure,
+                attributes: Vec::new(),
+            }];
+        }
+    };
+    let tests = settings.servers.iter().map(|server| {
+        let mut test = Test { provider, network: &network, settings: &settings, server, steps: Vec::new() };
+        async move {
+            test.run(depth).await;
+            test.steps
+        }
+    });
+    join_all(tests).await.concat()
 }
 
 /// Reads the capabilities of the first server that answers.
@@ -79,5 +107,139 @@ pub async fn capabilities(
     provider: &Component,
     network: Arc<dyn Network>,
 ) -> Result<Vec<Capability>, LdapError> {
-    todo!()
+    const KINDS: [(&str, &str); 3] = [
+        ("supportedControl", "CONTROL"),
+        ("supportedExtension", "EXTENSION"),
+        ("supportedFeatures", "FEATURE"),
+    ];
+    let search = Search::entry(Dn::default(), KINDS.map(|(attribute, _)| attribute.to_owned()).into());
+    let root = Directory::new(provider, network)?.search(&search, 1).await?.pop().unwrap_or_default();
+    let listed = KINDS.into_iter().flat_map(|(attribute, kind)| {
+        root.values(attribute).into_iter().map(move |oid| Capability { oid: oid.to_owned(), kind })
+    });
+    Ok(listed.collect())
+}
+
+/// The test of one server.
+struct Test<'a> {
+    provider: &'a Component,
+    network: &'a Arc<dyn Network>,
+    settings: &'a Settings,
+    server: &'a Server,
+    steps: Vec<StepResult>,
+}
+
+impl Test<'_> {
+    /// Runs the steps, and returns `None` at the first failure.
+    async fn run(&mut self, depth: Depth) -> Option<()> {
+        let (provider, network, url) = (self.provider, &**self.network, self.server.to_string());
+        self.record(Step::Url, &url, Ok(()))?;
+        let opened = Connection::open(network, self.server, self.settings).await;
+        let mut connection =
+            self.record(Step::Connection, &url, opened.map_err(|error| Failure::of_io(&error)))?;
+        if self.server.security != Security::None {
+            let secured = connection.secure(network, self.server, self.settings).await;
+            let secured = secured.map_err(|error| Failure::new("SSLHandshakeFailed", &error));
+            connection = self.record(Step::Tls, &url, secured)?;
+        }
+        if depth >= Depth::Bind {
+            let bound = bind(provider, connection).await;
+            self.record(Step::Bind, setting(provider, "bindDn").unwrap_or_default(), bound)?;
+        }
+        if depth >= Depth::Users {
+            self.read_users(url).await?;
+        }
+        Some(())
+    }
+
+    async fn read_users(&mut self, url: String) -> Option<()> {
+        let mut provider = self.provider.clone();
+        provider.config.insert("connectionUrl".to_owned(), vec![url]);
+        let base = setting(&provider, "usersDn").unwrap_or_default();
+        let users = open_users(&provider, Arc::clone(self.network)).await;
+        let users = self.record(Step::UsersDn, base, users.map_err(|error| Failure::of_ldap(&error)))?;
+        let entry = match users.directory().search(&users.search(None), 1).await.map(|mut found| found.pop())
+        {
+            Ok(Some(entry)) => entry,
+            Ok(None) => {
+                let reason = "no entry matches the object classes, the filter and the search scope";
+                return self.record(Step::FirstUser, base, Err(Failure::new("NameNotFound", &reason)));
+            }
+            Err(error) => return self.record(Step::FirstUser, base, Err(Failure::of_ldap(&error))),
+        };
+        let dn = entry.dn.to_string();
+        let user =
+            self.record(Step::FirstUser, &dn, users.parse(entry).map_err(|error| Failure::of_ldap(&error)))?;
+        let mut attributes =
+            vec![("LDAP_ID".to_owned(), vec![user.id]), ("username".to_owned(), vec![user.username])];
+        for name in SAMPLE {
+            attributes.extend(user.entry.first(name).map(|value| (name.to_owned(), vec![value.to_owned()])));
+        }
+        self.steps.last_mut()?.attributes = attributes;
+        Some(())
+    }
+
+    fn record<T>(&mut self, step: Step, subject: &str, result: Result<T, Failure>) -> Option<T> {
+        let failure = result.as_ref().err().cloned();
+        self.steps.push(StepResult { step, subject: subject.to_owned(), failure, attributes: Vec::new() });
+        result.ok()
+    }
+}
+
+async fn bind(provider: &Component, mut connection: Connection) -> Result<(), Failure> {
+    let bind = service_bind(provider).map_err(|error| Failure::new("AuthenticationFailure", &error))?;
+    match bind {
+        Some(bind) => {
+            let response = connection.exchange(&bind).await.map_err(|error| Failure::of_io(&error))?;
+            response.check().map_err(|error| Failure::of_ldap(&error))
+        }
+        None if setting(provider, "authType") == Some("simple") => {
+            Err(Failure::new("InvalidBindDN", &"bindDn is missing"))
+        }
+        None => connection
+            .exchange(&super::search::ping())
+            .await
+            .map(drop)
+            .map_err(|error| Failure::of_io(&error)),
+    }
+}
+
+/// Returns the provider's users once their base entry has been read.
+async fn open_users(provider: &Component, network: Arc<dyn Network>) -> Result<Users, LdapError> {
+    let users =
+        Users::new(Directory::new(provider, network)?, provider, &[], SAMPLE.map(str::to_owned).into())?;
+    users.directory().search(&Search::entry(users.search(None).base, Vec::new()), 1).await?;
+    Ok(users)
+}
+
+impl Failure {
+    fn new(name: &'static str, cause: &dyn std::fmt::Display) -> Self {
+        Self { name, message: cause.to_string() }
+    }
+
+    /// Names an error as Keycloak's connection test does.
+    pub fn of_ldap(error: &LdapError) -> Self {
+        let name = match error {
+            LdapError::Unreachable(_) => "CommunicationError",
+            LdapError::Result { code, .. } => match *code {
+                code::INVALID_CREDENTIALS => "AuthenticationFailure",
+                code::INVALID_DN_SYNTAX => "InvalidName",
+                code::NO_SUCH_OBJECT => "NameNotFound",
+                code::BUSY | code::UNAVAILABLE => "ServiceUnavailable",
+                _ => "NamingError",
+            },
+            _ => "NamingError",
+        };
+        Self::new(name, error)
+    }
+
+    fn of_io(error: &io::Error) -> Self {
+        let name = match error.kind() {
+            io::ErrorKind::NotFound => "UnknownHost",
+            io::ErrorKind::PermissionDenied => "ConnectionFailed",
+            io::ErrorKind::TimedOut | io::ErrorKind::InvalidData => "CommunicationError",
+            _ => "SocketReset",
+        };
+        Self::new(name, error)
+    }
 }

@@ -3,36 +3,29 @@
 use std::sync::Arc;
 
 use keyraft_model::Component;
+use ldap3_proto::proto::{
+    LdapAddRequest, LdapModify, LdapModifyDNRequest, LdapModifyRequest, LdapModifyType, LdapOp,
+    LdapPartialAttribute,
+};
 
-use super::{Dn, Entry, Filter, LdapError};
+use super::{
+    Dn, Entry, LdapError, Pages, Search,
+    message::Request,
+    pool::Pool,
+    settings::{Settings, flag, misconfigured, positive, service_bind, setting},
+};
 use crate::network::Network;
+
+/// Keycloak's default for `batchSizeForSync`.
+const PAGE_SIZE: usize = 1_000;
+const MAX_PAGE_SIZE: usize = 5_000;
 
 /// The servers of one LDAP provider. It is cheap to clone, and clones share their connections.
 #[derive(Clone, Debug)]
-pub struct Directory {}
-
-/// The depth of a search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    /// The base entry.
-    Base,
-    /// The children of the base.
-    OneLevel,
-    /// The base and everything below it.
-    Subtree,
-}
-
-/// A search.
-#[derive(Clone, Debug)]
-pub struct Search {
-    /// The entry at which it starts.
-    pub base: Dn,
-    /// Its depth.
-    pub scope: Scope,
-    /// The condition on entries.
-    pub filter: Filter,
-    /// The attributes to return.
-    pub attributes: Vec<String>,
+pub struct Directory {
+    pub(super) pool: Arc<Pool>,
+    pub(super) is_paged: bool,
+    pub(super) page_size: usize,
 }
 
 /// A change to one attribute of an entry.
@@ -46,27 +39,24 @@ pub enum Change {
     Replace(String, Vec<Vec<u8>>),
 }
 
-/// A search that is read one page at a time. It holds a connection of its own.
-#[derive(Debug)]
-pub struct Pages {}
-
-impl Pages {
-    /// Returns the next page; `None` after the last one. A result that the server cut short is an error.
-    ///
-    /// # Errors
-    /// [`LdapError`].
-    pub async fn next(&mut self) -> Result<Option<Vec<Entry>>, LdapError> {
-        todo!()
-    }
-}
-
 impl Directory {
     /// Reads the connection settings of a provider. It does not connect.
     ///
     /// # Errors
-    /// [`LdapError`].
+    /// [`LdapError::Misconfigured`].
     pub fn new(provider: &Component, network: Arc<dyn Network>) -> Result<Self, LdapError> {
-        todo!()
+        // Ignoring this setting would make the users behind referrals look deleted.
+        if setting(provider, "referral") == Some("follow") {
+            return Err(misconfigured(
+                "referral is follow, but referrals are never followed: set it to ignore",
+            ));
+        }
+        let page_size = positive(provider, "batchSizeForSync")?.and_then(|size| usize::try_from(size).ok());
+        Ok(Self {
+            pool: Arc::new(Pool::new(Settings::of(provider)?, service_bind(provider)?, network)),
+            is_paged: flag(provider, "pagination"),
+            page_size: page_size.unwrap_or(PAGE_SIZE).min(MAX_PAGE_SIZE),
+        })
     }
 
     /// Returns the first `max` entries that match. A base that does not exist is an error.
@@ -74,12 +64,15 @@ impl Directory {
     /// # Errors
     /// [`LdapError`].
     pub async fn search(&self, search: &Search, max: usize) -> Result<Vec<Entry>, LdapError> {
-        todo!()
+        if max == 0 {
+            return Ok(Vec::new());
+        }
+        Ok(Pages::new(self.clone(), search.clone(), Some(max)).next().await?.unwrap_or_default())
     }
 
     /// Starts a search for all entries that match.
     pub fn pages(&self, search: Search) -> Pages {
-        todo!()
+        Pages::new(self.clone(), search, None)
     }
 
     /// Adds an entry.
@@ -87,7 +80,9 @@ impl Directory {
     /// # Errors
     /// [`LdapError`].
     pub async fn add(&self, dn: &Dn, attributes: Vec<(String, Vec<Vec<u8>>)>) -> Result<(), LdapError> {
-        todo!()
+        let attributes = attributes.into_iter().map(|(atype, vals)| LdapPartialAttribute { atype, vals });
+        let add = LdapAddRequest { dn: dn.to_string(), attributes: attributes.collect() };
+        self.write(Request::new(LdapOp::AddRequest(add))).await
     }
 
     /// Changes an entry.
@@ -95,14 +90,41 @@ impl Directory {
     /// # Errors
     /// [`LdapError`].
     pub async fn modify(&self, dn: &Dn, changes: Vec<Change>) -> Result<(), LdapError> {
-        todo!()
+        if changes.is_empty() { Ok(()) } else { self.write(modification(dn, changes)).await }
     }
 
-    /// Deletes an entry.
+    /// Gives an entry the first RDN of `to`. Its parent stays.
+    ///
+    /// # Errors
+    /// [`LdapError`].
+    pub async fn rename(&self, dn: &Dn, to: &Dn) -> Result<(), LdapError> {
+        let (dn, newrdn) = (dn.to_string(), to.first_rdn());
+        let rename = LdapModifyDNRequest { dn, newrdn, deleteoldrdn: true, new_superior: None };
+        self.write(Request::new(LdapOp::ModifyDNRequest(rename))).await
+    }
+
+    /// Deletes an entry that has no children.
     ///
     /// # Errors
     /// [`LdapError`].
     pub async fn delete(&self, dn: &Dn) -> Result<(), LdapError> {
-        todo!()
+        self.write(Request::new(LdapOp::DelRequest(dn.to_string()))).await
     }
+
+    /// Boxes the future, which would otherwise enlarge that of every caller.
+    pub(super) async fn write(&self, request: Request) -> Result<(), LdapError> {
+        Box::pin(self.pool.write(&request)).await
+    }
+}
+
+pub(super) fn modification(dn: &Dn, changes: Vec<Change>) -> Request {
+    let changes = changes.into_iter().map(|change| {
+        let (operation, atype, vals) = match change {
+            Change::Add(attribute, values) => (LdapModifyType::Add, attribute, values),
+            Change::Delete(attribute, values) => (LdapModifyType::Delete, attribute, values),
+            Change::Replace(attribute, values) => (LdapModifyType::Replace, attribute, values),
+        };
+        LdapModify { operation, modification: LdapPartialAttribute { atype, vals } }
+    });
+    Request::new(LdapOp::ModifyRequest(LdapModifyRequest { dn: dn.to_string(), changes: changes.collect() }))
 }

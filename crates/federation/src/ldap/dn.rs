@@ -1,46 +1,312 @@
 //! Distinguished names (RFC 4514).
 
-use std::fmt;
+use std::{
+    fmt,
+    hash::{Hash, Hasher},
+};
 
-use super::LdapError;
+use keyraft_crypto::encoding::{from_hex, hex};
+
+use super::{LdapError, entry::is_attribute_type};
+
+/// The maximum length of a name in bytes.
+const MAX_LENGTH: usize = 8 * 1024;
 
 /// A parsed distinguished name. Equality and hashing ignore letter case and the spelling of escapes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Dn(Vec<(String, String)>);
+pub struct Dn(Vec<Rdn>);
+
+/// A relative distinguished name.
+#[derive(Clone, Debug)]
+struct Rdn {
+    parts: Vec<Part>,
+    /// The normalized form, by which names are compared.
+    key: String,
+}
+
+/// An attribute type with its value.
+#[derive(Clone, Debug)]
+struct Part {
+    attribute: String,
+    value: String,
+    /// The value as it was written, which is how it is sent back to the server.
+    written: String,
+}
 
 impl Dn {
-    /// Parses a name.
+    /// Parses a name. Spaces around separators, and the quotes and semicolons of RFC 1779, are accepted.
     ///
     /// # Errors
-    /// [`LdapError`].
+    /// [`LdapError::Invalid`].
     pub fn parse(text: &str) -> Result<Self, LdapError> {
-        todo!()
+        if text.len() > MAX_LENGTH {
+            return Err(LdapError::Invalid(format!("a DN is longer than {MAX_LENGTH} bytes")));
+        }
+        rdns(text).map(Self).ok_or_else(|| LdapError::Invalid(format!("{text:?} is not a DN")))
     }
 
     /// Returns the name of a child. `value` is text, never syntax.
     #[must_use]
     pub fn child(&self, attribute: &str, value: &str) -> Self {
-        todo!()
+        Self(std::iter::once(Rdn::new(vec![Part::new(attribute, value)])).chain(self.0.clone()).collect())
     }
 
     /// The name of the parent.
     pub fn parent(&self) -> Option<Self> {
-        todo!()
+        self.0.split_first().map(|(_, rest)| Self(rest.to_vec()))
     }
 
     /// The unescaped value of `attribute` in the first RDN.
     pub fn first_value(&self, attribute: &str) -> Option<&str> {
-        todo!()
+        let part =
+            self.0.first()?.parts.iter().find(|part| part.attribute.eq_ignore_ascii_case(attribute))?;
+        Some(&part.value)
     }
 
     /// Whether this name is `base` or lies below it.
     pub fn is_within(&self, base: &Self) -> bool {
-        todo!()
+        self.0.ends_with(&base.0)
+    }
+
+    /// Whether this is the empty name of the root DSE.
+    pub fn is_root(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns this relative name below `base`.
+    pub(super) fn below(&self, base: &Self) -> Self {
+        Self([self.0.as_slice(), &base.0].concat())
+    }
+
+    /// Returns this name with another value for `attribute` in the first RDN.
+    pub(super) fn with_first_value(&self, attribute: &str, value: &str) -> Self {
+        let mut renamed = self.clone();
+        if let Some(first) = renamed.0.first_mut() {
+            let replace = |part: &Part| {
+                if part.attribute.eq_ignore_ascii_case(attribute) {
+                    Part::new(&part.attribute, value)
+                } else {
+                    part.clone()
+                }
+            };
+            *first = Rdn::new(first.parts.iter().map(replace).collect());
+        }
+        renamed
+    }
+
+    /// The first RDN as a string.
+    pub(super) fn first_rdn(&self) -> String {
+        self.0.first().map(Rdn::to_string).unwrap_or_default()
     }
 }
 
 impl fmt::Display for Dn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        todo!()
+        f.write_str(&self.0.iter().map(Rdn::to_string).collect::<Vec<_>>().join(","))
+    }
+}
+
+impl Rdn {
+    fn new(parts: Vec<Part>) -> Self {
+        let normalize = |part: &Part| {
+            let value =
+                if part.written.starts_with('#') { part.written.clone() } else { escape(&part.value) };
+            format!("{}={value}", part.attribute).to_lowercase()
+        };
+        let mut keys: Vec<String> = parts.iter().map(normalize).collect();
+        keys.sort();
+        Self { parts, key: keys.join("+") }
+    }
+}
+
+impl PartialEq for Rdn {
+    fn eq(&self, other: &Self) -> bool {
+        self.key == other.key
+    }
+}
+
+impl Eq for Rdn {}
+
+impl Hash for Rdn {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.key.hash(state);
+    }
+}
+
+impl fmt::Display for Rdn {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, part) in self.parts.iter().enumerate() {
+            write!(f, "{}{}={}", if index == 0 { "" } else { "+" }, part.attribute, part.written)?;
+        }
+        Ok(())
+    }
+}
+
+impl Part {
+    fn new(attribute: &str, value: &str) -> Self {
+        // An invalid attribute type must not become syntax either. Every server refuses this spelling.
+        let attribute = if is_attribute_type(attribute) {
+            attribute.to_owned()
+        } else {
+            format!("_{}", hex(attribute.as_bytes()))
+        };
+        Self { attribute, value: value.to_owned(), written: escape(value) }
+    }
+}
+
+fn escape(value: &str) -> String {
+    let mut escaped = String::with_capacity(value.len());
+    for (at, c) in value.char_indices() {
+        let is_outer_space = c == ' ' && (at == 0 || at + 1 == value.len());
+        if c.is_ascii_control() {
+            escaped.push('\\');
+            escaped.push_str(&hex(c.encode_utf8(&mut [0; 4]).as_bytes()));
+            continue;
+        }
+        if is_outer_space || matches!(c, '"' | '+' | ',' | ';' | '<' | '>' | '\\' | '=' | '#') {
+            escaped.push('\\');
+        }
+        escaped.push(c);
+    }
+    escaped
+}
+
+fn rdns(mut text: &str) -> Option<Vec<Rdn>> {
+    let (mut rdns, mut parts) = (Vec::new(), Vec::new());
+    if text.trim_matches(' ').is_empty() {
+        return Some(rdns);
+    }
+    loop {
+        let (attribute, rest) = text.split_once('=')?;
+        let attribute = Some(attribute.trim_matches(' ')).filter(|name| is_attribute_type(name))?;
+        let rest = rest.trim_start_matches(' ');
+        let (value, length) = value(rest)?;
+        let (written, rest) = rest.split_at_checked(length)?;
+        parts.push(Part { attribute: attribute.to_owned(), value, written: written.to_owned() });
+        let mut rest = rest.trim_start_matches(' ').chars();
+        match rest.next() {
+            Some('+') => {}
+            Some(',' | ';') => rdns.push(Rdn::new(std::mem::take(&mut parts))),
+            Some(_) => return None,
+            None => {
+                rdns.push(Rdn::new(parts));
+                return Some(rdns);
+            }
+        }
+        text = rest.as_str();
+    }
+}
+
+/// Reads the value at the start of `text`, and returns it with its written length.
+fn value(text: &str) -> Option<(String, usize)> {
+    let (bytes, is_quoted) = (text.as_bytes(), text.starts_with('"'));
+    let (mut value, mut at) = (Vec::new(), usize::from(is_quoted));
+    // The lengths of the value and of its text without trailing spaces.
+    let mut end = (0, 0);
+    loop {
+        match bytes.get(at).copied() {
+            Some(b'"') if is_quoted => return Some((String::from_utf8(value).ok()?, at + 1)),
+            None if is_quoted => return None,
+            None => break,
+            Some(b',' | b'+' | b';') if !is_quoted => break,
+            Some(b'"' | b'<' | b'>' | 0) if !is_quoted => return None,
+            Some(b'\\') => {
+                if let Some(byte) = text.get(at + 1..at + 3).and_then(from_hex) {
+                    value.extend(byte);
+                    at += 3;
+                } else {
+                    value.push(
+                        *bytes.get(at + 1).filter(|next| next.is_ascii_punctuation() || **next == b' ')?,
+                    );
+                    at += 2;
+                }
+                end = (value.len(), at);
+            }
+            Some(byte) => {
+                value.push(byte);
+                at += 1;
+                if byte != b' ' {
+                    end = (value.len(), at);
+                }
+            }
+        }
+    }
+    value.truncate(end.0);
+    Some((String::from_utf8(value).ok()?, end.1))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn dn(text: &str) -> Dn {
+        Dn::parse(text).unwrap()
+    }
+
+    #[test]
+    fn dn_equality_ignores_case_spaces_order_and_the_spelling_of_escapes() {
+        for (left, right) in [
+            ("CN=Doe\\, Jo,DC=Test", " cn = doe\\2c jo , dc=test "),
+            ("cn=\"Doe, Jo\";dc=test", "cn=Doe\\, Jo,dc=test"),
+            ("cn=a+sn=b,dc=test", "sn=B + cn=A,dc=test"),
+            ("cn=Lu\\C4\\8Di\\C4\\87", "cn=LUČIĆ"),
+        ] {
+            assert_eq!(dn(left), dn(right));
+        }
+        for (left, right) in
+            [("cn=a\\,dc=b", "cn=a,dc=b"), ("cn=a\\+sn=b", "cn=a+sn=b"), ("cn=#41", "cn=\\#41")]
+        {
+            assert_ne!(dn(left), dn(right));
+        }
+        assert_eq!(dn("CN=Doe\\2C Jo, DC=Test").to_string(), "CN=Doe\\2C Jo,DC=Test");
+    }
+
+    #[test]
+    fn dn_is_within_compares_whole_rdns() {
+        let base = dn("ou=people,dc=test");
+        assert!(dn("uid=a,OU=People,dc=test").is_within(&base) && base.is_within(&base));
+        assert!(!dn("uid=a\\,ou=people,dc=test").is_within(&base) && !dn("dc=test").is_within(&base));
+    }
+
+    #[test]
+    fn dn_refuses_malformed_and_extended_names() {
+        let long = format!("cn={}", "a".repeat(MAX_LENGTH));
+        for text in [
+            "a",
+            "=a",
+            "cn=a,",
+            "cn=a+",
+            "cn=a\\",
+            "cn=\\zz",
+            "cn=\\ff",
+            "cn=\"a",
+            "<GUID=00>",
+            "cn=<a>",
+            &long,
+        ] {
+            assert!(Dn::parse(text).is_err(), "{text}");
+        }
+        assert!(Dn::parse(&dn("dc=test").child("cn=a,ou", "b").to_string()).is_err());
+    }
+
+    proptest! {
+        #![proptest_config(crate::ldap::seeded())]
+
+        #[test]
+        fn dn_child_keeps_any_value_as_one_rdn(value in "[ ,+;=#\"<>\\\\\\x00\\na-c2é\\PC]{0,6}|[ ,+;=#\"<>\\\\\\x00a2]{0,8}") {
+            let base = dn("ou=people,dc=test");
+            let parsed = dn(&base.child("uid", &value).to_string());
+            prop_assert_eq!(parsed.first_value("UID"), Some(value.as_str()));
+            prop_assert_eq!(parsed.parent(), Some(base));
+        }
+
+        #[test]
+        fn dn_parser_reads_back_whatever_it_accepts(text in "(cn=|[ ,+;=#\"<\\\\a2é]){0,12}") {
+            if let Ok(parsed) = Dn::parse(&text) {
+                prop_assert_eq!(dn(&parsed.to_string()), parsed);
+            }
+        }
     }
 }

@@ -7,16 +7,52 @@ use super::Dn;
 pub struct Entry {
     /// Its name.
     pub dn: Dn,
+    pub(super) attributes: Vec<(String, Vec<Vec<u8>>)>,
 }
 
 impl Entry {
+    /// An entry with those attributes.
+    pub fn new(dn: Dn, attributes: Vec<(String, Vec<Vec<u8>>)>) -> Self {
+        Self { dn, attributes }
+    }
+
+    /// The values of an attribute. Servers return certificates under the option `binary`, which is optional here.
+    pub fn bytes(&self, attribute: &str) -> &[Vec<u8>] {
+        let wanted = without_binary(attribute);
+        let found =
+            self.attributes.iter().find(|(name, _)| without_binary(name).eq_ignore_ascii_case(wanted));
+        found.map_or(&[], |(_, values)| values)
+    }
+
     /// The values of an attribute that are text.
     pub fn values(&self, attribute: &str) -> Vec<&str> {
-        todo!()
+        self.bytes(attribute).iter().filter_map(|value| text(value)).collect()
     }
 
     /// The first value of an attribute, if it is text.
     pub fn first(&self, attribute: &str) -> Option<&str> {
-        todo!()
+        text(self.bytes(attribute).first()?)
     }
+}
+
+/// Returns a value that is UTF-8 without NUL, which databases refuse.
+pub(super) fn text(value: &[u8]) -> Option<&str> {
+    str::from_utf8(value).ok().filter(|text| !text.contains('\0'))
+}
+
+fn without_binary(name: &str) -> &str {
+    name.rsplit_once(';')
+        .filter(|(_, option)| option.eq_ignore_ascii_case("binary"))
+        .map_or(name, |(name, _)| name)
+}
+
+/// Whether `name` is a descriptor or an OID (RFC 4512). Several servers also allow `_`.
+pub(super) fn is_attribute_type(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_'))
+}
+
+/// Whether `name` is an attribute type, followed by any options.
+pub(super) fn is_attribute(name: &str) -> bool {
+    name.split(';').all(is_attribute_type)
 }

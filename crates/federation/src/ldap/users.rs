@@ -1,9 +1,23 @@
 //! The users of a directory, with the mappers that translate between an entry's attributes and a user's fields.
 
-use keyraft_crypto::Secret;
-use keyraft_model::{Component, UnixMs, User};
+mod account;
+mod field;
+mod id;
+mod mappers;
+mod password;
+mod schema;
+mod write;
 
-use super::{Directory, Entry, Filter, LdapError, Pages};
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use keyraft_model::{Component, UnixMs, User, user_attribute::USERNAME};
+
+use self::{mappers::Mappers, schema::Schema};
+use super::{Directory, Entry, Filter, LdapError, Pages, Search};
+
+/// The maximum length of a username and of an id, in characters.
+const MAX_NAME: usize = 255;
 
 /// The provider ids of the mappers that [`Users`] runs.
 pub const ATTRIBUTE_MAPPERS: [&str; 8] = [
@@ -23,7 +37,13 @@ pub const MEMBERSHIP_MAPPERS: [&str; 4] =
 
 /// The users of one LDAP provider.
 #[derive(Clone, Debug)]
-pub struct Users {}
+pub struct Users {
+    directory: Directory,
+    schema: Arc<Schema>,
+    mappers: Arc<Mappers>,
+    /// The attributes that every search requests.
+    attributes: Arc<[String]>,
+}
 
 /// The entry of a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +70,8 @@ pub enum Read {
 pub enum Bind {
     /// The password is correct.
     Valid,
-    /// The password is correct, but has expired or must be changed.
+    /// The password is correct, but has expired or must be changed. Only a `WRITABLE` provider answers so: with any other,
+    /// the password cannot be changed here, and is invalid.
     MustChange,
     /// The password is wrong or empty, or the account is locked or disabled.
     Invalid,
@@ -60,32 +81,55 @@ impl Users {
     /// Reads the settings of a provider and its mappers. `extra` names more attributes to read, such as `memberOf`.
     ///
     /// # Errors
-    /// [`LdapError`].
+    /// [`LdapError::Misconfigured`], also for a mapper of an unknown type.
     pub fn new(
         directory: Directory,
         provider: &Component,
         mappers: &[&Component],
         extra: Vec<String>,
     ) -> Result<Self, LdapError> {
-        todo!()
+        let schema = Schema::of(provider)?;
+        let mappers = Mappers::of(provider, mappers, &schema)?;
+        let mut attributes = extra;
+        let own = [schema.id.attribute.as_str(), &schema.username, &schema.rdn];
+        attributes.extend(own.into_iter().chain(mappers.requested()).map(str::to_owned));
+        attributes.sort_by_key(|name| name.to_ascii_lowercase());
+        attributes.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
+        Ok(Self {
+            directory,
+            schema: Arc::new(schema),
+            mappers: Arc::new(mappers),
+            attributes: attributes.into(),
+        })
     }
 
     /// The directory.
     pub fn directory(&self) -> &Directory {
-        todo!()
+        &self.directory
     }
 
     /// The LDAP attribute behind a field or attribute of users, such as `username`, `email` or `firstName`.
     pub fn attribute_of(&self, field: &str) -> Option<&str> {
-        todo!()
+        if field.eq_ignore_ascii_case(USERNAME) {
+            return Some(&self.schema.username);
+        }
+        self.mappers.attribute_of(field)
     }
 
-    /// Finds the user with that id.
+    /// Finds the user with that id. As in Keycloak, the custom filter applies, but the object classes do not.
     ///
     /// # Errors
-    /// [`LdapError`].
+    /// [`LdapError`]. An entry that is malformed or not unique is an error, not a missing user.
     pub async fn by_id(&self, id: &str) -> Result<Option<UserEntry>, LdapError> {
-        todo!()
+        let filter = Filter::all([self.schema.id.filter(id)].into_iter().chain(self.schema.custom.clone()));
+        let mut found = self.directory.search(&Search { filter, ..self.search(None) }, 2).await?;
+        if found.len() > 1 {
+            return Err(LdapError::Invalid(format!(
+                "several entries have the same {}",
+                self.schema.id.attribute
+            )));
+        }
+        found.pop().map(|entry| self.parse(entry)).transpose()
     }
 
     /// Returns the first `max` of the provider's users that match. Malformed entries are logged and left out.
@@ -93,66 +137,62 @@ impl Users {
     /// # Errors
     /// [`LdapError`].
     pub async fn find(&self, filter: Option<Filter>, max: usize) -> Result<Vec<UserEntry>, LdapError> {
-        todo!()
+        let entries = self.directory.search(&self.search(filter), max).await?;
+        let parse =
+            |entry| self.parse(entry).inspect_err(|error| tracing::warn!(%error, "LDAP user skipped")).ok();
+        Ok(entries.into_iter().filter_map(parse).collect())
     }
 
     /// Starts a search for all users, or for those created or changed since a time. See [`Users::parse`].
     pub fn pages(&self, changed_since: Option<UnixMs>) -> Pages {
-        todo!()
+        let since = changed_since.and_then(|time| Timestamp::from_millisecond(time.0).ok());
+        self.directory.pages(self.search(since.map(|time| {
+            let time = time.strftime("%Y%m%d%H%M%S.0Z").to_string();
+            Filter::any(["createTimestamp", "modifyTimestamp"].map(|name| Filter::at_least(name, &time)))
+        })))
+    }
+
+    /// The search for the provider's users that match.
+    pub fn search(&self, filter: Option<Filter>) -> Search {
+        let Schema { base, scope, object_classes, custom, .. } = &*self.schema;
+        let classes = object_classes.iter().map(|class| Filter::equal("objectClass", class));
+        let filter = Filter::all(filter.into_iter().chain(custom.clone()).chain(classes));
+        Search { base: base.clone(), scope: *scope, filter, attributes: self.attributes.to_vec() }
     }
 
     /// Reads the id and username of an entry.
     ///
     /// # Errors
-    /// [`LdapError`].
+    /// [`LdapError::Invalid`] if one is missing or longer than 255 characters.
     pub fn parse(&self, entry: Entry) -> Result<UserEntry, LdapError> {
-        todo!()
+        let check = |value: Option<String>, attribute: &str| {
+            value
+                .filter(|value| (1..=MAX_NAME).contains(&value.chars().count()))
+                .ok_or_else(|| LdapError::Invalid(format!("{} has no valid {attribute}", entry.dn)))
+        };
+        let id = check(self.schema.id.of(&entry), &self.schema.id.attribute)?;
+        let username = entry.first(&self.schema.username).map(|name| name.trim().to_owned());
+        let username = check(username, &self.schema.username)?;
+        Ok(UserEntry { id, username, entry })
     }
 
     /// Copies mapped attributes, the `LDAP_*` attributes and the state of an Active Directory account to a user.
+    ///
+    /// The username and the email address are lower-cased. `UPDATE_PASSWORD` is set for as long as a `WRITABLE`
+    /// directory demands it.
     pub fn read(&self, entry: &UserEntry, read: Read, user: &mut User) {
-        todo!()
+        if read == Read::All {
+            user.username = entry.username.to_lowercase();
+        }
+        self.mappers.read(&entry.entry, read, user);
+        user.attributes.insert("LDAP_ID".to_owned(), vec![entry.id.clone()]);
+        user.attributes.insert("LDAP_ENTRY_DN".to_owned(), vec![entry.entry.dn.to_string()]);
     }
 
     /// The mapped fields and attributes that differ between two states of a user, each with whether its mapper is read-only.
+    ///
+    /// With a `WRITABLE` Active Directory, these include `enabled` and `requiredActions`.
     pub fn changed(&self, before: &User, after: &User) -> Vec<(&str, bool)> {
-        todo!()
-    }
-
-    /// Checks a password by a bind. An empty one is never sent.
-    ///
-    /// # Errors
-    /// [`LdapError`].
-    pub async fn authenticate(&self, entry: &UserEntry, password: &Secret) -> Result<Bind, LdapError> {
-        todo!()
-    }
-
-    /// Sets a password.
-    ///
-    /// # Errors
-    /// [`LdapError`].
-    pub async fn set_password(&self, entry: &UserEntry, password: &Secret) -> Result<(), LdapError> {
-        todo!()
-    }
-
-    /// Creates the entry of a user.
-    ///
-    /// # Errors
-    /// [`LdapError`].
-    pub async fn create(&self, user: &User) -> Result<UserEntry, LdapError> {
-        todo!()
-    }
-
-    /// Writes the changes of writable mappers and of the account state, renames the entry if needed, and returns it.
-    ///
-    /// # Errors
-    /// [`LdapError`].
-    pub async fn update(
-        &self,
-        entry: &UserEntry,
-        before: &User,
-        after: &User,
-    ) -> Result<UserEntry, LdapError> {
-        todo!()
+        self.mappers.changed(before, after)
     }
 }

@@ -1,0 +1,225 @@
+//! Keeps the service account's connections, limits concurrency, and fails over among servers.
+
+use std::{
+    fmt, io,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::Instant,
+};
+
+use super::{
+    LdapError, code,
+    connection::{Connection, failure, within},
+    message::{Request, Response},
+    search,
+    settings::{Server, Settings},
+};
+use crate::network::Network;
+
+/// The connections of each [`Lane`].
+const LANE_SIZE: usize = 16;
+/// The time after which an unused connection is not reused. Firewalls drop idle connections without notice.
+const MAX_IDLE: Duration = Duration::from_mins(1);
+/// The age after which a connection is not reused, so that traffic returns to the first server.
+const MAX_AGE: Duration = Duration::from_mins(10);
+/// The time for which a server that failed is tried last.
+const DEMOTION: Duration = Duration::from_secs(30);
+/// The time for which operations fail at once after waiting for the servers was in vain.
+const FAIL_FAST: Duration = Duration::from_secs(5);
+
+/// A kind of work with a limit of its own, so that it cannot starve the others.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Lane {
+    /// Lookups and writes.
+    Short,
+    /// Searches that are read page by page. Their callers make lookups in between.
+    Scan,
+    /// Binds of users.
+    UserBind,
+}
+
+/// The connections of one provider.
+pub(super) struct Pool {
+    pub(super) settings: Settings,
+    network: Arc<dyn Network>,
+    service_bind: Option<Request>,
+    lanes: [Arc<Semaphore>; 3],
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The unused connections, the most recently used one last.
+    idle: Vec<Idle>,
+    /// The time of each server's latest failure.
+    failed: Vec<Option<Instant>>,
+    /// The error to repeat, and the time until which it is repeated.
+    outage: Option<(LdapError, Instant)>,
+}
+
+struct Idle {
+    connection: Connection,
+    opened: Instant,
+    since: Instant,
+}
+
+/// A connection of the service account in use. Dropping it closes the connection.
+#[derive(Debug)]
+pub(super) struct Lease {
+    pub(super) connection: Connection,
+    opened: Instant,
+    _permit: OwnedSemaphorePermit,
+}
+
+/// The failure of every server.
+struct Outage {
+    error: LdapError,
+    has_timed_out: bool,
+}
+
+impl fmt::Debug for Pool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pool").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}
+
+impl Pool {
+    pub(super) fn new(settings: Settings, service_bind: Option<Request>, network: Arc<dyn Network>) -> Self {
+        let state = Mutex::new(State { failed: vec![None; settings.servers.len()], ..State::default() });
+        let lanes = std::array::from_fn(|_| Arc::new(Semaphore::new(LANE_SIZE)));
+        Self { settings, network, service_bind, lanes, state }
+    }
+
+    /// Sends a request that is safe to repeat, and returns its first response. If a pooled connection turns out to be
+    /// dead, the request is repeated on a new one.
+    pub(super) async fn read(&self, lane: Lane, request: &Request) -> Result<(Lease, Response), LdapError> {
+        let permit = self.enter(lane).await?;
+        if let Some(Idle { mut connection, opened, .. }) = self.take_idle() {
+            match connection.exchange(request).await {
+                Ok(response) if !is_unavailable(&response) => {
+                    return Ok((Lease { connection, opened, _permit: permit }, response));
+                }
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(failure(&error)),
+                // The other connections most likely lead to the same server.
+                _ => self.state().idle.clear(),
+            }
+        }
+        let mut connection = self.open_service().await?;
+        let response = connection.exchange(request).await.map_err(|error| failure(&error))?;
+        Ok((Lease { connection, opened: Instant::now(), _permit: permit }, response))
+    }
+
+    /// Sends a request that must not be repeated, on a connection that has just answered.
+    #[tracing::instrument(name = "ldap.write", level = "debug", skip_all)]
+    pub(super) async fn write(&self, request: &Request) -> Result<(), LdapError> {
+        let (mut lease, _) = self.read(Lane::Short, &search::ping()).await?;
+        let response = lease.connection.exchange(request).await.map_err(|error| failure(&error))?;
+        self.release(lease);
+        response.check()
+    }
+
+    /// Binds as a user on a connection that is closed afterwards.
+    #[tracing::instrument(name = "ldap.bind", level = "debug", skip_all)]
+    pub(super) async fn bind_user(&self, bind: &Request) -> Result<Response, LdapError> {
+        let _permit = self.enter(Lane::UserBind).await?;
+        let opened = self.fail_over(bind, self.settings.read_timeout).await;
+        opened.map(|(_, response)| response).map_err(|outage| outage.error)
+    }
+
+    /// Keeps a connection that has no response outstanding.
+    pub(super) fn release(&self, lease: Lease) {
+        let Lease { connection, opened, .. } = lease;
+        let idle = &mut self.state().idle;
+        if idle.len() < LANE_SIZE {
+            idle.push(Idle { connection, opened, since: Instant::now() });
+        }
+    }
+
+    async fn enter(&self, lane: Lane) -> Result<OwnedSemaphorePermit, LdapError> {
+        let permit = Arc::clone(&self.lanes[lane as usize]).acquire_owned();
+        match tokio::time::timeout(self.settings.connect_timeout, permit).await {
+            Ok(Ok(permit)) => Ok(permit),
+            _ => Err(LdapError::Unreachable(format!("all {LANE_SIZE} connections are busy"))),
+        }
+    }
+
+    fn take_idle(&self) -> Option<Idle> {
+        let idle = &mut self.state().idle;
+        idle.retain(|idle| idle.since.elapsed() < MAX_IDLE && idle.opened.elapsed() < MAX_AGE);
+        idle.pop()
+    }
+
+    async fn open_service(&self) -> Result<Connection, LdapError> {
+        if let Some((error, until)) = &mut self.state().outage {
+            if Instant::now() < *until {
+                return Err(error.clone());
+            }
+            // This caller probes the servers, while the others keep failing at once.
+            *until = Instant::now() + FAIL_FAST;
+        }
+        let first = self.service_bind.clone().unwrap_or_else(search::ping);
+        let opened = self.fail_over(&first, self.settings.connect_timeout).await;
+        // A refused connection costs no time, so it is tried again at once.
+        let outage = opened.as_ref().err().filter(|outage| outage.has_timed_out);
+        self.state().outage = outage.map(|outage| (outage.error.clone(), Instant::now() + FAIL_FAST));
+        let (connection, response) = opened.map_err(|outage| outage.error)?;
+        if self.service_bind.is_some() {
+            response.check().map_err(|error| match error {
+                LdapError::Result { code: code @ code::INVALID_CREDENTIALS, message } => {
+                    LdapError::Result { code, message: format!("wrong bindDn or bindCredential {message}") }
+                }
+                // A caller must not take any other code for the result of its own operation.
+                error => LdapError::Misconfigured(format!("the bind of the service account failed: {error}")),
+            })?;
+        }
+        Ok(connection)
+    }
+
+    /// Returns a connection to the first server that answers `first` within `limit`.
+    async fn fail_over(&self, first: &Request, limit: Duration) -> Result<(Connection, Response), Outage> {
+        let mut servers: Vec<(usize, &Server)> = self.settings.servers.iter().enumerate().collect();
+        let failed = self.state().failed.clone();
+        servers.sort_by_key(|(index, _)| failed[*index].filter(|at| at.elapsed() < DEMOTION));
+        let (mut reasons, mut has_timed_out) = (Vec::new(), false);
+        for (index, server) in servers {
+            let attempt = self.attempt(server, first, limit).await;
+            self.state().failed[index] = attempt.is_err().then(Instant::now);
+            match attempt {
+                Ok(opened) => return Ok(opened),
+                Err(error) => {
+                    tracing::warn!(%server, %error, "connection to an LDAP server failed");
+                    has_timed_out |= error.kind() == io::ErrorKind::TimedOut;
+                    reasons.push(format!("{server}: {error}"));
+                }
+            }
+        }
+        Err(Outage { error: LdapError::Unreachable(reasons.join("; ")), has_timed_out })
+    }
+
+    async fn attempt(
+        &self,
+        server: &Server,
+        first: &Request,
+        limit: Duration,
+    ) -> io::Result<(Connection, Response)> {
+        let connection = Connection::open(&*self.network, server, &self.settings).await?;
+        let mut connection = connection.secure(&*self.network, server, &self.settings).await?;
+        let response = within(limit, connection.exchange(first)).await?;
+        if is_unavailable(&response) {
+            return Err(io::Error::other("the server is busy or shutting down"));
+        }
+        Ok((connection, response))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn is_unavailable(response: &Response) -> bool {
+    matches!(response.check(), Err(LdapError::Result { code: code::BUSY | code::UNAVAILABLE, .. }))
+}

@@ -1,0 +1,259 @@
+//! Runs searches, with paged results (RFC 2696) and the ranged attributes of Active Directory.
+
+use std::time::Duration;
+
+use ldap3_lber::structure::PL;
+use ldap3_proto::{
+    LdapFilter, LdapSearchScope,
+    control::LdapControl,
+    proto::{LdapDerefAliases, LdapOp, LdapSearchRequest, LdapSearchResultEntry},
+};
+
+use super::{
+    Directory, Dn, Entry, Filter, LdapError, code,
+    connection::failure,
+    message::{Request, Response},
+    pool::{Lane, Lease},
+};
+
+/// The bytes after which a page ends early, and a search that is not read in pages fails.
+const MAX_BYTES: usize = 64 * 1024 * 1024;
+/// The time for a search or a page, in read timeouts. It stops a server that never finishes.
+const READ_TIMEOUTS: u32 = 6;
+/// The number of entries that servers return without paging.
+const UNPAGED: usize = 200;
+/// The position of the filter in a `SearchRequest`.
+const FILTER_FIELD: usize = 6;
+
+/// The depth of a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The base entry.
+    Base,
+    /// The children of the base.
+    OneLevel,
+    /// The base and everything below it.
+    Subtree,
+}
+
+/// A search.
+#[derive(Clone, Debug)]
+pub struct Search {
+    /// The entry at which it starts.
+    pub base: Dn,
+    /// Its depth.
+    pub scope: Scope,
+    /// The condition on entries.
+    pub filter: Filter,
+    /// The attributes to return.
+    pub attributes: Vec<String>,
+}
+
+/// A search that is read one page at a time. It holds a connection of its own.
+#[derive(Debug)]
+pub struct Pages {
+    directory: Directory,
+    search: Search,
+    /// The number of entries after which the search ends. A search with a limit is read as one page.
+    limit: Option<usize>,
+    state: State,
+}
+
+#[derive(Debug)]
+enum State {
+    New,
+    /// The server is sending entries.
+    Reading(Lease),
+    /// The server waits for this cookie to send the next page.
+    Paused(Lease, Vec<u8>),
+    Done,
+    /// A call failed or was cancelled, so entries may be missing.
+    Broken,
+}
+
+impl Search {
+    /// A search for one entry by its name.
+    pub fn entry(dn: Dn, attributes: Vec<String>) -> Self {
+        Self { base: dn, scope: Scope::Base, filter: Filter::everything(), attributes }
+    }
+
+    /// A size limit of 0 is none.
+    fn request(&self, size_limit: usize) -> Request {
+        let mut request = Request::new(LdapOp::SearchRequest(LdapSearchRequest {
+            base: self.base.to_string(),
+            scope: match self.scope {
+                Scope::Base => LdapSearchScope::Base,
+                Scope::OneLevel => LdapSearchScope::OneLevel,
+                Scope::Subtree => LdapSearchScope::Subtree,
+            },
+            aliases: LdapDerefAliases::Always,
+            sizelimit: i32::try_from(size_limit).unwrap_or(0),
+            timelimit: 0,
+            typesonly: false,
+            // It matches nothing, and is replaced below.
+            filter: LdapFilter::Or(Vec::new()),
+            // An empty list would return every attribute; `1.1` returns none.
+            attrs: if self.attributes.is_empty() { vec!["1.1".to_owned()] } else { self.attributes.clone() },
+        }));
+        if let PL::C(fields) = &mut request.operation.payload
+            && let Some(filter) = fields.get_mut(FILTER_FIELD)
+        {
+            *filter = self.filter.encode();
+        }
+        request
+    }
+}
+
+/// A search of the root DSE that has a single response, because no entry matches.
+pub(super) fn ping() -> Request {
+    Search { filter: Filter::any([]), ..Search::entry(Dn::default(), Vec::new()) }.request(0)
+}
+
+impl Pages {
+    pub(super) fn new(directory: Directory, search: Search, limit: Option<usize>) -> Self {
+        Self { directory, search, limit, state: State::New }
+    }
+
+    /// Returns the next page; `None` after the last one. A result that the server cut short is an error.
+    ///
+    /// # Errors
+    /// [`LdapError`]. After an error, every call fails.
+    #[tracing::instrument(name = "ldap.search", level = "debug", skip_all)]
+    pub async fn next(&mut self) -> Result<Option<Vec<Entry>>, LdapError> {
+        let limit = self.directory.pool.settings.read_timeout.max(Duration::from_secs(10)) * READ_TIMEOUTS;
+        let state = std::mem::replace(&mut self.state, State::Broken);
+        let page = async {
+            let (mut entries, state) = self.read(state).await?;
+            let mut budget = MAX_BYTES;
+            for entry in &mut entries {
+                self.complete_ranges(entry, &mut budget).await?;
+            }
+            Ok::<_, LdapError>((entries, state))
+        };
+        let late = |_| LdapError::Unreachable(format!("a search took more than {} s", limit.as_secs()));
+        let (entries, state) = tokio::time::timeout(limit, Box::pin(page)).await.map_err(late)??;
+        self.state = state;
+        Ok(Some(entries).filter(|entries| !entries.is_empty()))
+    }
+
+    /// Reads entries until the page is full or the search has ended.
+    async fn read(&self, mut state: State) -> Result<(Vec<Entry>, State), LdapError> {
+        let pool = &self.directory.pool;
+        let wanted = self.limit.unwrap_or(self.directory.page_size);
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        loop {
+            let (lease, response) = match state {
+                State::Done => return Ok((entries, state)),
+                State::Broken => return Err(LdapError::Unreachable("the search was interrupted".to_owned())),
+                State::New => {
+                    let lane = if self.limit.is_some() { Lane::Short } else { Lane::Scan };
+                    pool.read(lane, &self.request(Vec::new())).await?
+                }
+                State::Reading(mut lease) => {
+                    let response = lease.connection.receive().await.map_err(|error| failure(&error))?;
+                    (lease, response)
+                }
+                State::Paused(mut lease, cookie) => {
+                    let response = lease.connection.exchange(&self.request(cookie)).await;
+                    (lease, response.map_err(|error| failure(&error))?)
+                }
+            };
+            bytes += response.size;
+            state = match response.message.op {
+                // Dropping the connection stops a server that sends more than the limit.
+                LdapOp::SearchResultEntry(_) if self.limit == Some(entries.len()) => State::Done,
+                LdapOp::SearchResultEntry(entry) => {
+                    entries.push(convert(entry)?);
+                    State::Reading(lease)
+                }
+                // Referrals are never followed: that would send the service account's password to another host.
+                LdapOp::SearchResultReference(_) => State::Reading(lease),
+                _ => self.end_of_page(lease, &response, entries.len())?,
+            };
+            if self.limit.is_some() && bytes > MAX_BYTES {
+                return Err(LdapError::Invalid(format!("a search result is longer than {MAX_BYTES} bytes")));
+            }
+            if self.limit.is_none() && !entries.is_empty() && (entries.len() >= wanted || bytes > MAX_BYTES) {
+                return Ok((entries, state));
+            }
+        }
+    }
+
+    fn end_of_page(&self, lease: Lease, response: &Response, count: usize) -> Result<State, LdapError> {
+        if !matches!(response.message.op, LdapOp::SearchResultDone(_)) {
+            return Err(LdapError::Invalid("the response does not fit the search".to_owned()));
+        }
+        let (result, cookie, is_full) = (response.check(), response.cookie(), self.limit == Some(count));
+        if result.is_ok() && !cookie.is_empty() {
+            // Closing the connection frees the server's state of an unfinished search.
+            return Ok(if is_full { State::Done } else { State::Paused(lease, cookie) });
+        }
+        self.directory.pool.release(lease);
+        match result {
+            Err(LdapError::Result { code: code::SIZE_LIMIT_EXCEEDED, .. }) if is_full => Ok(State::Done),
+            result => result.map(|()| State::Done),
+        }
+    }
+
+    fn request(&self, cookie: Vec<u8>) -> Request {
+        if !self.directory.is_paged || self.limit.is_some_and(|limit| limit <= UNPAGED) {
+            return self.search.request(self.limit.unwrap_or(0));
+        }
+        let size = self.directory.page_size.min(self.limit.unwrap_or(usize::MAX));
+        let size = i64::try_from(size).unwrap_or(i64::MAX);
+        self.search.request(0).with(Some(LdapControl::SimplePagedResults { size, cookie }))
+    }
+
+    /// Replaces attributes such as `member;range=0-1499` by all their values.
+    async fn complete_ranges(&self, entry: &mut Entry, budget: &mut usize) -> Result<(), LdapError> {
+        let ranged = entry.attributes.extract_if(.., |(name, _)| range(name).is_some()).collect::<Vec<_>>();
+        for (name, mut values) in ranged {
+            let Some((attribute, _, mut next)) = range(&name) else { continue };
+            while let Some(start) = next {
+                let (more, after) = self.read_range(&entry.dn, attribute, start).await?;
+                let size: usize = more.iter().map(|value| value.len() + size_of::<Vec<u8>>()).sum();
+                *budget = budget.checked_sub(size).ok_or_else(|| {
+                    LdapError::Invalid(format!("ranged attributes are longer than {MAX_BYTES} bytes"))
+                })?;
+                values.extend(more);
+                next = after;
+            }
+            // Active Directory also sends the plain attribute, without values.
+            entry.attributes.retain(|(name, _)| !name.eq_ignore_ascii_case(attribute));
+            entry.attributes.push((attribute.to_owned(), values));
+        }
+        Ok(())
+    }
+
+    /// Returns the values from `start` on, and the start of the next range.
+    async fn read_range(
+        &self,
+        dn: &Dn,
+        attribute: &str,
+        start: u32,
+    ) -> Result<(Vec<Vec<u8>>, Option<u32>), LdapError> {
+        let search = Search::entry(dn.clone(), vec![format!("{attribute};range={start}-*")]);
+        let (entries, _) = Self::new(self.directory.clone(), search, Some(1)).read(State::New).await?;
+        let found = entries.into_iter().flat_map(|entry| entry.attributes).find_map(|(name, values)| {
+            let (_, first, next) = range(&name)?;
+            (first == start && next.is_none_or(|next| next > start)).then_some((values, next))
+        });
+        found.ok_or_else(|| {
+            LdapError::Invalid(format!("the values of {attribute} from {start} on are missing"))
+        })
+    }
+}
+
+/// Splits `member;range=0-1499` into the attribute, the start, and the start of the next range if there is one.
+fn range(name: &str) -> Option<(&str, u32, Option<u32>)> {
+    let (attribute, option) = name.rsplit_once(';')?;
+    let (_, bounds) = option.split_once('=').filter(|(key, _)| key.eq_ignore_ascii_case("range"))?;
+    let (first, last) = bounds.split_once('-')?;
+    let next = if last == "*" { None } else { Some(last.parse::<u32>().ok()?.checked_add(1)?) };
+    Some((attribute, first.parse().ok()?, next))
+}
+
+fn convert(entry: LdapSearchResultEntry) -> Result<Entry, LdapError> {
+    let attributes = entry.attributes.into_iter().map(|attribute| (attribute.atype, attribute.vals));
+    Ok(Entry::new(Dn::parse(&entry.dn)?, attributes.collect()))
+}

@@ -1,0 +1,172 @@
+//! Reads the connection settings of a provider.
+
+use std::{fmt, time::Duration};
+
+use keyraft_crypto::Secret;
+use keyraft_model::Component;
+use url::{Host, Url};
+
+use super::{LdapError, entry::is_attribute, message::Request};
+
+const MAX_SERVERS: usize = 8;
+/// Keycloak's default.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Keycloak's default is to wait forever.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// The servers of a provider and the time that they get.
+#[derive(Clone, Debug)]
+pub(super) struct Settings {
+    pub(super) servers: Vec<Server>,
+    /// The time for the TCP connection, for TLS, and for the service account's bind, each.
+    pub(super) connect_timeout: Duration,
+    /// The time for each response.
+    pub(super) read_timeout: Duration,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Server {
+    /// A name or an IP address, without brackets.
+    pub(super) host: String,
+    pub(super) port: u16,
+    pub(super) security: Security,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Security {
+    None,
+    StartTls,
+    Tls,
+}
+
+impl Settings {
+    pub(super) fn of(provider: &Component) -> Result<Self, LdapError> {
+        let urls: Vec<&str> = required(provider, "connectionUrl")?.split_whitespace().collect();
+        if urls.len() > MAX_SERVERS {
+            return Err(LdapError::Misconfigured(format!("connectionUrl has more than {MAX_SERVERS} URLs")));
+        }
+        let servers = urls.into_iter().map(|url| Server::parse(url, flag(provider, "startTls")));
+        let servers = servers.collect::<Option<_>>().ok_or_else(|| {
+            misconfigured("connectionUrl must be ldap://host:port or ldaps://host:port, separated by spaces")
+        })?;
+        Ok(Self {
+            servers,
+            connect_timeout: timeout(provider, "connectionTimeout", CONNECT_TIMEOUT)?,
+            read_timeout: timeout(provider, "readTimeout", READ_TIMEOUT)?,
+        })
+    }
+}
+
+impl Server {
+    fn parse(text: &str, start_tls: bool) -> Option<Self> {
+        let url = Url::parse(text).ok()?;
+        let (security, port) = match url.scheme() {
+            "ldaps" => (Security::Tls, 636),
+            "ldap" => (if start_tls { Security::StartTls } else { Security::None }, 389),
+            _ => return None,
+        };
+        // A base DN in the URL would change the meaning of every other name.
+        let has_more = !matches!(url.path(), "" | "/")
+            || url.query().is_some()
+            || !url.username().is_empty()
+            || url.password().is_some();
+        let host = match url.host().filter(|_| !has_more)? {
+            Host::Ipv6(ip) => ip.to_string(),
+            host => host.to_string(),
+        };
+        Some(Self { host, port: url.port().unwrap_or(port), security })
+    }
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scheme = if self.security == Security::Tls { "ldaps" } else { "ldap" };
+        let Self { host, port, .. } = self;
+        if host.contains(':') {
+            write!(f, "{scheme}://[{host}]:{port}")
+        } else {
+            write!(f, "{scheme}://{host}:{port}")
+        }
+    }
+}
+
+/// The bind of the service account; `None` for anonymous access. Its name need not be a DN: Active Directory also takes
+/// `user@domain`.
+pub(super) fn service_bind(provider: &Component) -> Result<Option<Request>, LdapError> {
+    match setting(provider, "authType") {
+        Some("none") => return Ok(None),
+        None | Some("simple") => {}
+        Some(other) => return Err(LdapError::Misconfigured(format!("authType {other} is not supported"))),
+    }
+    let Some(name) = setting(provider, "bindDn") else { return Ok(None) };
+    let password = provider.config("bindCredential").unwrap_or_default();
+    if password.starts_with("${vault.") {
+        return Err(misconfigured("bindCredential refers to a vault, which is not supported"));
+    }
+    Request::bind(name, &Secret::from(password))
+        .map(Some)
+        .ok_or_else(|| misconfigured("bindCredential is empty"))
+}
+
+/// A setting that is not blank.
+pub(super) fn setting<'a>(component: &'a Component, key: &str) -> Option<&'a str> {
+    component.config(key).map(str::trim).filter(|value| !value.is_empty())
+}
+
+pub(super) fn required<'a>(component: &'a Component, key: &str) -> Result<&'a str, LdapError> {
+    setting(component, key).ok_or_else(|| LdapError::Misconfigured(format!("{key} is missing")))
+}
+
+pub(super) fn flag(component: &Component, key: &str) -> bool {
+    setting(component, key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// A setting that names an attribute.
+pub(super) fn attribute(
+    component: &Component,
+    key: &str,
+    default: Option<&str>,
+) -> Result<String, LdapError> {
+    let name = required(component, key).or_else(|missing| default.ok_or(missing))?;
+    if !is_attribute(name) {
+        return Err(LdapError::Misconfigured(format!("{key} is not an attribute name")));
+    }
+    Ok(name.to_owned())
+}
+
+/// A numeric setting. Zero and negative numbers mean "unlimited" in Keycloak, and count as absent here.
+pub(super) fn positive(component: &Component, key: &str) -> Result<Option<u64>, LdapError> {
+    let number = setting(component, key).map(str::parse::<i64>).transpose();
+    let number = number.map_err(|_| LdapError::Misconfigured(format!("{key} is not a number")))?;
+    Ok(number.and_then(|number| u64::try_from(number).ok()).filter(|number| *number > 0))
+}
+
+pub(super) fn misconfigured(reason: &str) -> LdapError {
+    LdapError::Misconfigured(reason.to_owned())
+}
+
+fn timeout(provider: &Component, key: &str, default: Duration) -> Result<Duration, LdapError> {
+    Ok(positive(provider, key)?.map_or(default, Duration::from_millis).min(MAX_TIMEOUT))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connection_url_has_a_scheme_a_host_and_nothing_else() {
+        for (url, normalized) in [
+            ("LDAP://dc.example.test", "ldap://dc.example.test:389"),
+            ("ldaps://dc.example.test/", "ldaps://dc.example.test:636"),
+            ("ldaps://[::1]:3269", "ldaps://[::1]:3269"),
+        ] {
+            assert_eq!(Server::parse(url, false).unwrap().to_string(), normalized);
+        }
+        for url in
+            ["a", "http://a", "ldap://", "ldap:///dc=a", "ldap://a/dc=b", "ldap://u:p@a", "ldap://a,ldap://b"]
+        {
+            assert_eq!(Server::parse(url, false), None, "{url}");
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The account control mappers of Active Directory and AD LDS: disabled accounts and forced password changes.
+
+use keyraft_model::{Component, User, action_id::UPDATE_PASSWORD};
+
+use super::Read;
+use crate::ldap::{Change, Entry, settings::flag};
+
+const CONTROL: &str = "userAccountControl";
+/// The flags that the server computes. Since Windows Server 2003, only this attribute has `PASSWORD_EXPIRED`.
+const COMPUTED_CONTROL: &str = "msDS-User-Account-Control-Computed";
+const LDS_DISABLED: &str = "msDS-UserAccountDisabled";
+const LDS_EXPIRED: &str = "msDS-UserPasswordExpired";
+/// `0` forces a password change. Writing `-1` sets the current time.
+const PASSWORD_SET: &str = "pwdLastSet";
+
+/// The internal field of a user whose `UPDATE_PASSWORD` comes from the directory. Only then does the action end when the
+/// password is changed elsewhere.
+const CHANGE_DEMANDED: &str = "_passwordChangeDemanded";
+
+const ACCOUNTDISABLE: i64 = 0x2;
+const PASSWD_NOTREQD: i64 = 0x20;
+const PASSWORD_EXPIRED: i64 = 0x80_0000;
+
+/// The kind of Active Directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Domain,
+    Lds,
+}
+
+#[derive(Debug)]
+pub(super) struct AccountControl {
+    kind: Kind,
+    is_writable: bool,
+    is_always_read: bool,
+    /// Whether a user's password change asks the server to enforce its password history.
+    pub(super) sends_policy_hints: bool,
+}
+
+impl AccountControl {
+    pub(super) fn of(mapper: &Component, kind: Kind, is_writable: bool) -> Self {
+        Self {
+            kind,
+            is_writable,
+            is_always_read: flag(mapper, "always.read.enabled.value.from.ldap"),
+            sends_policy_hints: kind == Kind::Domain && flag(mapper, "ldap.password.policy.hints.enabled"),
+        }
+    }
+
+    pub(super) fn requested(&self) -> [&str; 3] {
+        match self.kind {
+            Kind::Domain => [PASSWORD_SET, CONTROL, COMPUTED_CONTROL],
+            Kind::Lds => [PASSWORD_SET, LDS_DISABLED, LDS_EXPIRED],
+        }
+    }
+
+    pub(super) fn read(&self, entry: &Entry, read: Read, user: &mut User) {
+        if read == Read::All || self.is_always_read {
+            user.enabled = !self.is_disabled(entry);
+        }
+        if self.is_writable && self.demands_change(entry) {
+            user.extra.insert(CHANGE_DEMANDED.to_owned(), true.into());
+            if !must_change(user) {
+                user.required_actions.push(UPDATE_PASSWORD.to_owned());
+            }
+        } else if user.extra.shift_remove(CHANGE_DEMANDED).is_some() {
+            user.required_actions.retain(|action| action != UPDATE_PASSWORD);
+        }
+    }
+
+    /// The fields that differ and are written to the directory.
+    pub(super) fn changed(&self, before: &User, after: &User) -> Vec<&str> {
+        [
+            ("enabled", before.enabled != after.enabled),
+            ("requiredActions", must_change(before) != must_change(after)),
+        ]
+        .into_iter()
+        .filter_map(|(name, differs)| (differs && self.is_writable).then_some(name))
+        .collect()
+    }
+
+    /// The changes to a freshly read entry for the differences between two states of its user.
+    pub(super) fn changes(&self, entry: &Entry, before: &User, after: &User) -> Vec<Change> {
+        let mut changes = Vec::new();
+        if before.enabled != after.enabled {
+            changes.extend(self.set_enabled(entry, after.enabled));
+        }
+        let is_forced = number(entry, PASSWORD_SET) == Some(0);
+        // Such an account has no password yet.
+        let is_new = has(entry, CONTROL, PASSWD_NOTREQD);
+        match (must_change(before), must_change(after)) {
+            (false, true) if !is_forced => changes.push(replace(PASSWORD_SET, "0")),
+            (true, false) if is_forced && !is_new => changes.push(replace(PASSWORD_SET, "-1")),
+            _ => {}
+        }
+        changes
+    }
+
+    /// The change that enables or disables an account, if it needs one.
+    pub(super) fn set_enabled(&self, entry: &Entry, enabled: bool) -> Option<Change> {
+        if self.is_disabled(entry) != enabled {
+            return None;
+        }
+        match self.kind {
+            Kind::Domain => Some(replace(CONTROL, &(number(entry, CONTROL)? ^ ACCOUNTDISABLE).to_string())),
+            // AD LDS refuses to enable an account that has no password.
+            Kind::Lds if enabled && number(entry, PASSWORD_SET).is_none_or(|time| time == 0) => None,
+            Kind::Lds => Some(replace(LDS_DISABLED, if enabled { "FALSE" } else { "TRUE" })),
+        }
+    }
+
+    /// The change to a freshly read entry whose password was set. It never enables the account.
+    pub(super) fn password_set(entry: &Entry) -> Option<Change> {
+        let control = number(entry, CONTROL).filter(|control| control & PASSWD_NOTREQD != 0)?;
+        Some(replace(CONTROL, &(control & !PASSWD_NOTREQD).to_string()))
+    }
+
+    /// Whether the directory demands a new password.
+    fn demands_change(&self, entry: &Entry) -> bool {
+        number(entry, PASSWORD_SET) == Some(0)
+            || match self.kind {
+                Kind::Domain => {
+                    [CONTROL, COMPUTED_CONTROL].iter().any(|name| has(entry, name, PASSWORD_EXPIRED))
+                }
+                Kind::Lds => is_true(entry, LDS_EXPIRED),
+            }
+    }
+
+    fn is_disabled(&self, entry: &Entry) -> bool {
+        match self.kind {
+            Kind::Domain => has(entry, CONTROL, ACCOUNTDISABLE),
+            Kind::Lds => is_true(entry, LDS_DISABLED),
+        }
+    }
+}
+
+/// Whether the diagnostic message of a failed bind says that the password is correct, but has expired (532) or must be
+/// changed (773).
+pub(super) fn is_expiry(message: &str) -> bool {
+    let data =
+        message.split_once("AcceptSecurityContext error, data ").and_then(|(_, rest)| rest.split_once(','));
+    matches!(data, Some(("532" | "773", _)))
+}
+
+fn must_change(user: &User) -> bool {
+    user.required_actions.iter().any(|action| action == UPDATE_PASSWORD)
+}
+
+fn number(entry: &Entry, attribute: &str) -> Option<i64> {
+    entry.first(attribute)?.parse().ok()
+}
+
+fn has(entry: &Entry, attribute: &str, flag: i64) -> bool {
+    number(entry, attribute).is_some_and(|flags| flags & flag != 0)
+}
+
+fn is_true(entry: &Entry, attribute: &str) -> bool {
+    entry.first(attribute).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+fn replace(attribute: &str, value: &str) -> Change {
+    Change::Replace(attribute.to_owned(), vec![value.into()])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ldap::Dn;
+
+    fn entry(attributes: &[(&str, &str)]) -> Entry {
+        let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![(*value).into()]));
+        Entry::new(Dn::default(), attributes.collect())
+    }
+
+    fn mapper(kind: Kind) -> AccountControl {
+        AccountControl { kind, is_writable: true, is_always_read: true, sends_policy_hints: false }
+    }
+
+    #[test]
+    fn account_control_reads_disabled_and_expired_accounts() {
+        for (kind, attribute, expected) in [
+            (Kind::Domain, (CONTROL, "512"), (true, false)),
+            (Kind::Domain, (CONTROL, "66050"), (false, false)),
+            (Kind::Domain, (PASSWORD_SET, "0"), (true, true)),
+            (Kind::Domain, (COMPUTED_CONTROL, "8388608"), (true, true)),
+            (Kind::Lds, (LDS_DISABLED, "TRUE"), (false, false)),
+            (Kind::Lds, (LDS_EXPIRED, "TRUE"), (true, true)),
+        ] {
+            let mut user = User::default();
+            mapper(kind).read(&entry(&[attribute]), Read::Always, &mut user);
+            assert_eq!((user.enabled, must_change(&user)), expected, "{attribute:?}");
+        }
+    }
+
+    #[test]
+    fn account_control_withdraws_only_its_own_required_action() {
+        let (forced, changed) = (entry(&[(PASSWORD_SET, "0")]), entry(&[(PASSWORD_SET, "1")]));
+        let mut user = User { required_actions: vec![UPDATE_PASSWORD.to_owned()], ..User::default() };
+        for (entry, expected) in [(&changed, true), (&forced, true), (&changed, false)] {
+            mapper(Kind::Domain).read(entry, Read::Always, &mut user);
+            assert_eq!(must_change(&user), expected);
+        }
+    }
+
+    #[test]
+    fn account_control_changes_only_the_disabled_flag() {
+        let change = |kind, attributes: &[_], enabled| mapper(kind).set_enabled(&entry(attributes), enabled);
+        assert_eq!(change(Kind::Domain, &[(CONTROL, "66048")], false), Some(replace(CONTROL, "66050")));
+        assert_eq!(change(Kind::Domain, &[(CONTROL, "66050")], true), Some(replace(CONTROL, "66048")));
+        assert_eq!(change(Kind::Domain, &[(CONTROL, "514")], false), None);
+        assert_eq!(change(Kind::Lds, &[], false), Some(replace(LDS_DISABLED, "TRUE")));
+        assert_eq!(change(Kind::Lds, &[(LDS_DISABLED, "TRUE"), (PASSWORD_SET, "0")], true), None);
+    }
+
+    #[test]
+    fn only_expiry_codes_count_as_a_correct_password() {
+        let message =
+            |data| format!("80090308: LdapErr: comment: AcceptSecurityContext error, data {data}, v1db1");
+        assert!(["532", "773"].iter().all(|data| is_expiry(&message(data))));
+        assert!(!["52e", "533", "701", "775", "7730"].iter().any(|data| is_expiry(&message(data))));
+    }
+}

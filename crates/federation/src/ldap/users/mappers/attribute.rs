@@ -1,0 +1,98 @@
+//! `user-attribute-ldap-mapper` and `certificate-ldap-mapper`: one attribute for one field.
+
+use keyraft_crypto::encoding::{base64, from_base64};
+use keyraft_model::{Component, User};
+
+use crate::ldap::{
+    Entry, LdapError,
+    entry::text,
+    settings::{attribute, flag, required, setting},
+    users::{
+        Read,
+        field::Field,
+        id::{Format, Id},
+    },
+};
+
+/// The value of a mandatory attribute for which the user has none.
+pub(super) const BLANK: &str = " ";
+
+#[derive(Debug)]
+pub(super) struct AttributeMapper {
+    pub(super) field: Field,
+    pub(super) attribute: String,
+    pub(super) is_read_only: bool,
+    pub(super) is_mandatory: bool,
+    is_always_read: bool,
+    /// The value to write if the attribute is mandatory and the user has none.
+    default: Option<String>,
+    /// Set for a binary attribute. Its values are base64, unless they are GUIDs of this format.
+    pub(super) binary: Option<Format>,
+}
+
+impl AttributeMapper {
+    pub(super) fn of(mapper: &Component, id: &Id) -> Result<Self, LdapError> {
+        let attribute = attribute(mapper, "ldap.attribute", None)?;
+        let is_guid = match setting(mapper, "binary.attribute.decoder") {
+            Some("base64") => false,
+            Some("uuid") => true,
+            _ => attribute.eq_ignore_ascii_case(&id.attribute),
+        };
+        let forces_default =
+            setting(mapper, "attribute.force.default").is_none() || flag(mapper, "attribute.force.default");
+        let default = setting(mapper, "attribute.default.value").or(forces_default.then_some(BLANK));
+        let is_mandatory = flag(mapper, "is.mandatory.in.ldap");
+        Ok(Self {
+            field: Field::new(required(mapper, "user.model.attribute")?),
+            attribute,
+            is_read_only: flag(mapper, "read.only"),
+            is_mandatory,
+            is_always_read: flag(mapper, "always.read.value.from.ldap"),
+            default: default.filter(|_| is_mandatory).map(str::to_owned),
+            binary: flag(mapper, "is.binary.attribute").then_some(if is_guid {
+                id.format
+            } else {
+                Format::Text
+            }),
+        })
+    }
+
+    pub(super) fn read(&self, entry: &Entry, read: Read, user: &mut User) {
+        // As in Keycloak, a binary attribute is never imported.
+        if !self.is_always_read && (read == Read::Always || self.binary.is_some()) {
+            return;
+        }
+        let values = entry.bytes(&self.attribute).iter().map(|value| {
+            let decoded = match self.binary {
+                Some(format) => format.guid(value),
+                None => text(value).map(|text| text.trim().to_owned()),
+            };
+            decoded.unwrap_or_else(|| base64(value))
+        });
+        self.field.set(user, values.filter(|value| !value.is_empty()).collect());
+    }
+
+    /// The values to write for a user.
+    pub(super) fn values(&self, user: &User) -> Result<Vec<Vec<u8>>, LdapError> {
+        let mut values = Vec::new();
+        for value in self.field.get(user) {
+            let bytes =
+                if self.binary.is_some() { from_base64(without_armor(value)) } else { Some(value.into()) };
+            let bytes =
+                bytes.ok_or_else(|| LdapError::Invalid(format!("{} is not base64", self.field.name())))?;
+            if !values.contains(&bytes) {
+                values.push(bytes);
+            }
+        }
+        if values.is_empty() {
+            values.extend(self.default.clone().map(String::into_bytes));
+        }
+        Ok(values)
+    }
+}
+
+/// Returns the base64 of a PEM certificate, and any other value unchanged.
+fn without_armor(value: &str) -> &str {
+    let body = value.trim().strip_prefix("-----BEGIN CERTIFICATE-----");
+    body.and_then(|body| body.strip_suffix("-----END CERTIFICATE-----")).unwrap_or(value)
+}

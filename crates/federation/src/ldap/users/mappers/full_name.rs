@@ -1,0 +1,53 @@
+//! `full-name-ldap-mapper`: one attribute for the first and the last name.
+
+use keyraft_model::{Component, User};
+
+use super::attribute::BLANK;
+use crate::ldap::{
+    Entry, LdapError,
+    settings::{attribute, flag},
+    users::field::Field,
+};
+
+/// The fields that make up a full name.
+pub(super) static NAMES: [Field; 2] = [Field::FirstName, Field::LastName];
+
+#[derive(Debug)]
+pub(super) struct FullNameMapper {
+    pub(super) attribute: String,
+    pub(super) is_read_only: bool,
+    pub(super) is_write_only: bool,
+    /// Whether the attribute is the RDN, which cannot be blank.
+    falls_back_to_username: bool,
+}
+
+impl FullNameMapper {
+    pub(super) fn of(mapper: &Component, rdn: &str) -> Result<Self, LdapError> {
+        let attribute = attribute(mapper, "ldap.full.name.attribute", Some("cn"))?;
+        Ok(Self {
+            falls_back_to_username: attribute.eq_ignore_ascii_case(rdn),
+            attribute,
+            is_read_only: flag(mapper, "read.only"),
+            is_write_only: flag(mapper, "write.only"),
+        })
+    }
+
+    /// Splits the name at its last space. A single word is the last name.
+    pub(super) fn read(&self, entry: &Entry, user: &mut User) {
+        let name = entry.first(&self.attribute).map(str::trim).filter(|name| !name.is_empty());
+        let Some(name) = name.filter(|_| !self.is_write_only) else { return };
+        if let Some((first, last)) = name.rsplit_once(' ') {
+            (user.first_name, user.last_name) = (Some(first.to_owned()), Some(last.to_owned()));
+        } else {
+            user.last_name = Some(name.to_owned());
+        }
+    }
+
+    pub(super) fn value(&self, user: &User) -> Vec<u8> {
+        let fallback = if self.falls_back_to_username { &user.username } else { BLANK };
+        user.full_name()
+            .filter(|name| !name.trim().is_empty())
+            .unwrap_or_else(|| fallback.to_owned())
+            .into_bytes()
+    }
+}

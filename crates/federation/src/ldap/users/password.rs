@@ -1,0 +1,140 @@
+//! Checks and sets the passwords of users.
+
+use keyraft_crypto::Secret;
+use ldap3_proto::{
+    control::LdapControl,
+    proto::{LdapOp, LdapPasswordModifyRequest},
+};
+
+use super::{
+    Bind, UserEntry, Users,
+    account::{AccountControl, is_expiry},
+    schema::PasswordChange,
+};
+use crate::ldap::{Change, LdapError, code, directory::modification, message::Request};
+
+/// `LDAP_SERVER_POLICY_HINTS_DEPRECATED_OID`, which every version since Windows Server 2008 R2 accepts.
+const POLICY_HINTS: &str = "1.2.840.113556.1.4.2066";
+/// `SEQUENCE { INTEGER 1 }`: enforce the password history.
+const ENFORCE_HISTORY: [u8; 5] = [0x30, 3, 2, 1, 1];
+/// `ERROR_PASSWORD_RESTRICTION`, with which Active Directory's diagnostic message starts.
+const PASSWORD_RESTRICTION: &str = "0000052D";
+
+impl Users {
+    /// Checks a password by a bind. An empty one is never sent.
+    ///
+    /// # Errors
+    /// [`LdapError`].
+    pub async fn authenticate(&self, entry: &UserEntry, password: &Secret) -> Result<Bind, LdapError> {
+        let Some(bind) = Request::bind(&entry.entry.dn.to_string(), password) else {
+            return Ok(Bind::Invalid);
+        };
+        let policy = LdapControl::PasswordPolicyRequest { criticality: false };
+        let bind = bind.with(self.schema.reads_password_policy.then_some(policy));
+        let response = Box::pin(self.directory.pool.bind_user(&bind)).await?;
+        if !matches!(response.message.op, LdapOp::BindResponse(_)) {
+            return Err(LdapError::Invalid("the response does not fit the bind".to_owned()));
+        }
+        let must_change = if self.schema.is_writable { Bind::MustChange } else { Bind::Invalid };
+        match response.check() {
+            Ok(()) if response.must_change_password => Ok(must_change),
+            Ok(()) => Ok(Bind::Valid),
+            Err(LdapError::Result { code: code::INVALID_CREDENTIALS, message })
+                if self.mappers.account.is_some() && is_expiry(&message) =>
+            {
+                Ok(must_change)
+            }
+            // Besides 49, servers use these for accounts that are locked, inactive, gone or without a password.
+            Err(LdapError::Result {
+                code:
+                    code::INVALID_CREDENTIALS
+                    | code::CONSTRAINT_VIOLATION
+                    | code::NO_SUCH_OBJECT
+                    | code::INAPPROPRIATE_AUTHENTICATION
+                    | code::UNWILLING_TO_PERFORM,
+                ..
+            }) => Ok(Bind::Invalid),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Sets a password that the user chose.
+    ///
+    /// # Errors
+    /// [`LdapError::PasswordRefused`] if it breaks the directory's policy; any other [`LdapError`] is a failure.
+    pub async fn set_password(&self, entry: &UserEntry, password: &Secret) -> Result<(), LdapError> {
+        let sends_hints = self.mappers.account.as_ref().is_some_and(|account| account.sends_policy_hints);
+        let hints = sends_hints.then(|| LdapControl::Unknown {
+            oid: POLICY_HINTS.to_owned(),
+            criticality: true,
+            value: Some(ENFORCE_HISTORY.to_vec()),
+        });
+        self.write_password(entry, password, hints).await
+    }
+
+    /// Sets a password that an administrator chose. Active Directory does not check it against the history.
+    ///
+    /// # Errors
+    /// As for [`Users::set_password`].
+    pub async fn reset_password(&self, entry: &UserEntry, password: &Secret) -> Result<(), LdapError> {
+        self.write_password(entry, password, None).await
+    }
+
+    async fn write_password(
+        &self,
+        entry: &UserEntry,
+        password: &Secret,
+        control: Option<LdapControl>,
+    ) -> Result<(), LdapError> {
+        self.schema.require_writable()?;
+        let (dn, password) = (&entry.entry.dn, password.expose());
+        if password.is_empty() || password.contains('\0') {
+            return Err(LdapError::PasswordRefused("it is empty or contains NUL".to_owned()));
+        }
+        let replace = |attribute: &str, value| {
+            modification(dn, vec![Change::Replace(attribute.to_owned(), vec![value])])
+        };
+        let request = match self.schema.password_change {
+            PasswordChange::UnicodePwd => replace(
+                "unicodePwd",
+                format!("\"{password}\"").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            ),
+            PasswordChange::Extended => {
+                let (user_identity, new_password) = (Some(dn.to_string()), Some(password.to_owned()));
+                let change = LdapPasswordModifyRequest { user_identity, old_password: None, new_password };
+                Request::new(LdapOp::ExtendedRequest(change.into()))
+            }
+            // The server would store `{SSHA}…` as a hash that bypasses its policy, and `{SASL}…` as a reference to
+            // another account.
+            PasswordChange::UserPassword if names_scheme(password) => {
+                return Err(LdapError::PasswordRefused("it starts like a password hash".to_owned()));
+            }
+            PasswordChange::UserPassword => replace("userPassword", password.into()),
+        };
+        self.directory.write(request.with(control)).await.map_err(classify)?;
+        if self.mappers.account.is_some() {
+            let change = AccountControl::password_set(&self.reload(dn).await?.entry);
+            self.directory.modify(dn, Vec::from_iter(change)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn names_scheme(password: &str) -> bool {
+    let scheme = password.strip_prefix('{').and_then(|rest| rest.split_once('}'));
+    scheme.is_some_and(|(name, _)| {
+        name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
+    })
+}
+
+fn classify(error: LdapError) -> LdapError {
+    match error {
+        LdapError::Result { code, message }
+            if code == code::CONSTRAINT_VIOLATION
+                || (code == code::UNWILLING_TO_PERFORM && message.starts_with(PASSWORD_RESTRICTION)) =>
+        {
+            LdapError::PasswordRefused(message)
+        }
+        other => other,
+    }
+}

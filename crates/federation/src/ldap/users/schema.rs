@@ -1,0 +1,81 @@
+//! Reads the settings that say where a provider's users are and how they are named.
+
+use keyraft_model::Component;
+
+use super::id::Id;
+use crate::ldap::{
+    Dn, Filter, LdapError, Scope,
+    settings::{attribute, flag, misconfigured, required, setting},
+};
+
+/// The layout of a provider's users.
+#[derive(Debug)]
+pub(super) struct Schema {
+    pub(super) base: Dn,
+    /// The parent of new entries.
+    pub(super) parent: Dn,
+    pub(super) scope: Scope,
+    pub(super) object_classes: Vec<String>,
+    pub(super) custom: Option<Filter>,
+    pub(super) id: Id,
+    pub(super) username: String,
+    pub(super) rdn: String,
+    pub(super) is_writable: bool,
+    pub(super) password_change: PasswordChange,
+    /// Whether binds carry the password policy control.
+    pub(super) reads_password_policy: bool,
+}
+
+/// The operation that sets a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PasswordChange {
+    UserPassword,
+    /// Password Modify (RFC 3062).
+    Extended,
+    UnicodePwd,
+}
+
+impl Schema {
+    /// Applies Keycloak's defaults.
+    pub(super) fn of(provider: &Component) -> Result<Self, LdapError> {
+        let named = |key: &'static str| move |error| LdapError::Misconfigured(format!("{key}: {error}"));
+        let is_ad = setting(provider, "vendor") == Some("ad");
+        let base =
+            required(provider, "usersDn").or_else(|missing| setting(provider, "userDnSuffix").ok_or(missing));
+        let base = Dn::parse(base?).map_err(named("usersDn"))?;
+        let relative = setting(provider, "relativeCreateDn").unwrap_or_default().trim_end_matches(',');
+        let classes = setting(provider, "userObjectClasses").unwrap_or("inetOrgPerson,organizationalPerson");
+        let classes = classes.split(',').map(str::trim).filter(|class| !class.is_empty());
+        let custom = setting(provider, "customUserSearchFilter").map(Filter::parse).transpose();
+        let username = attribute(provider, "usernameLDAPAttribute", Some(if is_ad { "cn" } else { "uid" }))?;
+        let rdn = if username.eq_ignore_ascii_case("sAMAccountName") { "cn" } else { &username };
+        Ok(Self {
+            parent: Dn::parse(relative).map_err(named("relativeCreateDn"))?.below(&base),
+            base,
+            scope: match setting(provider, "searchScope") {
+                Some("0") => Scope::Base,
+                Some("1") => Scope::OneLevel,
+                Some("2") | None => Scope::Subtree,
+                Some(_) => return Err(misconfigured("searchScope must be 1 (one level) or 2 (subtree)")),
+            },
+            object_classes: classes.map(str::to_owned).collect(),
+            custom: custom.map_err(named("customUserSearchFilter"))?,
+            id: Id::of_provider(provider)?,
+            rdn: attribute(provider, "rdnLDAPAttribute", Some(rdn))?,
+            username,
+            is_writable: setting(provider, "editMode") == Some("WRITABLE"),
+            password_change: if is_ad {
+                PasswordChange::UnicodePwd
+            } else if flag(provider, "usePasswordModifyExtendedOp") {
+                PasswordChange::Extended
+            } else {
+                PasswordChange::UserPassword
+            },
+            reads_password_policy: flag(provider, "enableLdapPasswordPolicy"),
+        })
+    }
+
+    pub(super) fn require_writable(&self) -> Result<(), LdapError> {
+        if self.is_writable { Ok(()) } else { Err(misconfigured("editMode is not WRITABLE")) }
+    }
+}

@@ -1,0 +1,134 @@
+//! Creates and changes the entries of users.
+
+use keyraft_model::User;
+
+use super::{
+    UserEntry, Users,
+    mappers::{Values, get, put},
+};
+use crate::ldap::{Change, Dn, LdapError, Search, code, entry::text};
+
+/// The digits that are appended in turn to an RDN that another entry has, as in Keycloak.
+const RDN_SUFFIXES: [&str; 4] = ["0", "1", "2", "3"];
+
+impl Users {
+    /// Creates the entry of a user.
+    ///
+    /// # Errors
+    /// [`LdapError`], with result 68 if the name is taken.
+    pub async fn create(&self, user: &User) -> Result<UserEntry, LdapError> {
+        let schema = &self.schema;
+        schema.require_writable()?;
+        let mut values = self.mappers.for_new_entry(user)?;
+        if get(&values, &schema.username).is_none() {
+            put(&mut values, &schema.username, vec![user.username.clone().into_bytes()]);
+        }
+        put(
+            &mut values,
+            "objectClass",
+            schema.object_classes.iter().cloned().map(String::into_bytes).collect(),
+        );
+        let name = rdn_value(&values, &schema.rdn)
+            .ok_or_else(|| LdapError::Invalid(format!("no mapper gives {} a value", schema.rdn)))?;
+        let dn = schema.parent.child(&schema.rdn, name);
+        self.directory.add(&dn, values).await?;
+        let created = self.activate(&dn, user).await;
+        // An entry that is left behind would block the name.
+        if created.is_err()
+            && let Err(error) = self.directory.delete(&dn).await
+        {
+            tracing::warn!(%dn, %error, "failed to delete an incomplete LDAP entry");
+        }
+        created
+    }
+
+    /// Writes the changes of writable mappers and of the account state, renames the entry if needed, and returns it.
+    ///
+    /// # Errors
+    /// [`LdapError`], with result 68 if the new name is taken.
+    pub async fn update(
+        &self,
+        entry: &UserEntry,
+        before: &User,
+        after: &User,
+    ) -> Result<UserEntry, LdapError> {
+        let old = &entry.entry.dn;
+        let values = self.mappers.for_update(before, after)?;
+        let mut changes = Vec::new();
+        if let Some(account) = &self.mappers.account
+            && !account.changed(before, after).is_empty()
+        {
+            // The other flags of the account must not be overwritten with stale values.
+            changes = account.changes(&self.reload(old).await?.entry, before, after);
+        }
+        if values.is_empty() && changes.is_empty() {
+            return Ok(entry.clone());
+        }
+        self.schema.require_writable()?;
+        let dn = self.rename(old, &values).await?;
+        let others = values.into_iter().filter(|(attribute, _)| old.first_value(attribute).is_none());
+        changes.extend(others.map(|(attribute, values)| Change::Replace(attribute, values)));
+        if let Err(error) = self.directory.modify(&dn, changes).await {
+            if dn != *old
+                && let Err(error) = self.directory.rename(&dn, old).await
+            {
+                tracing::warn!(%dn, %error, "failed to undo the renaming of an LDAP entry");
+            }
+            return Err(error);
+        }
+        self.reload(&dn).await
+    }
+
+    /// Reads a user by name.
+    pub(super) async fn reload(&self, dn: &Dn) -> Result<UserEntry, LdapError> {
+        let mut found =
+            self.directory.search(&Search::entry(dn.clone(), self.attributes.to_vec()), 1).await?;
+        self.parse(found.pop().ok_or_else(|| LdapError::Invalid(format!("{dn} cannot be read")))?)
+    }
+
+    /// Gives a new entry the state of its user. Active Directory creates accounts disabled.
+    async fn activate(&self, dn: &Dn, user: &User) -> Result<UserEntry, LdapError> {
+        let created = self.reload(dn).await?;
+        let account = self.mappers.account.as_ref();
+        let Some(change) = account.and_then(|account| account.set_enabled(&created.entry, user.enabled))
+        else {
+            return Ok(created);
+        };
+        self.directory.modify(dn, vec![change]).await?;
+        self.reload(dn).await
+    }
+
+    /// Renames an entry if `values` change its RDN, and returns its name.
+    async fn rename(&self, old: &Dn, values: &Values) -> Result<Dn, LdapError> {
+        let renamed: Vec<(&str, &str)> = values
+            .iter()
+            .filter(|(attribute, _)| old.first_value(attribute).is_some())
+            .filter_map(|(attribute, _)| Some((attribute.as_str(), rdn_value(values, attribute)?)))
+            .collect();
+        // Two people may have the same full name, but a username must be written as it is.
+        let is_exact =
+            renamed.iter().any(|(attribute, _)| attribute.eq_ignore_ascii_case(&self.schema.username));
+        let mut suffixes = RDN_SUFFIXES.into_iter().filter(|_| !is_exact);
+        let mut suffix = "";
+        loop {
+            let mut dn = old.clone();
+            for (attribute, value) in &renamed {
+                dn = dn.with_first_value(attribute, &format!("{value}{suffix}"));
+            }
+            if dn == *old {
+                return Ok(old.clone());
+            }
+            match (self.directory.rename(old, &dn).await, suffixes.next()) {
+                (Err(LdapError::Result { code: code::ENTRY_ALREADY_EXISTS, .. }), Some(next)) => {
+                    suffix = next
+                }
+                (result, _) => return result.map(|()| dn),
+            }
+        }
+    }
+}
+
+/// The value of an attribute, if it can name an entry.
+fn rdn_value<'a>(values: &'a Values, attribute: &str) -> Option<&'a str> {
+    text(get(values, attribute)?).filter(|value| !value.trim().is_empty())
+}
