@@ -4,6 +4,9 @@
 //! them is printed at the end.
 
 use std::{
+    fs::OpenOptions,
+    io::Write as _,
+    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
     process::Command,
     sync::Once,
@@ -27,6 +30,28 @@ const PGBOUNCER: Prerequisite = Prerequisite {
     description: "pgbouncer",
     packages: &["pgbouncer"],
     is_installed: || program("pgbouncer") || Path::new("/usr/sbin/pgbouncer").exists(),
+};
+const OPENLDAP: Prerequisite = Prerequisite {
+    description: "OpenLDAP's slapd and ldapmodify",
+    packages: &["slapd", "ldap-utils"],
+    is_installed: || program("ldapmodify") && Path::new("/usr/sbin/slapd").exists(),
+};
+const DIRECTORY_SERVERS: Prerequisite = Prerequisite {
+    description: "Samba and 389 DS",
+    packages: &[
+        "samba",
+        "samba-ad-provision",
+        "samba-dsdb-modules",
+        "samba-vfs-modules",
+        "winbind",
+        "389-ds-base",
+        "iproute2",
+    ],
+    is_installed: || {
+        ["/usr/sbin/samba", "/usr/share/samba/setup", "/usr/sbin/dscreate", "/usr/sbin/ip"]
+            .iter()
+            .all(|path| Path::new(path).exists())
+    },
 };
 const CHROMIUM: Prerequisite = Prerequisite {
     description: "chromium and chromedriver",
@@ -87,6 +112,18 @@ pub(crate) fn pgbouncer() -> Result<(), String> {
     PGBOUNCER.ensure_installed()
 }
 
+/// Ensures that an LDAP server and its clients are installed.
+#[expect(dead_code, reason = "no suite requires it yet")]
+pub(crate) fn openldap() -> Result<(), String> {
+    OPENLDAP.ensure_installed()
+}
+
+/// Ensures that the directory servers of the slow tests are installed.
+#[expect(dead_code, reason = "no suite requires it yet")]
+pub(crate) fn directory_servers() -> Result<(), String> {
+    DIRECTORY_SERVERS.ensure_installed()
+}
+
 /// Ensures that a browser and its driver are installed.
 pub(crate) fn chromium() -> Result<(), String> {
     CHROMIUM.ensure_installed()
@@ -135,7 +172,7 @@ pub(crate) fn is_ci() -> bool {
 
 /// Returns the command that installs the missing prerequisites.
 pub(crate) fn remedy() -> Option<String> {
-    let missing = [POSTGRES, PGBOUNCER, CHROMIUM, NODE, APACHE, PYTHON]
+    let missing = [POSTGRES, PGBOUNCER, OPENLDAP, CHROMIUM, NODE, APACHE, PYTHON]
         .into_iter()
         .filter(|prerequisite| !(prerequisite.is_installed)());
     let packages: Vec<&str> = missing.flat_map(|prerequisite| prerequisite.packages).copied().collect();
@@ -183,7 +220,21 @@ fn install(prerequisite: &Prerequisite) {
     UPDATE.call_once(|| apt(&["update", "-q"]));
     let mut arguments = vec!["install", "-q", "-y", "--no-install-recommends"];
     arguments.extend(prerequisite.packages);
-    apt(&arguments);
+    without_starting_services(|| apt(&arguments));
+}
+
+/// Keeps Debian from starting the services that are installed meanwhile, which would listen on every address.
+fn without_starting_services(install: impl FnOnce()) {
+    const POLICY: &str = "/usr/sbin/policy-rc.d";
+    // An existing policy is the machine's own, and stays as it is.
+    let created = OpenOptions::new().write(true).create_new(true).mode(0o755).open(POLICY);
+    let written = created.map(|mut file| file.write_all(b"#!/bin/sh\nexit 101\n"));
+    install();
+    if written.is_ok()
+        && let Err(error) = std::fs::remove_file(POLICY)
+    {
+        print_line(&format!("failed to remove {POLICY}: {error}"));
+    }
 }
 
 /// Whether this process runs as root and may install packages.
