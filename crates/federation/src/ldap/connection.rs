@@ -64,7 +64,12 @@ impl Connection {
         within(self.read_timeout, async {
             self.stream.write_all(&bytes).await?;
             self.stream.flush().await?;
-            self.read().await
+            loop {
+                let response = self.read().await?;
+                if !(request.skips_entries && matches!(response.message.op, LdapOp::SearchResultEntry(_))) {
+                    return Ok(response);
+                }
+            }
         })
         .await
     }

@@ -36,6 +36,8 @@ const CHANGE_AFTER_RESET: u8 = 2;
 pub(super) struct Request {
     pub(super) operation: StructureTag,
     controls: Vec<LdapControl>,
+    /// Whether only the final result is wanted, not the entries before it.
+    pub(super) skips_entries: bool,
 }
 
 /// A message from the server.
@@ -50,7 +52,7 @@ pub(super) struct Response {
 
 impl Request {
     pub(super) fn new(operation: LdapOp) -> Self {
-        Self { operation: Tag::from(operation).into_structure(), controls: Vec::new() }
+        Self { operation: Tag::from(operation).into_structure(), controls: Vec::new(), skips_entries: false }
     }
 
     /// A simple bind, or `None` if a server could take it for an anonymous one and report success (RFC 4513 section

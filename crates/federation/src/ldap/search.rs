@@ -104,9 +104,11 @@ impl Search {
     }
 }
 
-/// A search of the root DSE that has a single response, because no entry matches.
+/// A search of the root DSE, which shows that a server answers.
 pub(super) fn ping() -> Request {
-    Search { filter: Filter::any([]), ..Search::entry(Dn::default(), Vec::new()) }.request(0)
+    let mut request = Search::entry(Dn::default(), Vec::new()).request(0);
+    request.skips_entries = true;
+    request
 }
 
 impl Pages {
