@@ -120,7 +120,7 @@ impl Users {
             }
             match (self.directory.rename(old, &dn).await, suffixes.next()) {
                 (Err(LdapError::Result { code: code::ENTRY_ALREADY_EXISTS, .. }), Some(next)) => {
-                    suffix = next
+                    suffix = next;
                 }
                 (result, _) => return result.map(|()| dn),
             }
