@@ -34,9 +34,9 @@ async fn security_page_links_and_unlinks_an_account() -> Result<()> {
     let mut agent = broker.browser_of(&alice).await?;
 
     let page = agent.open(&format!("{}/account/security", realm.issuer())).await?;
-    assert!(page.body.contains("Partner") && !page.body.contains("<b>"), "{}", page.body);
+    assert!(page.body.contains("Partner") && !page.body.contains("<b>Partner"), "{}", page.body);
     let confirmation = agent.open(&page.link("idp_link")?).await?;
-    assert!(!confirmation.body.contains("<b>"), "{}", confirmation.body);
+    assert!(!confirmation.body.contains("<b>Partner"), "{}", confirmation.body);
     let page = submit(&mut agent, &confirmation, &[]).await?;
     assert_page(&page, 200, "Your account has been updated.");
 

@@ -4,6 +4,7 @@ use keyraft_federation::upstream::{default_display_name, signs_in};
 use keyraft_model::{FederatedIdentity, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type};
 use keyraft_store::users;
 
+use super::organizations::of_provider;
 use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Principal},
@@ -48,11 +49,14 @@ pub fn is_social(provider: &IdentityProvider) -> bool {
 
 /// Returns the provider with that alias, if it can authenticate users now.
 pub fn linkable(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
-    realm.identity_provider(alias).filter(is_usable)
+    realm.identity_provider(alias).filter(|provider| is_usable(realm, provider))
 }
 
-fn is_usable(provider: &IdentityProvider) -> bool {
-    provider.is_enabled() && signs_in(&provider.provider_id)
+fn is_usable(realm: &RealmView, provider: &IdentityProvider) -> bool {
+    let is_owned = provider.organization_id.is_some() && realm.organizations_enabled();
+    provider.is_enabled()
+        && signs_in(&provider.provider_id)
+        && (!is_owned || of_provider(realm, provider).is_some())
 }
 
 /// Whether the user is a managed member who is linked to their organization's provider. They can link no other.
@@ -64,12 +68,8 @@ pub fn is_bound_to_organization(realm: &RealmView, user: &User) -> bool {
 
 /// Whether a provider belongs to an enabled organization that manages the user.
 fn manages(realm: &RealmView, provider: &IdentityProvider, user: &User) -> bool {
-    realm.organizations_enabled()
-        && user.organizations.iter().any(|membership| {
-            membership.managed
-                && provider.belongs_to(&membership.id)
-                && realm.organizations.find(&membership.id).is_some_and(|organization| organization.enabled)
-        })
+    let membership = of_provider(realm, provider).and_then(|organization| user.membership(&organization.id));
+    membership.is_some_and(|membership| membership.managed)
 }
 
 /// Lists the providers that a user is linked to or may link, by `guiOrder` and alias.
@@ -77,7 +77,7 @@ pub fn linked_accounts(realm: &RealmView, user: &User) -> Vec<LinkedAccount> {
     let is_bound = is_bound_to_organization(realm, user);
     let accounts = realm.identity_providers().filter(IdentityProvider::is_enabled).filter_map(|provider| {
         let link = user.federated_identities().find(|link| link.identity_provider == provider.alias);
-        let is_offered = is_usable(&provider) && provider.organization_id.is_none() && !is_bound;
+        let is_offered = is_usable(realm, &provider) && provider.organization_id.is_none() && !is_bound;
         let is_shown = match provider.config("showInAccountConsole") {
             Some("NEVER") => false,
             Some("WHEN_LINKED") => link.is_some(),

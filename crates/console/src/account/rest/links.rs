@@ -31,14 +31,18 @@ pub(super) fn link_uri(cx: &ApiContext) -> Result<Reply, ApiError> {
     Err(ApiError::Body(StatusCode::NOT_FOUND, json!({ "errorMessage": text })))
 }
 
-/// Removes a link.
+/// Removes a link. The errors are Keycloak's English texts.
 pub(super) async fn remove(cx: &ApiContext, alias: &str) -> Result<Reply, ApiError> {
     let text = match cx.account.unlink(alias).await? {
         Ok(()) => return Ok(Reply::UncachedNothing),
-        Err(UnlinkRefusal::UnknownProvider) => "identityProviderNotFoundMessage".into(),
-        Err(UnlinkRefusal::NotLinked) => "This identity is not active anymore.".into(),
-        Err(UnlinkRefusal::Managed) => cx.t.get("federatedIdentityBoundOrganization"),
-        Err(UnlinkRefusal::LastWayToSignIn) => cx.t.get("federatedIdentityRemovingLastProviderMessage"),
+        Err(UnlinkRefusal::UnknownProvider) => "identityProviderNotFoundMessage",
+        Err(UnlinkRefusal::NotLinked) => "This identity is not active anymore.",
+        Err(UnlinkRefusal::Managed) => {
+            "You cannot remove the link to an identity provider associated with an organization."
+        }
+        Err(UnlinkRefusal::LastWayToSignIn) => {
+            "You can not remove last federated identity as you do not have a password."
+        }
     };
     Err(ApiError::Body(StatusCode::BAD_REQUEST, json!({ "errorMessage": text })))
 }
