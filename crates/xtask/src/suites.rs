@@ -38,6 +38,43 @@ const EXCLUSIVE: [&str; 10] = [
 ];
 /// The values of `KEYRAFT_TEST_DB` with which the e2e suite runs only under `--full`.
 const RELAYS: [&str; 3] = ["pgbouncer-session", "pgbouncer-transaction", "crdb-proxy"];
+/// The modules of the e2e suite whose subject is not storage. They run on SQLite, and on database servers only under
+/// `--full`.
+const ABOVE_STORAGE: [&str; 33] = [
+    "abuse_limits::",
+    "account_pages::",
+    "client_jwts::",
+    "client_policies::",
+    "conditions::",
+    "connection_timeouts::",
+    "console::",
+    "discovery::",
+    "dpop::",
+    "early_responses::",
+    "enumeration::",
+    "escalation::",
+    "flow_engine::",
+    "forgeries::",
+    "hashes::",
+    "hostnames::",
+    "lifespans::",
+    "mail::",
+    "mappers::",
+    "matrix::",
+    "outbound::",
+    "passkeys::",
+    "password_blacklist::",
+    "permissions::",
+    "redirects::",
+    "request_ids::",
+    "required_actions::",
+    "smtp::",
+    "smtp_oauth::",
+    "step_up::",
+    "token_confusion::",
+    "traces::",
+    "unauthorized::",
+];
 /// The test targets that the unit suite runs besides libraries and binaries. A name selects it in every package.
 const CRATE_TARGETS: [&str; 2] = ["integration", "features"];
 
@@ -270,11 +307,12 @@ fn on_servers(outcome: &mut Outcome, full: bool) -> Result<()> {
     if full {
         kinds.extend(RELAYS.into_iter().filter(|kind| has_pooler || !kind.starts_with("pgbouncer")));
     } else {
-        let what = "the whole suite through PgBouncer and the CockroachDB proxy";
+        let what = "the whole suite on PostgreSQL, through PgBouncer and through the CockroachDB proxy";
         outcome.left_out.push(format!("{what}: slow; `cargo xtask test --full` runs it"));
     }
     for kind in kinds {
-        let mut command = parallel(["--test", "e2e"], TESTS_PER_CORE);
+        let mut command = parallel(["--test", "e2e", "--"], TESTS_PER_CORE);
+        command.args(ABOVE_STORAGE.into_iter().filter(|_| !full).flat_map(|module| ["--skip", module]));
         count(outcome, command.env("KEYRAFT_TEST_DB", kind).env("KEYRAFT_TEST_PG_URL", server.url()))?;
     }
     Ok(())
