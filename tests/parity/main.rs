@@ -8,10 +8,12 @@
 mod checks;
 mod compare;
 mod decoded;
+mod directory;
 mod fresh;
 mod http;
 mod listener;
 mod lists;
+mod outcome;
 mod page;
 mod pages;
 mod pattern;
@@ -83,6 +85,8 @@ fn run() -> Result<bool> {
     let ports = server.as_ref().map(Server::ports).unwrap_or_default();
     let mut replay = Replay::new(Origin::new(&base)?.of_nodes(&ports), management, listener.port)?;
     replay.vars.insert("smtp_port".into(), mailbox.port().to_string());
+    let directory = runtime.block_on(directory::start())?;
+    replay.vars.insert("ldap_url".into(), directory.url().to_owned());
     if server.is_none() {
         clear(&mut replay)?;
     }
@@ -146,7 +150,10 @@ fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Rep
     let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let requests = match std::env::var_os("KEYRAFT_PARITY_REQUESTS") {
         Some(path) => std::fs::read_to_string(path)?,
-        None => read(folder, "data/exchanges.jsonl")? + read(folder, "data/more.jsonl")?.as_str(),
+        None => ["exchanges", "more", "federation"]
+            .into_iter()
+            .map(|name| read(folder, &format!("data/{name}.jsonl")))
+            .collect::<Result<_>>()?,
     };
     let mut recorded = String::new();
     for line in requests.lines() {

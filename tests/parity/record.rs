@@ -89,6 +89,9 @@ fn word(word: &str) -> String {
         _ if token(3) => "{{jwt}}".into(),
         _ if token(5) => "{{jwe}}".into(),
         _ if parts.len() == 3 && is_uuid(parts[0]) => "{{code}}".into(),
+        _ if word.len() == 15 && word.strip_suffix('Z').is_some_and(|time| time.parse::<u64>().is_ok()) => {
+            "{{ldap_time}}".into()
+        }
         _ if sid(word) => "{{sid}}".into(),
         _ => word.to_owned(),
     }

@@ -19,6 +19,9 @@ use crate::sign::{self, Signer};
 use crate::steps::{Browse, Find, Jwt, Step, Steps};
 use crate::text::{captured, changed, spaced};
 
+/// The most redirects that one exchange follows.
+const MAX_REDIRECTS: usize = 16;
+
 /// A run against one server.
 pub(crate) struct Replay {
     pub(crate) origin: Origin,
@@ -77,11 +80,16 @@ impl Replay {
                 .filter(|(n, _)| n == "Authorization")
                 .for_each(|(_, v)| v.clone_from(&value));
         }
-        let jar = exchange["jar"].as_str();
-        let answer = match jar {
-            Some(name) => self.origin.send(&request, Some(self.jars.entry(name.to_owned()).or_default()))?,
-            None => self.origin.send(&request, None)?,
-        };
+        let mut jar = exchange["jar"].as_str().map(|name| self.jars.entry(name.to_owned()).or_default());
+        let mut answer = self.origin.send(&request, jar.as_deref_mut())?;
+        let follows = exchange["follow"] == true;
+        for _ in 0..MAX_REDIRECTS {
+            let is_own =
+                |url: &String| follows && (url.starts_with(&self.origin.base) || url.starts_with('/'));
+            let Some(path) = answer.header("location").filter(is_own) else { break };
+            let next = Request { method: "GET".into(), path, ..Request::default() };
+            answer = self.origin.send(&next, jar.as_deref_mut())?;
+        }
         let read = Read::new(&answer);
         let recorded = exchange["capture"].as_object().into_iter().flatten();
         let captures: Vec<(String, String)> = recorded
@@ -94,7 +102,7 @@ impl Replay {
                 None => self.vars.remove(&name),
             };
         }
-        Ok(read)
+        Ok(if follows { crate::outcome::of(read) } else { read })
     }
 
     fn request(&mut self, recorded: &Value, path: Option<&str>, stale: bool) -> Result<Request> {
