@@ -84,7 +84,8 @@ impl LdapClient {
     /// # Errors
     /// It fails for another reason than the credentials.
     pub fn accepts(&self, dn: &str, password: &str) -> Result<bool> {
-        let output = self.command("ldapwhoami", dn, password).output()?;
+        let output =
+            self.command("ldapsearch", dn, password).args(["-b", "", "-s", "base", "1.1"]).output()?;
         if output.status.code() == Some(INVALID_CREDENTIALS) {
             return Ok(false);
         }

@@ -46,6 +46,8 @@ impl Samba {
         succeeded(&provision(&folder).output()?)?;
         let mut command = Command::new(find_program("samba").context("samba is missing")?);
         command.arg("-s").arg(folder.join("etc/smb.conf")).args(["-i", "-M", "single"]);
+        // By default, the previous password works for another hour. Provisioning does not keep this option.
+        command.arg("--option=old password allowed period=0");
         let mut child = Child::start("samba", folder, &mut command)?;
         let client =
             LdapClient { url: URL.into(), dn: ADMINISTRATOR.into(), password: ADMINISTRATOR_PASSWORD.into() };
@@ -102,8 +104,6 @@ fn provision(folder: &Path) -> Command {
         "interfaces=127.0.0.1".to_owned(),
         "bind interfaces only=yes".to_owned(),
         "server services=ldap".to_owned(),
-        // By default, the previous password works for another hour.
-        "old password allowed period=0".to_owned(),
         format!("pid directory={folder}"),
         format!("ncalrpc dir={folder}/ncalrpc"),
         format!("log file={folder}/samba.log"),
