@@ -18,6 +18,7 @@ mod email_sign_in;
 mod enrolment;
 mod every_page;
 mod first_broker_login;
+mod kerberos;
 mod linked_accounts;
 mod no_dead_ends;
 mod page;

@@ -33,7 +33,6 @@ pub fn provider(settings: &Value) -> Value {
 #[derive(Debug)]
 pub struct MitKdc {
     child: Child,
-    port: u16,
 }
 
 impl MitKdc {
@@ -69,16 +68,11 @@ impl MitKdc {
         std::fs::write(folder.join("krb5.conf"), settings)?;
         run(command(&folder, "kdb5_util")?.args(["create", "-s", "-P", "master password"]))?;
         let mut server = command(&folder, "krb5kdc")?;
-        let mut kdc = Self { child: Child::start("krb5kdc", folder, server.arg("-n"))?, port };
+        let mut kdc = Self { child: Child::start("krb5kdc", folder, server.arg("-n"))? };
         kdc.admin(&["addprinc", "-randkey", SERVICE])?;
         kdc.admin(&["ktadd", "-k", &kdc.keytab(), SERVICE])?;
         kdc.child.wait_until(async || TcpStream::connect(("127.0.0.1", port)).is_ok()).await?;
         Ok(kdc)
-    }
-
-    /// The KDC's TCP port on 127.0.0.1.
-    pub fn port(&self) -> u16 {
-        self.port
     }
 
     /// The path of its `krb5.conf`, for `KRB5_CONFIG`.

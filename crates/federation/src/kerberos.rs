@@ -18,14 +18,13 @@ use keyraft_model::{Component, DurationMs};
 use tokio::io::AsyncReadExt as _;
 use zeroize::Zeroizing;
 
-use self::keytab::Keytab;
 pub use self::{
     acceptor::Accepted,
     kdc::Kdc,
-    krb5_conf::Address,
     principal::Principal,
     spnego::{MAX_TOKEN, Token},
 };
+use self::{keytab::Keytab, krb5_conf::Address};
 
 /// The largest difference between the clocks of a client, the KDC and this server.
 pub const MAX_SKEW: DurationMs = DurationMs::from_secs(300);

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use self::tickets::Tickets;
 use crate::{
+    console::Console,
     flow_engine::{assert_page, has_code, realm_with, submit},
     keyraft,
     shop::{Shop, claims, parameter},
@@ -182,7 +183,8 @@ async fn kerberos_ticket_skips_neither_a_second_factor_nor_the_first_profile_pag
     let secret = "it is twenty chars..";
     let otp = json!({
         "type": "otp", "secretData": json!({ "value": secret }).to_string(),
-        "credentialData": json!({ "subType": "totp", "digits": 6, "period": 30, "algorithm": "HmacSHA1" }).to_string(),
+        "credentialData": json!({ "subType": "totp", "digits": 6, "counter": 0, "period": 30, "algorithm": "HmacSHA1" })
+            .to_string(),
     });
     let path = realm.path(&format!("/users/{}", alice["id"].as_str().context("no id")?));
     keyraft.admin(Method::PUT, &path, Some(json!({ "credentials": [otp] }))).await?;
@@ -224,5 +226,38 @@ async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> R
     let change = json!({ "config": { "allowKerberosAuthentication": ["false"] } });
     keyraft.admin(Method::PUT, &path, Some(change)).await?;
     assert_eq!(spnego_requirement(&realm).await?, "DISABLED");
+    Ok(())
+}
+
+#[tokio::test]
+async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
+    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let realm = keyraft.realm("kerberos", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    add_provider(&realm, tickets.settings()).await?;
+    let alice = signed_in(&realm, &shop, &negotiate(&realm, &shop, &tickets.header("alice")?).await?).await?;
+    shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", "wrong")]).await?;
+
+    assert!(has_code(&negotiate(&realm, &shop, &tickets.header("alice")?).await?));
+
+    let path = format!("/attack-detection/brute-force/users/{}", alice["id"].as_str().context("no id")?);
+    let failures = keyraft.read(&realm.path(&path)).await?;
+    assert_eq!((&failures["numFailures"], &failures["disabled"]), (&json!(1), &json!(true)));
+    Ok(())
+}
+
+#[tokio::test]
+async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
+    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let realm = keyraft.realm("kerberos", json!({})).await?;
+    let page = format!("user-federation/{}", add_provider(&realm, tickets.settings()).await?);
+    let (mut console, test) = (Console::of(&realm).await?, format!("{page}/test"));
+
+    let passed = console.submit(&test, &[]).await?.text();
+    console.submit(&page, &[("config/serverPrincipal", "HTTP/other")]).await?;
+    let failed = console.submit(&test, &[]).await?.text();
+
+    assert!(passed.contains("Every step succeeded"), "{passed}");
+    assert!(failed.contains("no AES key for serverPrincipal"), "{failed}");
     Ok(())
 }

@@ -5,6 +5,7 @@ pub use keyraft_federation::ldap::{Capability, Step, StepResult};
 use keyraft_model::{Component, ComponentId, secrets::MASKED};
 use serde::{Deserialize, Serialize};
 
+use super::kerberos::takes_tickets;
 use crate::{
     Core, Error, RealmView,
     admin::{
@@ -138,9 +139,16 @@ impl Core {
         provider: &ComponentId,
     ) -> Result<Vec<StepResult>, Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        let found = realm.components.iter().find(|of| of.id == *provider && is_ldap(of));
+        let found =
+            realm.components.iter().find(|of| of.id == *provider && (is_ldap(of) || takes_tickets(of)));
         let found = found.ok_or(Error::NotFound("LDAP provider"))?;
-        let mut steps = ldap::diagnose(found, self.directory_network(), Depth::Users).await;
+        let mut steps = Vec::new();
+        if is_ldap(found) {
+            steps = ldap::diagnose(found, self.directory_network(), Depth::Users).await;
+        }
+        if takes_tickets(found) {
+            steps.extend(self.diagnose_kerberos(found).await?);
+        }
         if !actor.has(Permission::ViewUsers) {
             for step in &mut steps {
                 step.attributes.clear();

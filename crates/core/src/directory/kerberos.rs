@@ -1,5 +1,6 @@
 //! Signs users in with Kerberos, for `kerberos` providers and for LDAP providers with `allowKerberosAuthentication`.
 
+mod diagnose;
 pub(crate) mod executions;
 mod users;
 
@@ -51,7 +52,7 @@ fn is_set(provider: &Component, name: &str) -> bool {
 }
 
 /// Whether a component is a provider that is set up for tickets. It may be disabled.
-fn takes_tickets(component: &Component) -> bool {
+pub fn takes_tickets(component: &Component) -> bool {
     component.provider_type == USER_STORAGE
         && match component.provider_id.as_str() {
             PROVIDER => true,

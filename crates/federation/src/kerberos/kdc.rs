@@ -97,15 +97,15 @@ impl<'a> Kdc<'a> {
         Ok(Self { service, target, addresses, network })
     }
 
-    /// Checks that a KDC answers for the realm, and returns its address.
+    /// Checks that a KDC answers for the realm.
     ///
     /// # Errors
     /// [`KerberosError`].
-    pub async fn probe(&mut self, now: UnixMs) -> Result<Option<&Address>, KerberosError> {
+    pub async fn probe(&mut self, now: UnixMs) -> Result<(), KerberosError> {
         let reply = self.exchange(&self.request(self.target, None, 0, now)).await?;
         match error_of(&reply)? {
-            // Active Directory knows no service principal as a client, so this error proves nothing.
-            None | Some((PREAUTH_REQUIRED | CLIENT_UNKNOWN, _)) => Ok(self.addresses.first()),
+            // Active Directory does not know a service principal as a client.
+            None | Some((PREAUTH_REQUIRED | CLIENT_UNKNOWN, _)) => Ok(()),
             Some((code, _)) => Err(KerberosError::Kdc(code)),
         }
     }

@@ -11,11 +11,11 @@ const DEFAULT_PORT: u16 = 88;
 
 /// The TCP address of a KDC.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
+pub(super) struct Address {
     /// A host name or an IP address.
-    pub host: String,
+    pub(super) host: String,
     /// The port.
-    pub port: u16,
+    pub(super) port: u16,
 }
 
 impl Address {

@@ -42,6 +42,10 @@ pub enum Step {
     UsersDn,
     /// Reading one user.
     FirstUser,
+    /// Reading the keys of the Kerberos service principal.
+    Keytab,
+    /// A request to a KDC.
+    Kdc,
 }
 
 /// The reason why a step failed.

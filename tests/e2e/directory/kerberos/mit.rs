@@ -25,7 +25,7 @@ fn traced<'a>(trace: &'a str, start: &str) -> Result<&'a str> {
 
 /// The username in the ID token of the login in curl's trace.
 async fn username(shop: &Shop<'_>, trace: &str) -> Result<Value> {
-    let code = parameter(&traced(trace, "< location:")?.parse()?, "code")?;
+    let code = parameter(&url::Url::parse(traced(trace, "< location:")?)?, "code")?;
     Ok(claims(shop.redeem(&code).await?.text("id_token")?)?["preferred_username"].take())
 }
 

@@ -75,7 +75,12 @@ fn frame(cx: &Context, storage: &Component) -> Page {
     let lede = format!("{} is a provider of the type {}.", name(storage), type_name(&storage.provider_id));
     let is_ldap = components::ldap::is_ldap(storage);
     subpage(cx, name(storage), lede)
-        .action(cx.link("Test", &format!("{base}/test")).button().post().only_if(is_ldap))
+        .action(
+            cx.link("Test", &format!("{base}/test"))
+                .button()
+                .post()
+                .only_if(is_ldap || storage.provider_id == "kerberos"),
+        )
         .action(button("Unlink users…", "unlink-users"))
         .action(button("Delete linked users…", "remove-imported-users"))
         .action(button("Delete…", "delete"))

@@ -106,7 +106,9 @@ impl Core {
 /// Builds a user as Keycloak does. The address is a guess, so it is not verified.
 fn new_user(realm: &RealmView, provider: &Component, principal: &Principal, is_local: bool) -> User {
     let email = text::lower(&principal.to_string());
-    let asks_profile = is_set(provider, "updateProfileFirstLogin");
+    // The user of a read-only provider could never finish these actions.
+    let asks_profile =
+        is_set(provider, "updateProfileFirstLogin") && provider.config("editMode") != Some("READ_ONLY");
     let actions = realm.required_actions.iter().filter(|action| {
         let is_due = asks_profile && action.alias == Action::UpdateEmail.alias();
         action.enabled && (action.default_action || is_due)

@@ -138,7 +138,7 @@ async fn mit_kdc_checks_passwords_with_each_encryption_type() {
     let now = UnixMs(jiff::Timestamp::now().as_millisecond());
     let (right, wrong) = ("pässword".into(), "password".into());
 
-    assert_eq!(kdc.probe(now).await.unwrap().unwrap().port, mit.port());
+    assert_eq!(kdc.probe(now).await, Ok(()));
     for kind in ENCRYPTION_TYPES {
         // The salt type `special` is random, so the client must take it from the KDC.
         for (flag, salt) in [("+requires_preauth", "special"), ("-requires_preauth", "normal")] {

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     admin::components::ldap::is_ldap,
-    directory::{Step, StepResult, SyncKind, SyncRun},
+    directory::{Step, StepResult, SyncKind, SyncRun, kerberos::takes_tickets},
 };
 use keyraft_model::Component;
 
@@ -166,6 +166,8 @@ fn step_name(step: Step) -> &'static str {
         Step::Bind => "Bind",
         Step::UsersDn => "Read the users DN",
         Step::FirstUser => "Read a user",
+        Step::Keytab => "Read the keytab",
+        Step::Kdc => "Ask the KDC",
     }
 }
 
@@ -197,7 +199,7 @@ fn report(page: Page, steps: &[StepResult]) -> Page {
 }
 
 async fn test(cx: Context) -> Result<Reply, Error> {
-    let storage = ldap(&cx)?;
+    let storage = storage(&cx, "id").ok().filter(|of| takes_tickets(of)).map_or_else(|| ldap(&cx), Ok)?;
     let body = json!({
         "action": "testAuthentication",
         "componentId": storage.id,
@@ -207,10 +209,14 @@ async fn test(cx: Context) -> Result<Reply, Error> {
         "bindDn": storage.config("bindDn"),
         "bindCredential": keyraft_model::secrets::MASKED,
     });
-    let form = Form::query("Test")
-        .initial(body)
-        .consequence("With the saved settings, it connects to each server, binds and reads one user.")
-        .cancel(cx.link("Cancel", &storage_path(storage)));
+    let form = Form::query("Test").cancel(cx.link("Cancel", &storage_path(storage)));
+    let form = if is_ldap(storage) {
+        form.initial(body)
+            .consequence("With the saved settings, it connects to each server, binds and reads one user.")
+    } else {
+        form.api_calls(|_| Vec::new())
+            .consequence("It reads the keytab and, for password authentication, asks the KDC.")
+    };
     let page = |lede: String| {
         super::subpage(&cx, "Test", lede).crumb(cx.link(name(storage), &storage_path(storage)))
     };

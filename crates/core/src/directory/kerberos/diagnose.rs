@@ -1,0 +1,37 @@
+//! Tests the Kerberos settings of a provider on this node.
+
+use keyraft_federation::{
+    kerberos::{Kdc, KerberosError, Service},
+    ldap::{Failure, Step, StepResult},
+};
+use keyraft_model::Component;
+
+use super::{PROVIDER, is_set};
+use crate::{Core, Error};
+
+impl Core {
+    /// Reads the keytab and, if the provider checks passwords there, asks a KDC. The caller checks the permission.
+    pub(crate) async fn diagnose_kerberos(&self, provider: &Component) -> Result<Vec<StepResult>, Error> {
+        let result = |step, setting, error: Option<&KerberosError>| StepResult {
+            step,
+            subject: provider.config(setting).unwrap_or_default().to_owned(),
+            failure: error.map(|error| Failure { name: "KerberosError", message: error.to_string() }),
+            attributes: Vec::new(),
+        };
+        let service = Service::load(provider).await;
+        let mut steps = vec![result(Step::Keytab, "serverPrincipal", service.as_ref().err())];
+        let passwords = if provider.provider_id == PROVIDER {
+            "allowPasswordAuthentication"
+        } else {
+            "useKerberosForPasswordAuthentication"
+        };
+        if let Ok(service) = &service
+            && is_set(provider, passwords)
+        {
+            let now = self.sessions.view().await?.now();
+            let probe = async { Kdc::find(service, self.directory_network()).await?.probe(now).await };
+            steps.push(result(Step::Kdc, "kerberosRealm", probe.await.as_ref().err()));
+        }
+        Ok(steps)
+    }
+}
