@@ -16,6 +16,7 @@ mod keycloak_crate;
 mod keycloak_node;
 mod keycloak_python;
 mod oauth2_proxy;
+mod oidc_provider;
 mod openid_client;
 mod openidconnect;
 mod recorder;

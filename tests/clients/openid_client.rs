@@ -11,7 +11,7 @@ use crate::script::Script;
 use crate::{CALLBACK, KEYRAFT, SECRET, shop};
 
 /// Starts a program next to the packages that it imports; `None` without Node.
-fn program(name: &str) -> Result<Option<Script>> {
+pub(crate) fn program(name: &str) -> Result<Option<Script>> {
     let Some(node) = find_program("node").filter(|_| find_program("npm").is_some()) else {
         skip("node and npm are not installed");
         return Ok(None);

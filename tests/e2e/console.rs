@@ -13,6 +13,7 @@ mod history;
 mod inspector;
 mod keys;
 mod organizations;
+mod provider_connection;
 mod providers;
 mod realms;
 mod roles;

@@ -143,12 +143,13 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::NoContent)
 }
 
-/// `GET instances/{alias}/reload-keys`: no keys are cached, so none are reloaded.
+/// `GET instances/{alias}/reload-keys`: fetches the provider's JWK Set again, on this node.
 pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
-    match find_provider(&cx)?.provider_id.as_str() {
-        "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" => {
-            Ok(Reply::Json(json!(false)))
-        }
+    let idp = find_provider(&cx)?;
+    match idp.provider_id.as_str() {
+        "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" => Ok(Reply::Json(
+            cx.core.reload_identity_provider_keys(&cx.actor, &cx.realm, &idp.alias).await?.into(),
+        )),
         _ => Err(Error::malformed()),
     }
 }

@@ -5,9 +5,9 @@ pub mod links;
 pub(crate) mod logins;
 pub mod mappers;
 pub mod organizations;
-pub(crate) mod sessions;
 mod tokens;
-mod upstream;
+pub(crate) mod sessions;
+pub(crate) mod upstream;
 pub mod users;
 
 pub use self::{sessions::UpstreamLogoutError, tokens::BrokerTokenError};

@@ -56,6 +56,8 @@ pub struct Parts {
     pub caches: Arc<Caches>,
     /// The cache of branding images.
     pub(crate) images: storage::images::ImageCache,
+    /// The running requests and cached keys of identity providers.
+    pub(crate) upstreams: broker::upstream::ProviderStates,
     /// The encrypted disk cache.
     pub(crate) disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
@@ -114,6 +116,7 @@ impl Core {
             outbound,
             caches,
             images: storage::images::ImageCache::new(),
+            upstreams: broker::upstream::ProviderStates::default(),
             disk_cache,
             writers,
             loads: storage::load::Running::default(),

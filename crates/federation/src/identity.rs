@@ -33,7 +33,7 @@ pub struct BrokeredIdentity {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Claims {
-    /// The claims of the access token, if it is a JWT whose signature was verified.
+    /// The claims of the access token, if the provider's settings say that it is a JWT. It is verified like the ID token.
     pub access_token: JsonObject,
     /// The claims of the ID token.
     pub id_token: JsonObject,

@@ -1,12 +1,130 @@
 //! The client of upstream OpenID Connect and OAuth 2 providers.
+//!
+//! The `openidconnect` and `oauth2` crates build the requests and verify ID tokens. Signatures are checked by
+//! `keyraft-crypto`, and every request goes through the caller's [`Host`]. The configuration keys are Keycloak's.
 
+mod authorize;
+mod cache;
+mod client_auth;
+mod diagnose;
+mod endpoints;
+mod keys;
 mod kinds;
 mod logout;
+mod openid;
+mod profile;
+mod settings;
+mod social;
+#[cfg(test)]
+mod tests;
+mod token;
+mod transport;
+
+use futures::future::BoxFuture;
+use keyraft_crypto::keys::{Algorithm, SigningKey};
+use keyraft_model::IdentityProvider;
+pub use oauth2::{HttpRequest, HttpResponse};
 
 pub use self::{
+    client_auth::is_apple_key,
+    diagnose::{Finding, Outcome, Step},
     kinds::{default_display_name, signs_in},
     logout::{LogoutRequest, logout_url},
+    settings::check_settings,
+    transport::ProviderState,
 };
+use self::{kinds::Kind, settings::Settings};
+use crate::identity::{BrokeredIdentity, Claims};
+
+/// The server and realm on whose behalf a provider is called.
+pub trait Host: Sync {
+    /// Sends a request and returns the response, whatever its status. It follows no redirect, and limits time and size.
+    fn send(
+        &self,
+        request: HttpRequest,
+        origin: UrlOrigin,
+    ) -> BoxFuture<'_, Result<HttpResponse, UpstreamError>>;
+
+    /// Returns the Unix time in seconds.
+    fn now(&self) -> i64;
+
+    /// Returns the realm's active key for an algorithm.
+    fn signing_key(&self, algorithm: Algorithm) -> Option<&SigningKey>;
+
+    /// Whether a regular expression matches all of one of the texts; `None` if it is invalid.
+    fn matches_any(&self, pattern: &str, texts: &[String]) -> Option<bool>;
+
+    /// Whether a text is an email address.
+    fn is_email(&self, text: &str) -> bool;
+}
+
+/// The origin of a URL, which decides the networks that a request may reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UrlOrigin {
+    /// The provider's settings, or the table of social providers.
+    Settings,
+    /// A document that the provider serves.
+    Metadata,
+}
+
+/// The client of one identity provider.
+#[derive(Clone, Copy)]
+pub struct Upstream<'a> {
+    kind: &'static Kind,
+    settings: Settings<'a>,
+    state: &'a ProviderState,
+    host: &'a dyn Host,
+}
+
+impl<'a> Upstream<'a> {
+    /// Creates a client. All clients of one provider must share its `state`.
+    ///
+    /// # Errors
+    /// [`UpstreamError::Misconfigured`] if the provider's type signs nobody in.
+    pub fn new(
+        provider: &'a IdentityProvider,
+        state: &'a ProviderState,
+        host: &'a dyn Host,
+    ) -> Result<Self, UpstreamError> {
+        Ok(Self { kind: Kind::of(provider)?, settings: Settings(provider), state, host })
+    }
+
+    /// Redeems an authorization code and verifies the provider's answers.
+    ///
+    /// # Errors
+    /// [`UpstreamError`].
+    pub async fn redeem(&self, callback: Callback<'_>) -> Result<BrokeredIdentity, UpstreamError> {
+        let endpoints = self.endpoints().await?;
+        // Prevents a mix-up attack (RFC 9207): another provider's code is never sent to this one.
+        for (_, issuer) in callback.response.iter().filter(|(name, _)| name == "iss") {
+            endpoints.check_issuer(Some(issuer), "the authorization response")?;
+        }
+        let code = parameter(callback.response, "code").ok_or_else(|| invalid("the response has no code"))?;
+        let reply = self.exchange_code(&endpoints, code, callback.exchange).await?;
+        let (profile, claims) = if self.kind.is_openid {
+            self.openid_profile(&endpoints, &reply, callback).await?
+        } else {
+            let (profile, user_info) = self.oauth_profile(&endpoints, reply.bearer()).await?;
+            self.check_essential_claim(&user_info)?;
+            (profile, Claims { user_info, ..Claims::default() })
+        };
+        profile.into_identity(self.settings, claims, reply.into_tokens(self.host.now()))
+    }
+}
+
+/// Returns the first value of a parameter, unless it is empty.
+fn parameter<'a>(parameters: &'a [(String, String)], name: &str) -> Option<&'a str> {
+    let (_, value) = parameters.iter().find(|(own, _)| own == name)?;
+    Some(value.as_str()).filter(|value| !value.is_empty())
+}
+
+fn invalid(reason: impl Into<String>) -> UpstreamError {
+    UpstreamError::Invalid(reason.into())
+}
+
+fn misconfigured(reason: impl Into<String>) -> UpstreamError {
+    UpstreamError::Misconfigured(reason.into())
+}
 
 /// The values of one authorization request that its answer is checked against.
 #[derive(Clone, Copy)]

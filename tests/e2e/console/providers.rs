@@ -34,7 +34,8 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     let realm = keyraft.realm("console-idp", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let empty = console.open("identity-providers").await?;
-    assert!(empty.text().contains("signs nobody in"));
+    assert!(empty.text().contains("has no identity provider"));
+    assert!(console.open("identity-providers/new/saml").await?.text().contains("sign nobody in"));
     let types = console.follow(&empty, "Add an identity provider").await?;
     assert!(console.follow(&types, "GitHub").await?.has("[name='config/apiUrl']"));
 

@@ -27,10 +27,11 @@ const VERIFIED: [&str; 3] = [
 const UNVERIFIABLE: [&str; 8] = [
     // No library sends the body that it expects.
     "POST ~/client-description-converter",
+    // No library can observe which keys a node has cached.
+    "GET ~/identity-provider/instances/{alias}/reload-keys",
     // These return no data, here and in Keycloak with its default features.
     "GET ~/clients/{client-uuid}/client-secret/rotated",
     "GET ~/identity-provider/instances/{alias}/export",
-    "GET ~/identity-provider/instances/{alias}/reload-keys",
     "GET ~/users/{user-id}/configured-user-storage-credential-types",
     "PUT ~/users/{user-id}/disable-credential-types",
     // The specification is from a later Keycloak release than the one followed here; both servers return 405.

@@ -1,9 +1,10 @@
-//! Stores a realm's identity providers and their mappers. Login through an identity provider is not supported yet.
+//! Stores a realm's identity providers and their mappers.
 //!
 //! A mapper grants its role or group to every user who logs in through the provider, so it may name only what its
 //! creator may grant.
 
 mod check;
+pub mod connection;
 pub mod discovery;
 mod input;
 mod mappers;

@@ -1,12 +1,112 @@
 //! Calls upstream identity providers through the outbound guard.
 
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use keyraft_crypto::keys::{Algorithm, SigningKey};
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
-    upstream::{AuthorizationRequest, Callback, LogoutToken, UpstreamError},
+    upstream::{
+        AuthorizationRequest, Callback, Host, HttpRequest, HttpResponse, LogoutToken, ProviderState,
+        Upstream, UpstreamError, UrlOrigin,
+    },
 };
-use keyraft_model::IdentityProvider;
+use keyraft_model::{IdentityProvider, RealmId};
+use quick_cache::sync::Cache;
 
-use crate::{Core, RealmView};
+use crate::{
+    Core, RealmView,
+    realm::{pattern::Pattern, user_profile},
+    services::outbound::{OutboundError, UrlSource},
+};
+
+/// The maximum number of providers whose state a node keeps.
+const MAX_PROVIDERS: usize = 10_000;
+
+/// This node's state of each provider, by realm, cache generation and alias.
+///
+/// Clearing the realm's caches changes the generation, and so drops a compromised key on every node.
+#[derive(Debug)]
+pub(crate) struct ProviderStates(Cache<(RealmId, u64, String), Arc<ProviderState>>);
+
+impl Default for ProviderStates {
+    fn default() -> Self {
+        Self(Cache::new(MAX_PROVIDERS))
+    }
+}
+
+/// A realm's access to one of its providers.
+pub(crate) struct Connection<'a> {
+    core: &'a Core,
+    realm: &'a RealmView,
+    provider: &'a IdentityProvider,
+    state: Arc<ProviderState>,
+}
+
+impl<'a> Connection<'a> {
+    pub(crate) fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
+        let key = (realm.id.clone(), core.caches.generation(&realm.id), provider.alias.clone());
+        let state = core.upstreams.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default()));
+        Self { core, realm, provider, state: state.unwrap_or_default() }
+    }
+
+    pub(crate) fn client(&self) -> Result<Upstream<'_>, UpstreamError> {
+        Upstream::new(self.provider, &self.state, self)
+    }
+}
+
+impl Host for Connection<'_> {
+    fn send(
+        &self,
+        request: HttpRequest,
+        origin: UrlOrigin,
+    ) -> BoxFuture<'_, Result<HttpResponse, UpstreamError>> {
+        // The URLs of an imported discovery document count as the administrator's, who has seen and saved them.
+        let source = match origin {
+            UrlOrigin::Settings => UrlSource::Administrator,
+            UrlOrigin::Metadata => UrlSource::UpstreamMetadata,
+        };
+        Box::pin(async move {
+            self.core.outbound.exchange(request, source).await.map_err(|error| failure(&error))
+        })
+    }
+
+    fn now(&self) -> i64 {
+        self.core.cluster.local_view().now().secs()
+    }
+
+    fn signing_key(&self, algorithm: Algorithm) -> Option<&SigningKey> {
+        self.realm.keys.active(algorithm)
+    }
+
+    fn matches_any(&self, pattern: &str, texts: &[String]) -> Option<bool> {
+        Pattern::new(pattern).map(|pattern| texts.iter().any(|text| pattern.matches(text)))
+    }
+
+    fn is_email(&self, text: &str) -> bool {
+        user_profile::is_email(text)
+    }
+}
+
+fn failure(error: &OutboundError) -> UpstreamError {
+    match error {
+        OutboundError::NotHttp | OutboundError::Refused => UpstreamError::Misconfigured(error.to_string()),
+        OutboundError::Transport(cause) if cause.is_timeout() => {
+            UpstreamError::Unreachable("no answer in time".to_owned())
+        }
+        OutboundError::Transport(cause) => {
+            // The innermost cause tells a refused connection from an unknown name or an untrusted certificate.
+            let first: &dyn std::error::Error = cause;
+            let innermost =
+                std::iter::successors(Some(first), |cause| cause.source()).last().unwrap_or(first);
+            UpstreamError::Unreachable(innermost.to_string())
+        }
+        OutboundError::Unresolved(_) => UpstreamError::Unreachable(error.to_string()),
+        OutboundError::TooLong | OutboundError::Status(_) | OutboundError::NotJson => {
+            UpstreamError::Invalid(error.to_string())
+        }
+    }
+}
 
 impl Core {
     /// Returns the URL at which the provider authenticates the user.
@@ -19,7 +119,7 @@ impl Core {
         provider: &IdentityProvider,
         request: AuthorizationRequest<'_>,
     ) -> Result<String, UpstreamError> {
-        todo!()
+        Connection::new(self, realm, provider).client()?.authorization_url(request).await
     }
 
     /// Redeems an authorization code and verifies the provider's answers.
@@ -32,7 +132,7 @@ impl Core {
         provider: &IdentityProvider,
         callback: Callback<'_>,
     ) -> Result<BrokeredIdentity, UpstreamError> {
-        todo!()
+        Connection::new(self, realm, provider).client()?.redeem(callback).await
     }
 
     /// Redeems a refresh token.
@@ -45,7 +145,7 @@ impl Core {
         provider: &IdentityProvider,
         refresh_token: &str,
     ) -> Result<Tokens, UpstreamError> {
-        todo!()
+        Connection::new(self, realm, provider).client()?.refresh(refresh_token).await
     }
 
     /// Verifies a provider's back-channel logout token.
@@ -58,6 +158,6 @@ impl Core {
         provider: &IdentityProvider,
         token: &str,
     ) -> Result<LogoutToken, UpstreamError> {
-        todo!()
+        Connection::new(self, realm, provider).client()?.verify_logout_token(token).await
     }
 }

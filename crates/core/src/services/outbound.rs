@@ -14,7 +14,7 @@ pub(crate) mod tunnel;
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use reqwest::{
-    Certificate, Client, Method, RequestBuilder,
+    Certificate, Client, Method, RequestBuilder, StatusCode,
     dns::{Addrs, Name, Resolve, Resolving},
     redirect::Policy,
 };
@@ -237,6 +237,20 @@ impl Outbound {
         parse(&send(self.request(Method::POST, url, source).await?.json(body)).await?)
     }
 
+    /// Sends any request and returns the response, whatever its status.
+    ///
+    /// # Errors
+    /// [`OutboundError`], but never [`OutboundError::Status`].
+    pub async fn exchange(
+        &self,
+        request: http::Request<Vec<u8>>,
+        source: UrlSource,
+    ) -> Result<http::Response<Vec<u8>>, OutboundError> {
+        let (head, body) = request.into_parts();
+        let request = self.request(head.method, &head.uri.to_string(), source).await?.headers(head.headers);
+        traced(if body.is_empty() { request } else { request.body(body) }, |_| true).await
+    }
+
     async fn request(
         &self,
         method: Method,
@@ -286,8 +300,16 @@ impl Resolve for Resolver {
     }
 }
 
-/// Sends a request in a client span. The span has no path or query, which may contain a secret.
+/// Sends a request and returns the body of a 2xx response.
 async fn send(request: RequestBuilder) -> Result<Vec<u8>, OutboundError> {
+    traced(request, StatusCode::is_success).await.map(http::Response::into_body)
+}
+
+/// Sends a request in a client span. The span has no path or query, which may contain a secret.
+async fn traced(
+    request: RequestBuilder,
+    accepts: fn(&StatusCode) -> bool,
+) -> Result<http::Response<Vec<u8>>, OutboundError> {
     let (client, request) = request.build_split();
     let request = request?;
     let span = tracing::info_span!(
@@ -304,17 +326,21 @@ async fn send(request: RequestBuilder) -> Result<Vec<u8>, OutboundError> {
     if let Some(parent) = span.in_scope(crate::services::spans::traceparent) {
         request = request.header("traceparent", parent);
     }
-    let result = fetch(request, &span).instrument(span.clone()).await;
+    let result = fetch(request, accepts, &span).instrument(span.clone()).await;
     if result.is_err() {
         span.record("otel.status_code", "error");
     }
     result
 }
 
-async fn fetch(request: RequestBuilder, span: &tracing::Span) -> Result<Vec<u8>, OutboundError> {
+async fn fetch(
+    request: RequestBuilder,
+    accepts: fn(&StatusCode) -> bool,
+    span: &tracing::Span,
+) -> Result<http::Response<Vec<u8>>, OutboundError> {
     let mut response = request.send().await?;
     span.record("http.response.status_code", i64::from(response.status().as_u16()));
-    if !response.status().is_success() {
+    if !accepts(&response.status()) {
         return Err(OutboundError::Status(response.status().as_u16()));
     }
     let mut body = Vec::new();
@@ -324,7 +350,9 @@ async fn fetch(request: RequestBuilder, span: &tracing::Span) -> Result<Vec<u8>,
         }
         body.extend_from_slice(&chunk);
     }
-    Ok(body)
+    let mut whole = http::Response::new(body);
+    (*whole.status_mut(), *whole.headers_mut()) = (response.status(), std::mem::take(response.headers_mut()));
+    Ok(whole)
 }
 
 /// The parser's error is dropped because it quotes the body.

@@ -100,7 +100,28 @@ async fn imported_realm_is_exported_unchanged() {
     let found = differences(&representation, &server.export("rich", Options::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
     assert!(report.unbuilt.iter().any(|line| line.contains("samlsp")), "{report}");
-    assert!(report.unbuilt.iter().any(|line| line.contains("corp")), "{report}");
+    assert!(report.unbuilt.iter().all(|line| !line.contains("identity provider \"corp\"")), "{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn import_reports_the_identity_providers_that_sign_nobody_in() {
+    let providers = json!([
+        {"alias": "a", "providerId": "github", "config": {"clientId": "c"}},
+        {"alias": "b", "providerId": "saml"},
+        {"alias": "c", "providerId": "github", "config": {"clientId": "c", "clientAuthMethod": "other"}},
+        {"alias": "d", "providerId": "google", "config": {"clientId": "c", "jwtAuthorizationGrantEnabled": "true"}},
+    ]);
+
+    let report = Fixture::open().await.import(json!({"realm": "idps", "identityProviders": providers})).await;
+
+    assert_eq!(
+        report.unbuilt,
+        [
+            r#"identity provider "b" (saml) is not built; it signs nobody in"#,
+            r#"identity provider "c" (github) signs nobody in: clientAuthMethod "other" is not supported"#,
+            r#"identity provider "d" (google): jwtAuthorizationGrantEnabled is not built; its assertions are refused"#,
+        ]
+    );
 }
 
 #[tokio::test]

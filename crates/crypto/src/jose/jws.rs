@@ -75,7 +75,10 @@ impl Serialize for SignedHeader<'_> {
         if let Some(typ) = self.header.typ {
             map.serialize_entry("typ", typ)?;
         }
-        map.serialize_entry("kid", self.kid)?;
+        // A client secret has no id.
+        if !self.kid.is_empty() {
+            map.serialize_entry("kid", self.kid)?;
+        }
         self.header.extra.iter().try_for_each(|(name, value)| map.serialize_entry(name, value))?;
         map.end()
     }

@@ -1,9 +1,10 @@
-//! Identity providers. They are stored, but sign nobody in yet.
+//! Identity providers.
 
 mod create;
 mod mappers;
+mod test;
 
-use keyraft_core::admin::identity_providers::{self as providers, Provider};
+use keyraft_core::admin::identity_providers::{self as providers, Provider, connection::signs_in};
 use keyraft_model::{IdentityProvider, JsonObject, secrets::MASKED, text};
 
 use crate::admin::{form::provider, history, prelude::*};
@@ -26,6 +27,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::action(format!("{PATH}/{{alias}}/delete"), Manage, delete)
             .fresh()
             .api([format!("DELETE {API}/{{alias}}")]),
+        Route::action(format!("{PATH}/{{alias}}/test"), Manage, test::test),
         Route::page(format!("{PATH}/{{alias}}/history"), View, show_history),
     ];
     routes.extend(create::routes());
@@ -33,10 +35,18 @@ pub(super) fn routes() -> Vec<Route> {
     routes
 }
 
-fn notice() -> Notice {
-    Notice::warning(
-        "This release stores identity providers and their mappers, but signs nobody in through them.",
-    )
+/// The URL that the provider must accept as redirect URI.
+fn redirect_uri(cx: &Context, alias: &str) -> String {
+    format!("{}/{}", cx.origin.issuer(&cx.realm.settings), path!("broker/{}/endpoint", alias))
+}
+
+/// Adds the redirect URI to a page, or a warning if the type signs nobody in.
+fn with_usage(page: Page, provider_id: &str, redirect_uri: String) -> Page {
+    if signs_in(provider_id) {
+        page.with(Facts::new().with("Redirect URI", Text::code(redirect_uri)))
+    } else {
+        page.with(Notice::warning("Providers of this type are stored, but sign nobody in."))
+    }
 }
 
 /// Whether a path with this alias leads to its provider.
@@ -63,8 +73,9 @@ fn type_name(idp: &IdentityProvider) -> &str {
 /// The head and tabs of a provider's pages.
 fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
     let (base, mappers) = (idp_path(idp), providers::mappers_of(&cx.realm.settings, &idp.alias).count());
-    Page::new(&idp.alias, format!("{} is stored as a provider of the type {}.", idp.alias, type_name(idp)))
+    Page::new(&idp.alias, format!("{} is a provider of the type {}.", idp.alias, type_name(idp)))
         .crumb(cx.link("Identity providers", PATH))
+        .action(cx.link("Test…", &format!("{base}/test")).button().only_if(signs_in(&idp.provider_id)))
         .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
         .tabs([
             cx.link("Settings", &base),
@@ -165,11 +176,9 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let purpose = "An identity provider is a service at which users already have an account, such as a \
             partner company or a public service.";
         let empty = Empty::new(purpose, add, ApiCall::new("POST", API).json(&body).command(&cx));
-        return Ok(Page::new("Identity providers", "No identity provider is stored.")
-            .with(notice())
-            .with(empty));
+        return Ok(Page::new("Identity providers", "This realm has no identity provider.").with(empty));
     }
-    let lede = count(all.len(), "identity provider is stored.", "identity providers are stored.");
+    let lede = count(all.len(), "identity provider.", "identity providers.");
     all.retain(|idp| cx.search().is_none_or(|search| text::holds(&idp.alias, search)));
     let (all, pager) = Paging::of(&cx).slice(&cx, all);
     let row = |idp: &IdentityProvider| {
@@ -180,7 +189,6 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let columns = [Column::new("Alias"), Column::secondary("Type"), Column::new("State")];
     Ok(Page::new("Identity providers", lede)
         .action(add.primary())
-        .with(notice())
         .with(Filters::new(&cx).search("Alias"))
         .with(Table::new("Identity providers", columns).rows(all.iter().map(row)).pager(pager)))
 }
@@ -190,7 +198,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let current = Value::from(providers::shown(&idp, false));
     let kind = providers::provider(&idp.provider_id);
     let form = with_fields(&cx, Form::edit(current.clone()), kind, &current["config"]);
-    form.serve(&cx, frame(&cx, &idp).with(notice()), async |submission| {
+    let page = with_usage(frame(&cx, &idp), &idp.provider_id, redirect_uri(&cx, &idp.alias));
+    form.serve(&cx, page, async |submission| {
         let input = submission.input()?;
         cx.core.update_identity_provider(&cx.actor, &cx.realm, &idp.alias, &input).await.map_err(at_field)?;
         Ok(cx.saved())

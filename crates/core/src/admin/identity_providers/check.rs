@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use keyraft_model::IdentityProvider;
+use keyraft_federation::upstream::is_apple_key;
+use keyraft_model::{IdentityProvider, secrets::MASKED};
 use url::{Host, Url};
 
 use super::{IdentityProviderInput, provider};
@@ -70,6 +71,7 @@ pub(super) fn all(
     if kind == "oauth2" && idp.config("userInfoUrl").is_none() {
         return Err(invalid("userInfoUrl", "User Info URL not provided"));
     }
+    protocol(kind, input, idp)?;
     if kind == "jwt-authorization-grant" && idp.config("issuer").is_none() {
         return Err(invalid("issuer", "Issuer is required"));
     }
@@ -81,6 +83,36 @@ pub(super) fn all(
         if let Some(flow) = named.filter(|flow| view.flow_by_alias(flow).is_none()) {
             return Err(Error::Internal(format!("{name}: there is no flow {flow:?}")));
         }
+    }
+    Ok(())
+}
+
+/// Validates the settings of OpenID Connect and OAuth 2 that depend on each other.
+fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -> Result<(), Error> {
+    let is_on = |key| idp.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"));
+    let is_openid = matches!(kind, "oidc" | "keycloak-oidc");
+    let method = idp.config("pkceMethod").unwrap_or("null");
+    if (is_openid || kind == "oauth2") && is_on("pkceEnabled") && !matches!(method, "S256" | "plain") {
+        return Err(invalid("pkceMethod", format!("PKCE Method not supported: {method}")));
+    }
+    if is_openid && is_on("validateSignature") {
+        let (key, name, state) = if is_on("useJwksUrl") {
+            ("jwksUrl", "JWKS URL", "enabled")
+        } else {
+            ("publicKeySignatureVerifier", "The 'Validating public key'", "disabled")
+        };
+        if idp.config(key).is_none() {
+            let rule =
+                format!("{name} is required when 'Validate signatures' enabled and 'Use JWKS URL' {state}");
+            return Err(invalid(key, rule));
+        }
+    }
+    let secret = input.config(IdentityProvider::CLIENT_SECRET).filter(|text| !["", MASKED].contains(text));
+    if kind == "apple" && secret.is_some_and(|text| !is_apple_key(text)) {
+        return Err(invalid(
+            IdentityProvider::CLIENT_SECRET,
+            "The private key is not the contents of a .p8 file",
+        ));
     }
     Ok(())
 }

@@ -23,6 +23,9 @@ const FIELDS: [(&str, &str); 7] = [
     ("issuer", "issuer"),
 ];
 
+/// The configuration keys that an `oauth2` provider does not have.
+const OPENID_KEYS: [&str; 4] = ["jwksUrl", "logoutUrl", "useJwksUrl", "validateSignature"];
+
 impl Core {
     /// Fetches the metadata of an identity provider, and returns the configuration that it describes.
     ///
@@ -44,17 +47,21 @@ impl Core {
     }
 }
 
-/// The configuration that a metadata document describes. It is empty unless the provider uses OpenID Connect.
+/// The configuration that a metadata document describes. It is empty unless the type is OpenID Connect or OAuth 2.
 ///
 /// # Errors
 /// [`Error::Invalid`] with the field `metadata` if the document is not JSON.
 pub fn parse(provider_id: &str, document: &[u8]) -> Result<JsonObject, Error> {
-    if !matches!(provider_id, "oidc" | "keycloak-oidc") {
+    if !matches!(provider_id, "oidc" | "keycloak-oidc" | "oauth2") {
         return Ok(JsonObject::new());
     }
     let document: Value =
         serde_json::from_slice(document).map_err(|_| invalid("metadata", "Cannot parse the JSON"))?;
-    Ok(document.as_object().map(config).unwrap_or_default())
+    let mut config = document.as_object().map(config).unwrap_or_default();
+    if provider_id == "oauth2" {
+        config.retain(|key, _| !OPENID_KEYS.contains(&key.as_str()));
+    }
+    Ok(config)
 }
 
 /// Converts a discovery document to Keycloak's configuration keys.
@@ -81,5 +88,7 @@ mod tests {
 
         assert_eq!(read(json!({"issuer": "https://i", "x": 1})), json!({"issuer": "https://i"}));
         assert_eq!(read(json!({"jwks_uri": "https://j"}))["validateSignature"], "true");
+        let oauth2 = parse("oauth2", br#"{"jwks_uri": "https://j", "token_endpoint": "https://t"}"#);
+        assert_eq!(Value::from(oauth2.expect("parses")), json!({"tokenUrl": "https://t"}));
     }
 }

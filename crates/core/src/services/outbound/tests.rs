@@ -95,3 +95,18 @@ async fn outbound_errors_do_not_contain_the_url() {
         "{error:?}"
     );
 }
+
+#[tokio::test]
+async fn outbound_exchange_returns_any_status_behind_the_guard() {
+    let outbound = Outbound::new(false).unwrap();
+    let (port, bodies) = mock("400 Bad Request\r\ncontent-type: text/plain", "no").await;
+    let request = || http::Request::post(format!("http://127.0.0.1:{port}/")).body(b"a=b".to_vec()).unwrap();
+
+    let response = outbound.exchange(request(), UrlSource::Operator).await.unwrap();
+    let refused = outbound.exchange(request(), UrlSource::Administrator).await;
+
+    assert_eq!((response.status().as_u16(), response.body().as_slice()), (400, b"no".as_slice()));
+    assert_eq!(response.headers()["content-type"], "text/plain");
+    assert!(matches!(refused, Err(OutboundError::Refused)));
+    assert_eq!(*bodies.lock().unwrap(), ["a=b"]);
+}

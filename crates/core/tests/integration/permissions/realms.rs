@@ -90,6 +90,8 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write update_event_settings(realm, &EventSettingsInput::default());
         write create_identity_provider(realm, &provider);
         write update_identity_provider(realm, "up", &provider);
+        write test_identity_provider(realm, "up", "https://id.test/endpoint");
+        read reload_identity_provider_keys(realm, "up");
         write delete_identity_provider(realm, "up");
         write discover_provider_config(realm, "oidc", "not a URL");
         write add_identity_provider_mapper(realm, &mapper);

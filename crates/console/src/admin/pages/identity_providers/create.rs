@@ -3,7 +3,7 @@
 use keyraft_core::admin::identity_providers::{self as providers, Provider, discovery};
 use keyraft_model::JsonObject;
 
-use super::{API, PATH, at_field, is_addressable, notice, with_fields};
+use super::{API, PATH, at_field, is_addressable, redirect_uri, with_fields, with_usage};
 use crate::admin::prelude::*;
 
 /// The configuration key that records the URL of a discovery document.
@@ -25,7 +25,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 fn page(cx: &Context, lede: impl Into<String>) -> Page {
-    Page::new("Add an identity provider", lede).crumb(cx.link("Identity providers", PATH)).with(notice())
+    Page::new("Add an identity provider", lede).crumb(cx.link("Identity providers", PATH))
 }
 
 async fn choose(cx: Context) -> Result<Page, Error> {
@@ -56,7 +56,8 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .field(Field::text("alias", "Alias").hint("It appears in URLs, and cannot be changed.").required())
         .cancel(cx.link("Cancel", PATH));
     let form = with_fields(&cx, form, Some(kind), &config);
-    let page = page(&cx, format!("Store the settings of a provider of the type {}.", kind.name));
+    let lede = format!("Add a provider of the type {}. Its redirect URI contains the alias.", kind.name);
+    let page = with_usage(page(&cx, lede), &kind.id, redirect_uri(&cx, &kind.id));
     form.serve(&cx, page, async |submission| {
         let alias = submission.text("alias").to_owned();
         cx.core
@@ -71,7 +72,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn import(cx: Context) -> Result<Reply, Error> {
-    let kinds = ["oidc", "keycloak-oidc"].into_iter().filter_map(providers::provider);
+    let kinds = ["oidc", "keycloak-oidc", "oauth2"].into_iter().filter_map(providers::provider);
     let form = Form::query("Read the document")
         .initial(json!({"providerId": "oidc"}))
         .field(Field::radios("providerId", "Type", kinds.map(|kind| (&kind.id, &kind.name))).required())

@@ -3,7 +3,7 @@
 use keyraft_core::admin::identity_providers::{self as providers, MapperType};
 use keyraft_model::{IdentityProvider, IdentityProviderMapper};
 
-use super::{API, PATH, described, frame, idp, idp_path, notice, undescribed};
+use super::{API, PATH, described, frame, idp, idp_path, undescribed};
 use crate::admin::{history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -92,7 +92,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let idp = idp(&cx)?;
     let add = cx.link("Add mapper", &format!("{}/new", list_path(&idp)));
     let mut mappers: Vec<_> = providers::mappers_of(&cx.realm.settings, &idp.alias).collect();
-    let page = frame(&cx, &idp).with(notice());
+    let page = frame(&cx, &idp);
     if mappers.is_empty() {
         let body = json!({
             "name": "source",
@@ -143,7 +143,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .fields(fields(Some(kind)))
         .cancel(cx.link("Cancel", &list_path(&idp)));
     let page = subpage(&cx, &idp, "Add mapper", format!("Store a mapper of the type {}.", kind.name));
-    form.serve(&cx, page.with(notice()), async |submission| {
+    form.serve(&cx, page, async |submission| {
         let added = cx.core.add_identity_provider_mapper(&cx.actor, &cx.realm, &submission.input()?).await;
         let id = added.map_err(|error| match error {
             Error::Conflict { what: "broker mapper", name } => Error::Conflict { what: "mapper", name },
@@ -159,7 +159,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let (current, known) = (json!(mapper), fields(type_of(&mapper)));
     let other = undescribed(&current["config"], &known);
     let form = Form::edit(current).fields(known).heading("Other configuration").fields(other);
-    form.serve(&cx, mapper_frame(&cx, &idp, &mapper).with(notice()), async |submission| {
+    form.serve(&cx, mapper_frame(&cx, &idp, &mapper), async |submission| {
         cx.core
             .update_identity_provider_mapper(&cx.actor, &cx.realm, &mapper.id, &submission.input()?)
             .await?;

@@ -1,7 +1,8 @@
 //! Reports identity providers, directories, key providers and event listeners that are not built.
 
 use keyraft_crypto::keys::KeyMaterial;
-use keyraft_model::component::KEY_PROVIDER;
+use keyraft_federation::upstream::{self, UpstreamError};
+use keyraft_model::{IdentityProvider, component::KEY_PROVIDER};
 
 use super::users::{Sample, Samples};
 use crate::{realm::federation, transfer::realm_data::RealmData};
@@ -13,8 +14,8 @@ const DIRECTORY: &str = "its users sign in only with a password stored here, and
 const LISTENER: &str = "jboss-logging";
 
 pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
-    for alias in data.parts.realm.identity_providers().map(|idp| idp.alias) {
-        unbuilt.push(format!("identity provider {alias:?}: signing in through others is not built"));
+    for idp in data.parts.realm.identity_providers() {
+        identity_provider(&idp, unbuilt);
     }
     if let Some(old) = data.parts.realm.extra.get("userFederationProviders").and_then(|list| list.as_array())
     {
@@ -30,6 +31,21 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
                 "user federation {name:?} ({}) is not built; {DIRECTORY}",
                 component.provider_id
             ));
+        }
+    }
+}
+
+fn identity_provider(idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
+    let name = format!("identity provider {:?} ({})", idp.alias, idp.provider_id);
+    if !upstream::signs_in(&idp.provider_id) {
+        return unbuilt.push(format!("{name} is not built; it signs nobody in"));
+    }
+    if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(idp) {
+        unbuilt.push(format!("{name} signs nobody in: {reason}"));
+    }
+    for key in ["jwtAuthorizationGrantEnabled", "supportsClientAssertions"] {
+        if idp.config(key).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+            unbuilt.push(format!("{name}: {key} is not built; its assertions are refused"));
         }
     }
 }

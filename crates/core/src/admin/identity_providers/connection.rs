@@ -1,0 +1,51 @@
+//! Tests the connection to an identity provider, and reloads its keys.
+
+pub use keyraft_federation::upstream::{Finding, Outcome, Step, signs_in};
+
+use super::find;
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        merge::invalid,
+    },
+    broker::upstream::Connection,
+};
+
+impl Core {
+    /// Tests a provider's stored settings. `redirect_uri` is its broker endpoint.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] if its type signs nobody in.
+    pub async fn test_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        redirect_uri: &str,
+    ) -> Result<[Finding; 4], Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        let connection = Connection::new(self, view, &provider);
+        let client = connection.client().map_err(|_| invalid("providerId", "This type signs nobody in"))?;
+        Ok(client.diagnose(redirect_uri).await)
+    }
+
+    /// Replaces this node's copy of a provider's JWK Set. Returns whether one was fetched.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn reload_identity_provider_keys(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+    ) -> Result<bool, Error> {
+        actor.require(view, Permission::ViewIdentityProviders, Resource::Realm)?;
+        let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        match Connection::new(self, view, &provider).client() {
+            Ok(client) if provider.is_enabled() => Ok(client.reload_keys().await),
+            _ => Ok(false),
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Builds the authorization request.
+
+use oauth2::{CsrfToken, PkceCodeChallenge, PkceCodeVerifier, Scope};
+use openidconnect::{Nonce, core::CoreAuthenticationFlow};
+
+use super::{
+    AuthorizationRequest, Exchange, Upstream, UpstreamError, misconfigured, parameter, settings::Pkce,
+    token::redirect_url,
+};
+
+/// The parameters that are never forwarded, because they would let a client replace parts of the broker's request.
+const RESERVED: [&str; 11] = [
+    "client_id",
+    "code_challenge",
+    "code_challenge_method",
+    "nonce",
+    "redirect_uri",
+    "request",
+    "request_uri",
+    "response_mode",
+    "response_type",
+    "scope",
+    "state",
+];
+
+impl<'a> Upstream<'a> {
+    /// Returns the URL at which the provider authenticates the user.
+    ///
+    /// # Errors
+    /// [`UpstreamError`].
+    pub async fn authorization_url(
+        &self,
+        request: AuthorizationRequest<'_>,
+    ) -> Result<String, UpstreamError> {
+        let endpoints = self.endpoints().await?;
+        let (state, redirect) = (CsrfToken::new(request.state.to_owned()), redirect_url(request.exchange)?);
+        let scopes = self.scopes().into_iter().map(|scope| Scope::new(scope.to_owned()));
+        // `openidconnect` always sends a nonce.
+        let mut url = if self.uses_nonce() {
+            let nonce = Nonce::new(request.exchange.nonce.to_owned());
+            let client = self.openid_client(&endpoints)?.disable_openid_scope().set_redirect_uri(redirect);
+            let flow = CoreAuthenticationFlow::AuthorizationCode;
+            client.authorize_url(flow, || state, || nonce).add_scopes(scopes).url().0
+        } else {
+            let client = self.oauth_client(&endpoints)?.set_redirect_uri(redirect);
+            client.authorize_url(|| state).add_scopes(scopes).url().0
+        };
+        if let Some((method, challenge)) = self.code_challenge(request.exchange)? {
+            let pairs = [("code_challenge", challenge.as_str()), ("code_challenge_method", method)];
+            url.query_pairs_mut().extend_pairs(pairs);
+        }
+        url.query_pairs_mut().extend_pairs(self.optional_parameters(request));
+        if self.kind.id == "apple" {
+            // Apple does not read `+` as a space.
+            let query = url.query().map(|query| query.replace('+', "%20"));
+            url.set_query(query.as_deref());
+        }
+        Ok(url.into())
+    }
+
+    /// Whether a nonce is sent and expected. LinkedIn does not return it.
+    pub(super) fn uses_nonce(&self) -> bool {
+        self.kind.is_openid
+            && self.kind.id != "linkedin-openid-connect"
+            && !self.settings.is_on("disableNonce")
+    }
+
+    fn scopes(&self) -> Vec<&'a str> {
+        // GitLab's profile endpoint needs more than `openid`.
+        let own =
+            self.settings.text("defaultScope").filter(|own| self.kind.id != "gitlab" || *own != "openid");
+        let mut scopes: Vec<_> = own.unwrap_or(self.kind.scope).split_whitespace().collect();
+        if self.kind.is_openid && !scopes.contains(&"openid") {
+            scopes.insert(0, "openid");
+        }
+        scopes
+    }
+
+    /// Returns the PKCE method and challenge, if PKCE is enabled.
+    fn code_challenge(
+        &self,
+        exchange: Exchange<'_>,
+    ) -> Result<Option<(&'static str, String)>, UpstreamError> {
+        let Some(method) = self.settings.pkce()? else { return Ok(None) };
+        // The library panics on other lengths.
+        if !(43..=128).contains(&exchange.code_verifier.len()) {
+            return Err(misconfigured("a code verifier has 43 to 128 characters"));
+        }
+        let verifier = PkceCodeVerifier::new(exchange.code_verifier.to_owned());
+        Ok(Some(match method {
+            Pkce::S256 => {
+                ("S256", PkceCodeChallenge::from_code_verifier_sha256(&verifier).as_str().to_owned())
+            }
+            Pkce::Plain => ("plain", verifier.into_secret()),
+        }))
+    }
+
+    fn optional_parameters<'r>(&self, request: AuthorizationRequest<'r>) -> Vec<(&'r str, &'r str)>
+    where
+        'a: 'r,
+    {
+        let (settings, id) = (self.settings, self.kind.id);
+        let passed = |name, switch| parameter(request.parameters, name).filter(|_| settings.is_on(switch));
+        let own = [
+            ("login_hint", passed("login_hint", "loginHint")),
+            ("ui_locales", settings.is_on("uiLocales").then_some(request.locale)),
+            ("prompt", settings.text("prompt").or_else(|| parameter(request.parameters, "prompt"))),
+            ("max_age", passed("max_age", "passMaxAge").filter(|_| self.kind.is_openid)),
+            ("hd", settings.text("hostedDomain").filter(|_| id == "google")),
+            ("access_type", (id == "google" && settings.is_on("offlineAccess")).then_some("offline")),
+            // Apple requires it when the name or the email address is requested.
+            ("response_mode", (id == "apple").then_some("form_post")),
+        ];
+        let mut pairs: Vec<_> = own.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let default = settings.text("forwardParameters").is_none().then_some("acr_values");
+        for name in settings.list("forwardParameters").chain(default) {
+            if !RESERVED.contains(&name) && pairs.iter().all(|(own, _)| *own != name) {
+                pairs.extend(parameter(request.parameters, name).map(|value| (name, value)));
+            }
+        }
+        pairs
+    }
+}

@@ -1,0 +1,159 @@
+//! Authenticates the realm as a client at the provider's token endpoint.
+
+use http::HeaderValue;
+use keyraft_crypto::{
+    digest, encoding,
+    jose::{self, HeaderFields},
+    keys::{Algorithm, KeyMaterial, SigningKey},
+    random,
+};
+use oauth2::{AuthType, ClientSecret};
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use super::{
+    Upstream, UpstreamError,
+    endpoints::Endpoints,
+    kinds::{APPLE, Kind},
+    misconfigured,
+    settings::Settings,
+    transport::credentials,
+};
+
+/// The lifetime of a client assertion, in seconds.
+const LIFETIME: i64 = 60;
+
+const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+
+/// A client authentication method with its secret.
+pub(super) enum Method<'a> {
+    /// `client_secret_post`, or a public client.
+    Post(Option<&'a str>),
+    Basic(&'a str),
+    /// Basic authentication without the form encoding of RFC 6749 section 2.3.1.
+    BasicUnencoded(&'a str),
+    SecretJwt(SigningKey),
+    PrivateKeyJwt(Algorithm),
+    /// A client secret that is a JWT, signed with the developer's key.
+    Apple {
+        key: SigningKey,
+        team_id: &'a str,
+        key_id: &'a str,
+    },
+}
+
+/// The parts of one token request that authenticate the client.
+pub(super) struct Credentials {
+    pub(super) auth_type: AuthType,
+    pub(super) secret: Option<ClientSecret>,
+    pub(super) parameters: Vec<(&'static str, String)>,
+    /// An `Authorization` header that the library cannot build.
+    pub(super) header: Option<HeaderValue>,
+}
+
+impl<'a> Method<'a> {
+    pub(super) fn of(kind: &Kind, settings: Settings<'a>) -> Result<Self, UpstreamError> {
+        let secret = || settings.secret()?.ok_or_else(|| misconfigured("clientSecret is not set"));
+        let algorithm = |default: Algorithm| {
+            let named = settings.text("clientAssertionSigningAlg").map_or(Ok(default), str::parse);
+            named
+                .ok()
+                .filter(|named| named.is_symmetric() == default.is_symmetric())
+                .ok_or_else(|| misconfigured("clientAssertionSigningAlg does not fit clientAuthMethod"))
+        };
+        Ok(match settings.text("clientAuthMethod") {
+            _ if kind.id == "apple" => Self::Apple {
+                key: apple_key(secret()?).ok_or_else(|| misconfigured("clientSecret is not a .p8 key"))?,
+                team_id: settings.required("teamId")?,
+                key_id: settings.required("keyId")?,
+            },
+            None | Some("client_secret_post") => Self::Post(settings.secret()?),
+            Some("none") => Self::Post(None),
+            Some("client_secret_basic") => Self::Basic(secret()?),
+            Some("client_secret_basic_unencoded") => Self::BasicUnencoded(secret()?),
+            Some("client_secret_jwt") => Self::SecretJwt(
+                SigningKey::hmac(secret()?.as_bytes(), "", algorithm(Algorithm::HS256)?)
+                    .map_err(|error| misconfigured(error.to_string()))?,
+            ),
+            Some("private_key_jwt") => Self::PrivateKeyJwt(algorithm(Algorithm::RS256)?),
+            Some(other) => return Err(misconfigured(format!("clientAuthMethod {other:?} is not supported"))),
+        })
+    }
+}
+
+impl Upstream<'_> {
+    pub(super) fn credentials(&self, endpoints: &Endpoints) -> Result<Credentials, UpstreamError> {
+        let client_id = self.settings.client_id()?;
+        let mut own = Credentials {
+            auth_type: AuthType::RequestBody,
+            secret: None,
+            parameters: Vec::new(),
+            header: None,
+        };
+        let secret = |text: &str| ClientSecret::new(text.to_owned());
+        match Method::of(self.kind, self.settings)? {
+            Method::Post(text) => own.secret = text.map(secret),
+            Method::Basic(text) => (own.auth_type, own.secret) = (AuthType::BasicAuth, Some(secret(text))),
+            Method::BasicUnencoded(text) => {
+                let pair = Zeroizing::new(format!("{client_id}:{text}"));
+                own.header = Some(credentials("Basic", &encoding::base64(pair.as_bytes()))?);
+            }
+            Method::SecretJwt(key) => own.parameters = self.assertion(&key, endpoints)?,
+            Method::PrivateKeyJwt(algorithm) => {
+                let key = self.host.signing_key(algorithm);
+                let key =
+                    key.ok_or_else(|| misconfigured(format!("the realm has no active {algorithm} key")))?;
+                own.parameters = self.assertion(key, endpoints)?;
+            }
+            Method::Apple { key, team_id, key_id } => {
+                let now = self.host.now();
+                let claims = json!({"iss": team_id, "sub": client_id, "aud": APPLE, "iat": now, "exp": now + LIFETIME});
+                let header = HeaderFields { kid: Some(key_id), ..HeaderFields::default() };
+                own.secret = Some(ClientSecret::new(sign(&key, header, &claims)?));
+            }
+        }
+        Ok(own)
+    }
+
+    /// Returns the parameters with a client assertion (RFC 7523 section 2.2).
+    fn assertion(
+        &self,
+        key: &SigningKey,
+        endpoints: &Endpoints,
+    ) -> Result<Vec<(&'static str, String)>, UpstreamError> {
+        let (settings, now) = (self.settings, self.host.now());
+        let client_id = settings.client_id()?;
+        // The audience is compared as text, so the token URL is sent as it was typed.
+        let token_url = settings.text("tokenUrl").filter(|_| !self.kind.is_social());
+        let audience =
+            settings.text("clientAssertionAudience").or(token_url).unwrap_or(endpoints.token.as_str());
+        let claims = json!({
+            "exp": now + LIFETIME, "iat": now, "jti": random::uuid(),
+            "iss": client_id, "aud": audience, "sub": client_id, "typ": "JWT",
+        });
+        let certificate = key.certificate().filter(|_| settings.is_on("jwtX509HeadersEnabled"));
+        let x5t = certificate.map(|der| ("x5t", Value::from(encoding::base64url(&digest::sha1(der)))));
+        let header = HeaderFields { extra: x5t.as_slice(), ..HeaderFields::typ("JWT") };
+        Ok(vec![
+            ("client_assertion_type", JWT_BEARER.to_owned()),
+            ("client_assertion", sign(key, header, &claims)?),
+        ])
+    }
+}
+
+fn sign(key: &SigningKey, header: HeaderFields<'_>, claims: &Value) -> Result<String, UpstreamError> {
+    jose::sign(key, header, claims).map_err(|error| misconfigured(error.to_string()))
+}
+
+/// Reads the contents of a `.p8` file, also if a form or a shell has removed or escaped its line breaks.
+fn apple_key(text: &str) -> Option<SigningKey> {
+    let body = text.split("-----").max_by_key(|part| part.len())?;
+    let body = Zeroizing::new(body.split("\\n").flat_map(str::split_whitespace).collect::<String>());
+    let material = KeyMaterial::from_component(|name| (name == "ecdsaPrivateKey").then_some(body.as_str()));
+    material.ok()??.signing_key(Algorithm::ES256).ok()
+}
+
+/// Whether a text is a private key for Sign in with Apple: a P-256 key in PKCS #8.
+pub fn is_apple_key(text: &str) -> bool {
+    apple_key(text).is_some()
+}

@@ -1,0 +1,149 @@
+//! Tests a provider's settings step by step, without a user.
+
+use keyraft_crypto::random;
+
+use super::{
+    Exchange, Upstream, UpstreamError, check_settings, endpoints::Endpoints, invalid, keys::KeySource,
+    misconfigured, token::TokenError,
+};
+
+/// A step of the test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// The settings are complete and consistent.
+    Settings,
+    /// The token endpoint answers.
+    Reachability,
+    /// There are keys that verify the provider's signatures.
+    Keys,
+    /// The token endpoint accepts the client's credentials.
+    ClientAuthentication,
+}
+
+/// The result of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The step succeeded.
+    Passed,
+    /// The step neither succeeded nor failed, or found a weak setting.
+    Doubtful,
+    /// The step failed, and so will a login.
+    Failed,
+    /// The step does not apply, or an earlier one failed.
+    Skipped,
+}
+
+/// The result of a step with its reason, which contains no secret and no text of a response but its error code.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// The step.
+    pub step: Step,
+    /// Its result.
+    pub outcome: Outcome,
+    /// The reason, as sentences.
+    pub reason: String,
+}
+
+type Verdict = (Outcome, String);
+
+impl Upstream<'_> {
+    /// Runs all steps. The client is authenticated by redeeming a random code, which the provider must refuse.
+    pub async fn diagnose(&self, redirect_uri: &str) -> [Finding; 4] {
+        let skipped = || (Outcome::Skipped, "An earlier step failed.".to_owned());
+        let findings = |[settings, reachability, keys, client]: [Verdict; 4]| {
+            [
+                (Step::Settings, settings),
+                (Step::Reachability, reachability),
+                (Step::Keys, keys),
+                (Step::ClientAuthentication, client),
+            ]
+            .map(|(step, (outcome, reason))| Finding { step, outcome, reason })
+        };
+        let settings = match self.test_settings() {
+            Ok(verdict) => verdict,
+            Err(error) => return findings([failed(&error), skipped(), skipped(), skipped()]),
+        };
+        let endpoints = match self.endpoints().await {
+            Ok(endpoints) => endpoints,
+            Err(error) => return findings([settings, failed(&error), skipped(), skipped()]),
+        };
+        let (code, code_verifier) = (random::base64url(32), random::base64url(32));
+        let exchange = Exchange { redirect_uri, nonce: "", code_verifier: &code_verifier };
+        let (keys, answer) =
+            tokio::join!(self.test_keys(&endpoints), self.exchange_code(&endpoints, &code, exchange));
+        let keys = keys.unwrap_or_else(|error| failed(&error));
+        let client = match answer {
+            Err(TokenError::Refused(code)) => client_verdict(&code),
+            Err(TokenError::Failed(error @ UpstreamError::Invalid(_))) => {
+                (Outcome::Doubtful, failed(&error).1)
+            }
+            Err(TokenError::Failed(error)) => return findings([settings, failed(&error), keys, skipped()]),
+            Ok(_) => (Outcome::Failed, "The token endpoint accepted a random code.".to_owned()),
+        };
+        findings([settings, (Outcome::Passed, "The token endpoint answers.".to_owned()), keys, client])
+    }
+
+    fn test_settings(&self) -> Result<Verdict, UpstreamError> {
+        check_settings(self.settings.0)?;
+        if let Some((_, pattern)) = self.settings.essential_claim()? {
+            let is_valid = self.host.matches_any(pattern, &[]).is_some();
+            is_valid
+                .then_some(())
+                .ok_or_else(|| misconfigured("claimFilterValue is not a supported pattern"))?;
+        }
+        // The realm's key for `private_key_jwt` is looked up only here.
+        if let Ok(endpoints) = self.kind.endpoints.resolve(self.settings) {
+            self.credentials(&endpoints)?;
+            if self.kind.is_openid && endpoints.issuers.is_empty() {
+                let reason =
+                    "No issuer is set, so tokens of any issuer are accepted, and logout tokens of none.";
+                return Ok((Outcome::Doubtful, reason.to_owned()));
+            }
+        }
+        Ok((Outcome::Passed, "All required settings are present.".to_owned()))
+    }
+
+    async fn test_keys(&self, endpoints: &Endpoints) -> Result<Verdict, UpstreamError> {
+        if !self.kind.is_openid {
+            return Ok((Outcome::Skipped, "This type of provider signs nothing.".to_owned()));
+        }
+        if !self.validates_signatures() {
+            let reason = "Signatures are not validated, so only TLS authenticates the provider's tokens.";
+            return Ok((Outcome::Doubtful, reason.to_owned()));
+        }
+        let count = match KeySource::of(self.kind, self.settings, endpoints)? {
+            KeySource::Url(url) => self.fetch_keys(url).await?.len(),
+            KeySource::Stored(keys) => keys.len(),
+        };
+        if count == 0 {
+            return Err(invalid("the JWK Set has no usable signature key"));
+        }
+        Ok((Outcome::Passed, format!("Usable signature keys: {count}.")))
+    }
+}
+
+/// Interprets the error code with which the random code was refused. GitHub has codes of its own.
+fn client_verdict(code: &str) -> Verdict {
+    match code {
+        "invalid_grant" | "bad_verification_code" => (
+            Outcome::Passed,
+            format!("The provider refused the test's random code ({code}), but not the client."),
+        ),
+        "invalid_client" | "incorrect_client_credentials" | "unauthorized_client" => (
+            Outcome::Failed,
+            format!(
+                "The provider answered {code}. Check the client ID, the secret and the authentication method."
+            ),
+        ),
+        _ => {
+            (Outcome::Doubtful, format!("The provider answered {code}, which says nothing about the client."))
+        }
+    }
+}
+
+fn failed(error: &UpstreamError) -> Verdict {
+    let text = error.to_string();
+    let mut letters = text.chars();
+    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
+    (Outcome::Failed, first.into_iter().chain(letters).chain(['.']).collect())
+}

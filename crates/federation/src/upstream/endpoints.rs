@@ -1,0 +1,170 @@
+//! Determines a provider's URLs and issuers.
+
+use keyraft_model::JsonObject;
+use url::Url;
+
+use super::{
+    Upstream, UpstreamError, UrlOrigin, invalid, misconfigured,
+    settings::{Settings, http_url},
+};
+
+/// The URLs and issuers of a provider.
+#[derive(Clone, Debug)]
+pub(super) struct Endpoints {
+    pub(super) authorization: Url,
+    pub(super) token: Url,
+    pub(super) token_origin: UrlOrigin,
+    /// The userinfo or profile endpoint.
+    pub(super) profile: Option<Url>,
+    pub(super) jwks: Option<Url>,
+    /// The accepted issuers. As in Keycloak, any issuer is accepted if there is none.
+    pub(super) issuers: Vec<String>,
+}
+
+/// The source of a provider type's [`Endpoints`].
+pub(super) enum Source {
+    Fixed(Fixed),
+    /// A function of the settings.
+    Derived(fn(Settings<'_>) -> Result<Endpoints, UpstreamError>),
+    /// The metadata (RFC 8414) below `baseUrl`.
+    OpenShift,
+}
+
+/// The endpoints of a provider that has only one installation.
+pub(super) struct Fixed {
+    pub(super) authorization: &'static str,
+    pub(super) token: &'static str,
+    pub(super) profile: Option<&'static str>,
+    pub(super) jwks: Option<&'static str>,
+    pub(super) issuers: &'static [&'static str],
+}
+
+impl Source {
+    pub(super) const fn oauth(
+        authorization: &'static str,
+        token: &'static str,
+        profile: &'static str,
+    ) -> Self {
+        Self::Fixed(Fixed { authorization, token, profile: Some(profile), jwks: None, issuers: &[] })
+    }
+
+    /// Returns the endpoints, unless they have to be fetched.
+    pub(super) fn resolve(&self, settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
+        match self {
+            Self::Fixed(fixed) => Ok(Endpoints {
+                jwks: fixed.jwks.map(|url| http_url(url, "jwksUrl")).transpose()?,
+                issuers: fixed.issuers.iter().copied().map(str::to_owned).collect(),
+                ..Endpoints::new(fixed.authorization, fixed.token, fixed.profile)?
+            }),
+            Self::Derived(derive) => derive(settings),
+            Self::OpenShift => Err(misconfigured("the endpoints are in the provider's metadata")),
+        }
+    }
+}
+
+impl Endpoints {
+    fn new(authorization: &str, token: &str, profile: Option<&str>) -> Result<Self, UpstreamError> {
+        Ok(Self {
+            authorization: http_url(authorization, "the authorization URL")?,
+            token: http_url(token, "the token URL")?,
+            token_origin: UrlOrigin::Settings,
+            profile: profile.map(|url| http_url(url, "the user info URL")).transpose()?,
+            jwks: None,
+            issuers: Vec::new(),
+        })
+    }
+
+    pub(super) fn profile_url(&self) -> Result<&Url, UpstreamError> {
+        self.profile.as_ref().ok_or_else(|| misconfigured("userInfoUrl is not set"))
+    }
+
+    /// Checks the issuer of a token or response. `what` is its name in the error.
+    pub(super) fn check_issuer(&self, issuer: Option<&str>, what: &str) -> Result<(), UpstreamError> {
+        if self.issuers.is_empty() || self.issuers.iter().any(|own| Some(own.as_str()) == issuer) {
+            return Ok(());
+        }
+        Err(invalid(format!("{what} has another issuer")))
+    }
+}
+
+impl Upstream<'_> {
+    pub(super) async fn endpoints(&self) -> Result<Endpoints, UpstreamError> {
+        if !matches!(self.kind.endpoints, Source::OpenShift) {
+            return self.kind.endpoints.resolve(self.settings);
+        }
+        let base = self.settings.required("baseUrl")?.trim_end_matches('/');
+        let url = http_url(&format!("{base}/.well-known/oauth-authorization-server"), "baseUrl")?;
+        let fetch = async { openshift(base, &url, &self.get_object(&url, None, "the metadata").await?) };
+        self.state.metadata.get(&url, |_| true, fetch).await
+    }
+}
+
+pub(super) fn configured(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
+    let (authorization, token) = (settings.required("authorizationUrl")?, settings.required("tokenUrl")?);
+    Ok(Endpoints {
+        jwks: settings.url("jwksUrl")?,
+        issuers: settings.list("issuer").map(str::to_owned).collect(),
+        ..Endpoints::new(authorization, token, settings.text("userInfoUrl"))?
+    })
+}
+
+pub(super) fn facebook(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
+    const GRAPH: &str = "https://graph.facebook.com";
+    let fields = ["id,name,email,first_name,last_name"].into_iter().chain(settings.list("fetchedFields"));
+    let mut profile = http_url(&format!("{GRAPH}/me"), "the user info URL")?;
+    profile.query_pairs_mut().append_pair("fields", &fields.collect::<Vec<_>>().join(",").replace(' ', ""));
+    let (authorization, token) = (format!("{GRAPH}/oauth/authorize"), format!("{GRAPH}/oauth/access_token"));
+    Endpoints::new(&authorization, &token, Some(profile.as_str()))
+}
+
+pub(super) fn github(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
+    let base = settings.text("baseUrl").unwrap_or("https://github.com").trim_end_matches('/');
+    let api = settings.text("apiUrl").unwrap_or("https://api.github.com").trim_end_matches('/');
+    Endpoints::new(
+        &format!("{base}/login/oauth/authorize"),
+        &format!("{base}/login/oauth/access_token"),
+        Some(&format!("{api}/user")),
+    )
+}
+
+pub(super) fn microsoft(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
+    let tenant = settings.text("tenantId").unwrap_or("common");
+    // The tenant restricts who signs in, so it must stay one segment of the path.
+    let is_name =
+        |label: &str| !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    if !tenant.split('.').all(is_name) {
+        return Err(misconfigured("tenantId is neither an id nor a domain name"));
+    }
+    let base = format!("https://login.microsoftonline.com/{tenant}/oauth2/v2.0");
+    let profile = "https://graph.microsoft.com/v1.0/me/";
+    Endpoints::new(&format!("{base}/authorize"), &format!("{base}/token"), Some(profile))
+}
+
+pub(super) fn paypal(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
+    let domain = if settings.is_on("sandbox") { "sandbox.paypal.com" } else { "paypal.com" };
+    Endpoints::new(
+        &format!("https://www.{domain}/signin/authorize"),
+        &format!("https://api.{domain}/v1/identity/openidconnect/tokenservice"),
+        Some(&format!("https://api.{domain}/v1/oauth2/token/userinfo?schema=openid")),
+    )
+}
+
+/// Reads the metadata that was fetched from `source`.
+fn openshift(base: &str, source: &Url, metadata: &JsonObject) -> Result<Endpoints, UpstreamError> {
+    let url = |name: &str| {
+        let url = metadata.get(name).and_then(|url| Url::parse(url.as_str()?).ok());
+        url.filter(|url| url.scheme() == "https" || url.scheme() == source.scheme())
+            .ok_or_else(|| invalid(format!("the metadata has no secure {name}")))
+    };
+    let (authorization, token) = (url("authorization_endpoint")?, url("token_endpoint")?);
+    let profile = format!("{base}/apis/user.openshift.io/v1/users/~");
+    Ok(Endpoints {
+        // No administrator has seen this URL.
+        token_origin: if token.origin() == source.origin() {
+            UrlOrigin::Settings
+        } else {
+            UrlOrigin::Metadata
+        },
+        ..Endpoints::new(authorization.as_str(), token.as_str(), Some(&profile))?
+    })
+}

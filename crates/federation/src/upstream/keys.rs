@@ -1,0 +1,190 @@
+//! Finds the keys that verify a provider's signatures, and lends them to `openidconnect`.
+
+use std::sync::Arc;
+
+use keyraft_crypto::{
+    Error, encoding,
+    jose::{self, Unverified},
+    keys::{Algorithm, VerifyingKey},
+};
+use keyraft_model::JsonObject;
+use openidconnect::{
+    JsonWebKey, JsonWebKeyAlgorithm, JsonWebKeyId, JwsSigningAlgorithm as _, SignatureVerificationError,
+    core::{CoreJsonWebKeyType, CoreJsonWebKeyUse, CoreJwsSigningAlgorithm},
+};
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use super::{
+    Upstream, UpstreamError, endpoints::Endpoints, invalid, kinds::Kind, misconfigured, settings::Settings,
+};
+
+/// The source of a provider's keys.
+pub(super) enum KeySource<'a> {
+    Url(&'a Url),
+    Stored(Vec<VerifyingKey>),
+}
+
+impl<'a> KeySource<'a> {
+    pub(super) fn of(
+        kind: &Kind,
+        settings: Settings<'_>,
+        endpoints: &'a Endpoints,
+    ) -> Result<Self, UpstreamError> {
+        const STORED: &str = "publicKeySignatureVerifier";
+        if kind.is_social() || settings.is_on("useJwksUrl") {
+            return endpoints.jwks.as_ref().map(Self::Url).ok_or_else(|| misconfigured("jwksUrl is not set"));
+        }
+        let text = settings.required(STORED)?;
+        let kid = || settings.text("publicKeySignatureVerifierKeyId").map(str::to_owned);
+        let keys = if text.starts_with('{') {
+            jose::parse_jwks(text)
+        } else {
+            let key = VerifyingKey::from_public_key(text, kid());
+            key.or_else(|_| VerifyingKey::from_certificate(text, kid())).map(|key| vec![key])
+        };
+        let keys = keys.ok().filter(|keys| !keys.is_empty());
+        keys.map(Self::Stored).ok_or_else(|| misconfigured(format!("{STORED} has no usable signature key")))
+    }
+}
+
+impl Upstream<'_> {
+    /// Whether the tokens from the token endpoint must be signed. Without that, TLS alone authenticates them (OpenID
+    /// Connect Core section 3.1.3.7).
+    pub(super) fn validates_signatures(&self) -> bool {
+        self.kind.is_social() || self.settings.is_on("validateSignature")
+    }
+
+    /// Returns the provider's keys. They are fetched again, at a bounded rate, if none of them verifies `token`.
+    pub(super) async fn keys_for(
+        &self,
+        endpoints: &Endpoints,
+        token: &str,
+    ) -> Result<Arc<[VerifyingKey]>, UpstreamError> {
+        match KeySource::of(self.kind, self.settings, endpoints)? {
+            KeySource::Stored(keys) => Ok(keys.into()),
+            KeySource::Url(url) => {
+                let suffices = |keys: &Arc<[VerifyingKey]>| {
+                    let verified = jose::verify(keys.iter(), &Algorithm::ASYMMETRIC, token);
+                    !matches!(verified, Err(Error::NoKeyFits | Error::SignatureInvalid))
+                };
+                self.state.keys.get(url, suffices, self.fetch_keys(url)).await
+            }
+        }
+    }
+
+    /// Drops the cached JWK Set and fetches it again. Returns whether there is a JWKS URL and it answered.
+    pub async fn reload_keys(&self) -> bool {
+        let Ok(endpoints) = self.kind.endpoints.resolve(self.settings) else { return false };
+        let Ok(KeySource::Url(url)) = KeySource::of(self.kind, self.settings, &endpoints) else {
+            return false;
+        };
+        self.state.keys.clear().await;
+        self.state.keys.get(url, |_| true, self.fetch_keys(url)).await.is_ok()
+    }
+
+    pub(super) async fn fetch_keys(&self, url: &Url) -> Result<Arc<[VerifyingKey]>, UpstreamError> {
+        let body = self.get(url, None, "the JWKS URL").await?.into_body();
+        let keys = std::str::from_utf8(&body).ok().and_then(|text| jose::parse_jwks(text).ok());
+        keys.map(Arc::from).ok_or_else(|| invalid("the JWKS URL did not send a JWK Set"))
+    }
+
+    pub(super) async fn check_signature(
+        &self,
+        endpoints: &Endpoints,
+        token: &str,
+        what: &str,
+    ) -> Result<(), UpstreamError> {
+        let keys = self.keys_for(endpoints, token).await?;
+        let verified = jose::verify_inbound(keys.iter(), &Algorithm::ASYMMETRIC, token);
+        verified.map(drop).map_err(|error| invalid(format!("{what}: {error}")))
+    }
+
+    /// Returns the claims of a JWT that this server fetched from the provider, with its signature checked if the
+    /// settings require that.
+    pub(super) async fn fetched_claims(
+        &self,
+        endpoints: &Endpoints,
+        token: &str,
+        what: &str,
+    ) -> Result<JsonObject, UpstreamError> {
+        let claims = decode(token, what)?.claims;
+        if self.validates_signatures() {
+            self.check_signature(endpoints, token, what).await?;
+        }
+        Ok(claims)
+    }
+}
+
+/// Decodes a JWT without verifying it.
+pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<Unverified<'t>, UpstreamError> {
+    if token.split('.').count() == 5 {
+        return Err(misconfigured(format!("{what} is encrypted (JWE), which is not supported")));
+    }
+    jose::decode_unverified(token).map_err(|error| invalid(format!("{what}: {error}")))
+}
+
+/// A provider's keys as the one key that `openidconnect` looks for.
+///
+/// The library refuses a token without `kid` if several keys fit, and a key without an id if the token names one.
+/// Keycloak accepts both, so `keyraft-crypto` chooses among the keys.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct ProviderKey {
+    id: Option<JsonWebKeyId>,
+    key_type: CoreJsonWebKeyType,
+    #[serde(skip)]
+    keys: Arc<[VerifyingKey]>,
+}
+
+impl ProviderKey {
+    pub(super) fn new(
+        keys: Arc<[VerifyingKey]>,
+        kid: Option<&str>,
+        algorithm: &CoreJwsSigningAlgorithm,
+    ) -> Self {
+        let key_type = algorithm.key_type().unwrap_or(CoreJsonWebKeyType::Symmetric);
+        Self { id: kid.map(|kid| JsonWebKeyId::new(kid.to_owned())), key_type, keys }
+    }
+}
+
+impl JsonWebKey for ProviderKey {
+    type KeyUse = CoreJsonWebKeyUse;
+    type SigningAlgorithm = CoreJwsSigningAlgorithm;
+
+    fn key_id(&self) -> Option<&JsonWebKeyId> {
+        self.id.as_ref()
+    }
+
+    fn key_type(&self) -> &CoreJsonWebKeyType {
+        &self.key_type
+    }
+
+    fn key_use(&self) -> Option<&CoreJsonWebKeyUse> {
+        None
+    }
+
+    fn signing_alg(&self) -> JsonWebKeyAlgorithm<&CoreJwsSigningAlgorithm> {
+        JsonWebKeyAlgorithm::Unspecified
+    }
+
+    /// Returns a key that verifies nothing: as in Keycloak, the client secret does not sign ID tokens.
+    fn new_symmetric(_: Vec<u8>) -> Self {
+        Self { id: None, key_type: CoreJsonWebKeyType::Symmetric, keys: Arc::default() }
+    }
+
+    fn verify_signature(
+        &self,
+        _: &CoreJwsSigningAlgorithm,
+        message: &[u8],
+        signature: &[u8],
+    ) -> Result<(), SignatureVerificationError> {
+        let token = format!("{}.{}", String::from_utf8_lossy(message), encoding::base64url(signature));
+        let verified = jose::verify_inbound(self.keys.iter(), &Algorithm::ASYMMETRIC, &token);
+        verified.map(drop).map_err(|error| SignatureVerificationError::CryptoError(error.to_string()))
+    }
+
+    /// Fails, because only the implicit and hybrid flows need `at_hash` and `c_hash`.
+    fn hash_bytes(&self, _: &[u8], _: &CoreJwsSigningAlgorithm) -> Result<Vec<u8>, String> {
+        Err("token hashes are not used in the code flow".to_owned())
+    }
+}

@@ -1,0 +1,134 @@
+//! Turns a provider's document about a user into a [`BrokeredIdentity`].
+
+use keyraft_model::JsonObject;
+use serde_json::Value;
+
+use super::{Upstream, UpstreamError, invalid, settings::Settings};
+use crate::identity::{BrokeredIdentity, Claims, Tokens};
+
+/// The maximum length in characters of a subject (OpenID Connect Core section 2), a username and a session id.
+const MAX_ID: usize = 255;
+
+/// A function that reads a provider's document about a user.
+pub(super) type Reader = fn(&JsonObject, &Upstream<'_>) -> Profile;
+
+/// The fields of a provider's document, before they are checked.
+#[derive(Default)]
+pub(super) struct Profile {
+    pub(super) subject: Option<String>,
+    pub(super) username: Option<String>,
+    pub(super) email: Option<String>,
+    /// The provider's statement about the address, if it makes one outside the `email_verified` claim.
+    pub(super) email_verified: Option<bool>,
+    pub(super) first_name: Option<String>,
+    pub(super) last_name: Option<String>,
+    /// The full name, which is used if both of its parts are absent.
+    pub(super) name: Option<String>,
+    pub(super) session_id: Option<String>,
+}
+
+/// Reads the standard claims of OpenID Connect.
+pub(super) fn standard(claims: &JsonObject, _: &Upstream<'_>) -> Profile {
+    named(|_, name| text(claims, name))
+}
+
+/// Reads the claims that an `oauth2` provider's settings name.
+pub(super) fn configured(claims: &JsonObject, upstream: &Upstream<'_>) -> Profile {
+    named(|key, default| text(claims, upstream.settings.text(key).unwrap_or(default)))
+}
+
+/// Builds a profile with a function of a configuration key and the standard claim that it replaces.
+fn named(claim: impl Fn(&str, &str) -> Option<String>) -> Profile {
+    Profile {
+        subject: claim("userIDClaim", "sub"),
+        username: claim("userNameClaim", "preferred_username"),
+        email: claim("emailClaim", "email"),
+        first_name: claim("givenNameClaim", "given_name"),
+        last_name: claim("familyNameClaim", "family_name"),
+        name: claim("fullNameClaim", "name"),
+        ..Profile::default()
+    }
+}
+
+impl Profile {
+    pub(super) fn into_identity(
+        self,
+        settings: Settings<'_>,
+        claims: Claims,
+        tokens: Tokens,
+    ) -> Result<BrokeredIdentity, UpstreamError> {
+        let subject = self.subject.ok_or_else(|| invalid("the provider did not send the user's id"))?;
+        let mut username = self.username.or_else(|| self.email.clone()).unwrap_or_else(|| subject.clone());
+        if !settings.is_on("caseSensitiveOriginalUsername") {
+            username = keyraft_model::text::lower(&username);
+        }
+        let (first_name, last_name) = match (self.first_name, self.last_name, self.name) {
+            (None, None, Some(name)) => match name.trim().rsplit_once(' ') {
+                Some((first, last)) => (Some(first.to_owned()), Some(last.to_owned())),
+                None => (Some(name), None),
+            },
+            (first, last, _) => (first, last),
+        };
+        let ids = [Some(&subject), Some(&username), self.session_id.as_ref()];
+        if ids.into_iter().flatten().any(|id| id.chars().count() > MAX_ID) {
+            return Err(invalid(format!("an id or the username is longer than {MAX_ID} characters")));
+        }
+        // PostgreSQL cannot store it.
+        let others = [self.email.as_ref(), first_name.as_ref(), last_name.as_ref()];
+        if ids.into_iter().chain(others).flatten().any(|text| text.contains('\0')) {
+            return Err(invalid("the profile contains a NUL character"));
+        }
+        let email_verified = self.email_verified.or_else(|| is_verified(self.email.as_deref(), &claims));
+        let (email, session_id) = (self.email, self.session_id);
+        Ok(BrokeredIdentity {
+            subject,
+            username,
+            email,
+            email_verified,
+            first_name,
+            last_name,
+            session_id,
+            claims,
+            tokens,
+        })
+    }
+}
+
+/// Reads `email_verified` from the ID token and the userinfo response. A document vouches only for the address that it
+/// names, and a denial wins.
+fn is_verified(email: Option<&str>, claims: &Claims) -> Option<bool> {
+    let (mut own, mut other) = (None, None);
+    for document in [&claims.id_token, &claims.user_info] {
+        let Some(statement) = text(document, "email_verified") else { continue };
+        if text(document, "email")
+            .is_none_or(|named| email.is_some_and(|own| own.eq_ignore_ascii_case(&named)))
+        {
+            own = Some(own.unwrap_or(true) && statement.eq_ignore_ascii_case("true"));
+        } else {
+            other = Some(false);
+        }
+    }
+    own.or(other)
+}
+
+/// Returns the text, number or boolean at a path such as `data.emails[0].value`, unless it is blank. `\.` is a dot
+/// within a name.
+pub(super) fn text(document: &JsonObject, path: &str) -> Option<String> {
+    let mut value: Option<&Value> = None;
+    for segment in path.replace("\\.", "\0").split('.') {
+        let segment = segment.replace('\0', ".");
+        let indexed = segment.strip_suffix(']').and_then(|rest| rest.rsplit_once('['));
+        let object = value.map_or(Some(document), Value::as_object)?;
+        value = Some(match indexed {
+            Some((name, index)) => object.get(name)?.get(index.parse::<usize>().ok()?)?,
+            None => object.get(&segment)?,
+        });
+    }
+    match value? {
+        Value::String(text) => Some(text.clone()).filter(|text| !text.trim().is_empty()),
+        // A fraction or a number beyond 64 bits is rounded, so two ids could become one.
+        Value::Number(number) if !number.is_f64() => Some(number.to_string()),
+        Value::Bool(value) => Some(value.to_string()),
+        _ => None,
+    }
+}

@@ -1,0 +1,108 @@
+//! Reads a provider's configuration.
+
+use keyraft_model::IdentityProvider;
+use url::Url;
+
+use super::{
+    UpstreamError, client_auth::Method, endpoints::Source, keys::KeySource, kinds::Kind, misconfigured,
+};
+
+/// The maximum of `allowedClockSkew`, in seconds.
+const MAX_SKEW: i64 = 24 * 60 * 60;
+
+/// A provider's configuration. A blank value counts as absent.
+#[derive(Clone, Copy)]
+pub(super) struct Settings<'a>(pub(super) &'a IdentityProvider);
+
+/// The `code_challenge_method` (RFC 7636).
+#[derive(Clone, Copy)]
+pub(super) enum Pkce {
+    S256,
+    Plain,
+}
+
+impl<'a> Settings<'a> {
+    pub(super) fn text(self, key: &str) -> Option<&'a str> {
+        self.0.config(key).map(str::trim).filter(|text| !text.is_empty())
+    }
+
+    pub(super) fn required(self, key: &str) -> Result<&'a str, UpstreamError> {
+        self.text(key).ok_or_else(|| misconfigured(format!("{key} is not set")))
+    }
+
+    pub(super) fn is_on(self, key: &str) -> bool {
+        self.text(key).is_some_and(|text| text.eq_ignore_ascii_case("true"))
+    }
+
+    /// Returns the items of a value that is separated by commas.
+    pub(super) fn list(self, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.text(key).unwrap_or_default().split(',').map(str::trim).filter(|item| !item.is_empty())
+    }
+
+    pub(super) fn url(self, key: &str) -> Result<Option<Url>, UpstreamError> {
+        self.text(key).map(|text| http_url(text, key)).transpose()
+    }
+
+    pub(super) fn client_id(self) -> Result<&'a str, UpstreamError> {
+        self.required("clientId")
+    }
+
+    pub(super) fn secret(self) -> Result<Option<&'a str>, UpstreamError> {
+        match self.0.config(IdentityProvider::CLIENT_SECRET).filter(|secret| !secret.is_empty()) {
+            Some(secret) if secret.starts_with("${vault.") => {
+                Err(misconfigured("clientSecret refers to a vault, which is not supported"))
+            }
+            secret => Ok(secret),
+        }
+    }
+
+    /// Returns `allowedClockSkew` in seconds. As in Keycloak, a value that is no number counts as zero.
+    pub(super) fn skew(self) -> i64 {
+        self.text("allowedClockSkew").and_then(|text| text.parse().ok()).unwrap_or(0).clamp(0, MAX_SKEW)
+    }
+
+    pub(super) fn pkce(self) -> Result<Option<Pkce>, UpstreamError> {
+        match self.text("pkceMethod") {
+            _ if !self.is_on("pkceEnabled") => Ok(None),
+            None | Some("S256") => Ok(Some(Pkce::S256)),
+            Some("plain") => Ok(Some(Pkce::Plain)),
+            Some(_) => Err(misconfigured("pkceMethod is neither S256 nor plain")),
+        }
+    }
+
+    /// Returns the name of the claim that a user must have, and the pattern of its value.
+    pub(super) fn essential_claim(self) -> Result<Option<(&'a str, &'a str)>, UpstreamError> {
+        if !self.is_on("filteredByClaim") {
+            return Ok(None);
+        }
+        Ok(Some((self.required("claimFilterName")?, self.required("claimFilterValue")?)))
+    }
+}
+
+/// Parses an HTTP or HTTPS URL. `name` is what an error calls it.
+pub(super) fn http_url(text: &str, name: &str) -> Result<Url, UpstreamError> {
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    url.ok_or_else(|| misconfigured(format!("{name} is not an HTTP URL")))
+}
+
+/// Checks, without calling the provider, that its settings suffice for a login.
+///
+/// # Errors
+/// [`UpstreamError::Misconfigured`] with the first fault.
+pub fn check_settings(provider: &IdentityProvider) -> Result<(), UpstreamError> {
+    let (kind, settings) = (Kind::of(provider)?, Settings(provider));
+    settings.client_id()?;
+    settings.pkce()?;
+    settings.essential_claim()?;
+    Method::of(kind, settings)?;
+    if matches!(kind.endpoints, Source::OpenShift) {
+        return http_url(settings.required("baseUrl")?, "baseUrl").map(drop);
+    }
+    let endpoints = kind.endpoints.resolve(settings)?;
+    if !kind.is_openid {
+        endpoints.profile_url()?;
+    } else if kind.is_social() || settings.is_on("validateSignature") {
+        KeySource::of(kind, settings, &endpoints)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,188 @@
+//! Fetches and reads the profiles of OAuth 2 and social providers. The subjects are those that Keycloak stores.
+
+use keyraft_crypto::jose;
+use keyraft_model::JsonObject;
+use serde_json::Value;
+use url::Url;
+
+use super::{
+    Upstream, UpstreamError,
+    endpoints::Endpoints,
+    invalid,
+    profile::{Profile, text},
+    settings::http_url,
+};
+
+/// The maximum size of Apple's `user` parameter, in bytes.
+const MAX_APPLE_USER: usize = 4 * 1024;
+
+impl Upstream<'_> {
+    /// Returns the profile of a provider without ID tokens, and the document that mappers read.
+    pub(super) async fn oauth_profile(
+        &self,
+        endpoints: &Endpoints,
+        token: &str,
+    ) -> Result<(Profile, JsonObject), UpstreamError> {
+        let mut url = endpoints.profile_url()?.clone();
+        let is_in_query = matches!(self.kind.id, "instagram" | "stackoverflow");
+        if is_in_query {
+            let key = self.settings.text("key").map(|key| ("key", key));
+            url.query_pairs_mut().append_pair("access_token", token).extend_pairs(key);
+        }
+        let mut document =
+            self.get_object(&url, (!is_in_query).then_some(token), "the profile endpoint").await?;
+        if self.kind.id == "stackoverflow" {
+            let user = document.get("items").and_then(|items| items[0].as_object()).cloned();
+            document = user.ok_or_else(|| invalid("the account has no profile on Stack Overflow"))?;
+        }
+        let mut profile = (self.kind.read)(&document, self);
+        let listed = match self.kind.id {
+            "github" if profile.email.is_none() => {
+                let emails = self.emails(&url, token).await?;
+                let primary = primary_email(&emails, "primary", "verified");
+                Some(primary.ok_or_else(|| invalid("the account has no primary email address"))?)
+            }
+            // The list needs a permission that the consumer may lack.
+            "bitbucket" => {
+                let emails = self.emails(&url, token).await.unwrap_or_default();
+                primary_email(&emails["values"], "is_primary", "is_confirmed")
+            }
+            _ => None,
+        };
+        if let Some((email, is_verified)) = listed {
+            (profile.email, profile.email_verified) = (Some(email), Some(is_verified));
+        }
+        Ok((profile, document))
+    }
+
+    /// Fetches the list of email addresses below a profile's URL.
+    async fn emails(&self, profile: &Url, token: &str) -> Result<Value, UpstreamError> {
+        const WHAT: &str = "the email endpoint";
+        let response = self.get(&http_url(&format!("{profile}/emails"), WHAT)?, Some(token), WHAT).await?;
+        serde_json::from_slice(response.body()).map_err(|_| invalid(format!("{WHAT} did not send JSON")))
+    }
+}
+
+/// Returns the primary address in a list, and whether it is verified.
+fn primary_email(emails: &Value, primary: &str, verified: &str) -> Option<(String, bool)> {
+    let entry = emails.as_array()?.iter().find(|entry| entry[primary] == true)?;
+    Some((text(entry.as_object()?, "email")?, entry[verified] == true))
+}
+
+/// Reads a profile that has an id, a username, a full name and possibly `email`.
+fn simple(user: &JsonObject, [subject, username, name]: [&str; 3]) -> Profile {
+    Profile {
+        subject: text(user, subject),
+        username: text(user, username),
+        name: text(user, name),
+        email: text(user, "email"),
+        ..Profile::default()
+    }
+}
+
+pub(super) fn bitbucket(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    if text(user, "type").as_deref() != Some("user") {
+        return Profile::default();
+    }
+    simple(user, ["account_id", "username", "display_name"])
+}
+
+pub(super) fn facebook(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    Profile {
+        first_name: text(user, "first_name"),
+        last_name: text(user, "last_name"),
+        ..simple(user, ["id", "username", "name"])
+    }
+}
+
+pub(super) fn github(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    simple(user, ["id", "login", "name"])
+}
+
+pub(super) fn gitlab(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    let email_verified = user.get("confirmed_at").map(|time| !time.is_null());
+    Profile { email_verified, ..simple(user, ["id", "username", "name"]) }
+}
+
+pub(super) fn instagram(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    let subject = text(user, "id").map(|id| format!("graph_{id}"));
+    Profile { subject, username: text(user, "username"), ..Profile::default() }
+}
+
+pub(super) fn microsoft(user: &JsonObject, upstream: &Upstream<'_>) -> Profile {
+    let principal = text(user, "userPrincipalName").filter(|name| upstream.host.is_email(name));
+    let email = text(user, "mail").or_else(|| principal.clone());
+    let tenant = upstream.settings.text("tenantId").unwrap_or("common");
+    let is_open = ["common", "organizations"].iter().any(|open| open.eq_ignore_ascii_case(tenant));
+    // Prevents account takeover (nOAuth): the administrator of any tenant can set `mail` to any address, whereas the
+    // domain of a principal name must be verified.
+    let is_principal =
+        email.as_ref().zip(principal).is_some_and(|(own, name)| own.eq_ignore_ascii_case(&name));
+    Profile {
+        subject: text(user, "id"),
+        email,
+        email_verified: (is_open && !is_principal).then_some(false),
+        first_name: text(user, "givenName"),
+        last_name: text(user, "surname"),
+        ..Profile::default()
+    }
+}
+
+pub(super) fn openshift(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    let mut profile = simple(user, ["metadata.uid", "metadata.name", "fullName"]);
+    // The bootstrap administrator has no uid.
+    profile.subject =
+        profile.subject.or_else(|| profile.username.clone().filter(|name| name == "kube:admin"));
+    profile
+}
+
+pub(super) fn paypal(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    simple(user, ["user_id", "email", "name"])
+}
+
+pub(super) fn stackoverflow(user: &JsonObject, _: &Upstream<'_>) -> Profile {
+    // The link is `https://stackoverflow.com/users/{id}/{name}`.
+    let link = text(user, "link").and_then(|link| Url::parse(&link).ok());
+    let name = link.as_ref().and_then(|link| link.path_segments()?.nth(2)).filter(|name| !name.is_empty());
+    Profile {
+        subject: text(user, "user_id"),
+        username: name
+            .map(|name| percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned()),
+        name: text(user, "display_name").map(|name| unescape_html(&name)),
+        ..Profile::default()
+    }
+}
+
+/// Adds the name that Apple posts at a user's first sign-in. It passes the browser unsigned, so the email address next
+/// to it is not read.
+pub(super) fn add_apple_name(profile: &mut Profile, user: Option<&str>) {
+    let user = user.filter(|user| user.len() <= MAX_APPLE_USER);
+    if let Some(user) = user.and_then(|user| jose::parse_object(user.as_bytes())) {
+        (profile.first_name, profile.last_name) =
+            (text(&user, "name.firstName"), text(&user, "name.lastName"));
+    }
+}
+
+/// Replaces the character references that the Stack Exchange API writes.
+pub(super) fn unescape_html(html: &str) -> String {
+    let character = |name: &str| match name {
+        "quot" => Some('"'),
+        "amp" => Some('&'),
+        "lt" => Some('<'),
+        "gt" => Some('>'),
+        _ => {
+            let number = name.strip_prefix('#')?;
+            let (digits, radix) = number.strip_prefix(['x', 'X']).map_or((number, 10), |digits| (digits, 16));
+            char::from_u32(u32::from_str_radix(digits, radix).ok()?)
+        }
+    };
+    let mut parts = html.split('&');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let reference = part.split_once(';').and_then(|(name, rest)| Some((character(name)?, rest)));
+        let (first, rest) = reference.unwrap_or(('&', part));
+        plain.push(first);
+        plain.push_str(rest);
+    }
+    plain
+}

@@ -1,0 +1,322 @@
+//! Calls the token endpoint through the `openidconnect` and `oauth2` crates.
+
+use std::{fmt, time::Duration};
+
+use futures::future::BoxFuture;
+use http::{HeaderValue, StatusCode, header};
+use keyraft_crypto::jose;
+use keyraft_model::JsonObject;
+use oauth2::{
+    AccessToken, AsyncHttpClient, AuthUrl, AuthorizationCode, ClientId, CodeTokenRequest, EndpointNotSet,
+    EndpointSet, PkceCodeVerifier, RedirectUrl, RefreshToken, RequestTokenError, Scope,
+    StandardRevocableToken, TokenUrl,
+    basic::{
+        BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
+    },
+};
+use openidconnect::{
+    EmptyAdditionalClaims, IssuerUrl, JsonWebKeySet,
+    core::{
+        CoreAuthDisplay, CoreAuthPrompt, CoreGenderClaim, CoreIdToken, CoreJweContentEncryptionAlgorithm,
+        CoreJwsSigningAlgorithm,
+    },
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    Exchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, client_auth::Credentials,
+    endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured,
+};
+use crate::identity::Tokens;
+
+/// The maximum length of an authorization code, in bytes.
+const MAX_CODE: usize = 16 * 1024;
+
+const WHAT: &str = "the token endpoint";
+
+type OpenIdClient = openidconnect::Client<
+    EmptyAdditionalClaims,
+    CoreAuthDisplay,
+    CoreGenderClaim,
+    CoreJweContentEncryptionAlgorithm,
+    ProviderKey,
+    CoreAuthPrompt,
+    BasicErrorResponse,
+    TokenReply,
+    BasicTokenIntrospectionResponse,
+    StandardRevocableToken,
+    BasicRevocationErrorResponse,
+    EndpointSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointSet,
+    EndpointNotSet,
+>;
+
+type OAuthClient = oauth2::Client<
+    BasicErrorResponse,
+    TokenReply,
+    BasicTokenIntrospectionResponse,
+    StandardRevocableToken,
+    BasicRevocationErrorResponse,
+    EndpointSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointSet,
+>;
+
+/// A successful token response. Unlike the libraries' type, it keeps every member and requires only `access_token`.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(try_from = "Tokens", into = "Tokens")]
+pub(super) struct TokenReply {
+    access_token: AccessToken,
+    /// The parsed ID token, or the reason why there is none.
+    pub(super) id_token: Result<CoreIdToken, String>,
+    pub(super) tokens: Tokens,
+}
+
+/// A failed token request.
+pub(super) enum TokenError {
+    /// An error response with this `error` code.
+    Refused(String),
+    Failed(UpstreamError),
+}
+
+/// The HTTP client that the libraries call.
+struct Transport<'a> {
+    upstream: Upstream<'a>,
+    origin: UrlOrigin,
+    authorization: Option<HeaderValue>,
+}
+
+impl<'a> Upstream<'a> {
+    /// Redeems a refresh token. An ID token in the response is not verified, and identifies nobody.
+    ///
+    /// # Errors
+    /// [`UpstreamError::Invalid`] if the provider refuses; another [`UpstreamError`] if it was not asked or is failing.
+    pub async fn refresh(&self, refresh_token: &str) -> Result<Tokens, UpstreamError> {
+        let endpoints = self.endpoints().await?;
+        let Credentials { auth_type, secret, parameters, header } = self.credentials(&endpoints)?;
+        let mut client = self.oauth_client(&endpoints)?.set_auth_type(auth_type);
+        if let Some(secret) = secret {
+            client = client.set_client_secret(secret);
+        }
+        let token = RefreshToken::new(refresh_token.to_owned());
+        let mut request = client.exchange_refresh_token(&token);
+        for (name, value) in parameters {
+            request = request.add_extra_param(name, value);
+        }
+        let transport = self.transport(&endpoints, header);
+        let reply = request.request_async(&transport).await.map_err(TokenError::from)?;
+        Ok(reply.into_tokens(self.host.now()))
+    }
+
+    pub(super) async fn exchange_code(
+        &self,
+        endpoints: &Endpoints,
+        code: &str,
+        exchange: Exchange<'_>,
+    ) -> Result<TokenReply, TokenError> {
+        if code.len() > MAX_CODE {
+            return Err(invalid(format!("the code is longer than {MAX_CODE} bytes")).into());
+        }
+        let Credentials { auth_type, secret, parameters, header } = self.credentials(endpoints)?;
+        let (code, redirect) = (AuthorizationCode::new(code.to_owned()), redirect_url(exchange)?);
+        let (mut openid, mut oauth);
+        let mut request: CodeTokenRequest<'_, BasicErrorResponse, TokenReply> = if self.kind.is_openid {
+            openid = self.openid_client(endpoints)?.set_auth_type(auth_type).set_redirect_uri(redirect);
+            if let Some(secret) = secret {
+                openid = openid.set_client_secret(secret);
+            }
+            openid.exchange_code(code)
+        } else {
+            oauth = self.oauth_client(endpoints)?.set_auth_type(auth_type).set_redirect_uri(redirect);
+            if let Some(secret) = secret {
+                oauth = oauth.set_client_secret(secret);
+            }
+            oauth.exchange_code(code)
+        };
+        if self.settings.pkce()?.is_some() {
+            request = request.set_pkce_verifier(PkceCodeVerifier::new(exchange.code_verifier.to_owned()));
+        }
+        for (name, value) in parameters {
+            request = request.add_extra_param(name, value);
+        }
+        let transport = self.transport(endpoints, header);
+        Ok(request.request_async(&transport).await?)
+    }
+
+    /// Returns a client for requests. Its issuer and keys are not used: each ID token gets a verifier of its own.
+    pub(super) fn openid_client(&self, endpoints: &Endpoints) -> Result<OpenIdClient, UpstreamError> {
+        let client_id = ClientId::new(self.settings.client_id()?.to_owned());
+        let issuer = IssuerUrl::from_url(endpoints.token.clone());
+        Ok(openidconnect::Client::new(client_id, issuer, JsonWebKeySet::default())
+            .set_auth_uri(AuthUrl::from_url(endpoints.authorization.clone()))
+            .set_token_uri(TokenUrl::from_url(endpoints.token.clone())))
+    }
+
+    pub(super) fn oauth_client(&self, endpoints: &Endpoints) -> Result<OAuthClient, UpstreamError> {
+        Ok(oauth2::Client::new(ClientId::new(self.settings.client_id()?.to_owned()))
+            .set_auth_uri(AuthUrl::from_url(endpoints.authorization.clone()))
+            .set_token_uri(TokenUrl::from_url(endpoints.token.clone())))
+    }
+
+    fn transport(&self, endpoints: &Endpoints, authorization: Option<HeaderValue>) -> Transport<'a> {
+        Transport { upstream: *self, origin: endpoints.token_origin, authorization }
+    }
+}
+
+pub(super) fn redirect_url(exchange: Exchange<'_>) -> Result<RedirectUrl, UpstreamError> {
+    RedirectUrl::new(exchange.redirect_uri.to_owned())
+        .map_err(|_| misconfigured("the redirect URI is no URL"))
+}
+
+impl<'c> AsyncHttpClient<'c> for Transport<'_> {
+    type Error = UpstreamError;
+    type Future = BoxFuture<'c, Result<HttpResponse, UpstreamError>>;
+
+    fn call(&'c self, mut request: HttpRequest) -> Self::Future {
+        request.headers_mut().extend(self.authorization.clone().map(|value| (header::AUTHORIZATION, value)));
+        Box::pin(async move { normalize(&self.upstream.send(request, self.origin, WHAT).await?) })
+    }
+}
+
+/// Rewrites a response in the form of RFC 6749 section 5. Some providers send a form, or an error with status 200.
+///
+/// Of an error only a well-formed code is kept, because it is logged and shown to administrators.
+pub(super) fn normalize(response: &HttpResponse) -> Result<HttpResponse, UpstreamError> {
+    let (status, body) = (response.status(), response.body().trim_ascii());
+    let members = if body.starts_with(b"{") {
+        jose::parse_object(body).unwrap_or_default()
+    } else {
+        url::form_urlencoded::parse(body)
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect::<JsonObject>()
+    };
+    let error = members.get("error").filter(|error| !error.is_null());
+    let is_code =
+        |code: &&str| code.len() <= 64 && code.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
+    let code = error.and_then(Value::as_str).filter(is_code);
+    let (status, body) = match code.or((status == StatusCode::UNAUTHORIZED).then_some("invalid_client")) {
+        Some(code) => (StatusCode::BAD_REQUEST, json!({"error": code})),
+        None if status.is_success() && error.is_none() => (StatusCode::OK, members.into()),
+        None => return Err(invalid(format!("{WHAT} sent an error with status {}", status.as_u16()))),
+    };
+    let mut normal = HttpResponse::new(body.to_string().into_bytes());
+    *normal.status_mut() = status;
+    Ok(normal)
+}
+
+impl TokenReply {
+    pub(super) fn bearer(&self) -> &str {
+        self.access_token.secret()
+    }
+
+    /// Returns the response with Keycloak's `accessTokenExpiration`.
+    pub(super) fn into_tokens(self, now: i64) -> Tokens {
+        let lifetime =
+            oauth2::TokenResponse::expires_in(&self).and_then(|time| i64::try_from(time.as_secs()).ok());
+        let mut tokens = self.tokens;
+        if let Some(seconds) = lifetime.filter(|seconds| *seconds > 0) {
+            tokens.0.insert("accessTokenExpiration".to_owned(), now.saturating_add(seconds).into());
+        }
+        tokens
+    }
+}
+
+impl TryFrom<Tokens> for TokenReply {
+    type Error = &'static str;
+
+    fn try_from(tokens: Tokens) -> Result<Self, Self::Error> {
+        let access_token =
+            tokens.get("access_token").filter(|token| !token.is_empty()).ok_or("no access token")?;
+        let id_token = tokens.get("id_token").unwrap_or_default().parse::<CoreIdToken>();
+        Ok(Self {
+            access_token: AccessToken::new(access_token.to_owned()),
+            id_token: id_token.map_err(|error| error.to_string().chars().take(200).collect()),
+            tokens,
+        })
+    }
+}
+
+impl From<TokenReply> for Tokens {
+    fn from(reply: TokenReply) -> Self {
+        reply.tokens
+    }
+}
+
+impl fmt::Debug for TokenReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TokenReply")
+    }
+}
+
+/// The other members are read from [`TokenReply::tokens`].
+impl oauth2::TokenResponse for TokenReply {
+    type TokenType = BasicTokenType;
+
+    fn access_token(&self) -> &AccessToken {
+        &self.access_token
+    }
+
+    fn token_type(&self) -> &BasicTokenType {
+        &BasicTokenType::Bearer
+    }
+
+    fn expires_in(&self) -> Option<Duration> {
+        let seconds = self.tokens.0.get("expires_in")?;
+        seconds.as_u64().or_else(|| seconds.as_str()?.parse().ok()).map(Duration::from_secs)
+    }
+
+    fn refresh_token(&self) -> Option<&RefreshToken> {
+        None
+    }
+
+    fn scopes(&self) -> Option<&Vec<Scope>> {
+        None
+    }
+}
+
+impl
+    openidconnect::TokenResponse<
+        EmptyAdditionalClaims,
+        CoreGenderClaim,
+        CoreJweContentEncryptionAlgorithm,
+        CoreJwsSigningAlgorithm,
+    > for TokenReply
+{
+    fn id_token(&self) -> Option<&CoreIdToken> {
+        self.id_token.as_ref().ok()
+    }
+}
+
+impl From<RequestTokenError<UpstreamError, BasicErrorResponse>> for TokenError {
+    fn from(error: RequestTokenError<UpstreamError, BasicErrorResponse>) -> Self {
+        match error {
+            RequestTokenError::ServerResponse(response) => Self::Refused(response.error().to_string()),
+            RequestTokenError::Request(error) => Self::Failed(error),
+            // These variants quote the response.
+            RequestTokenError::Parse(..) | RequestTokenError::Other(_) => {
+                Self::Failed(invalid(format!("{WHAT} sent no access token")))
+            }
+        }
+    }
+}
+
+impl From<UpstreamError> for TokenError {
+    fn from(error: UpstreamError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<TokenError> for UpstreamError {
+    fn from(error: TokenError) -> Self {
+        match error {
+            TokenError::Refused(code) => invalid(format!("{WHAT} answered {code}")),
+            TokenError::Failed(error) => error,
+        }
+    }
+}
