@@ -5,8 +5,8 @@ pub mod links;
 pub(crate) mod logins;
 pub mod mappers;
 pub mod organizations;
-mod tokens;
 pub(crate) mod sessions;
+mod tokens;
 pub(crate) mod upstream;
 pub mod users;
 

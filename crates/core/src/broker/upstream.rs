@@ -122,7 +122,7 @@ impl Core {
         Connection::new(self, realm, provider).client()?.authorization_url(request).await
     }
 
-    /// Redeems an authorization code and verifies the provider's answers.
+    /// Redeems an authorization code, verifies the provider's answers, and applies the mappers that change an identity.
     ///
     /// # Errors
     /// [`UpstreamError`].
@@ -132,7 +132,8 @@ impl Core {
         provider: &IdentityProvider,
         callback: Callback<'_>,
     ) -> Result<BrokeredIdentity, UpstreamError> {
-        Connection::new(self, realm, provider).client()?.redeem(callback).await
+        let identity = Connection::new(self, realm, provider).client()?.redeem(callback).await?;
+        super::mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)
     }
 
     /// Redeems a refresh token.
