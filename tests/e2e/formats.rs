@@ -4,6 +4,7 @@
 
 mod accounts;
 mod answers;
+mod brokering;
 mod fixture;
 mod manifest;
 mod revisions;
@@ -48,6 +49,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     for recorded in &fixture.manifest.states {
         state::check(fixture, recorded).await.with_context(|| format!("state in the {}", recorded.name))?;
     }
+    brokering::check(fixture).await.context("a brokered login")?;
     revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }

@@ -17,11 +17,21 @@ pub(super) struct Manifest {
     pub(super) accounts: Accounts,
     /// `None` in format 1.
     pub(super) revisions: Option<Revisions>,
+    /// `None` before format 4.
+    pub(super) brokered: Option<Brokered>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,
     /// The output of `keyraft export` by realm.
     pub(super) exports: BTreeMap<String, Value>,
+}
+
+/// A login to the realm `broker` through its identity provider `up`.
+#[derive(Deserialize)]
+pub(super) struct Brokered {
+    pub(super) tokens: Strings,
+    pub(super) cookies: Strings,
+    pub(super) upstream_id_token: String,
 }
 
 /// Credentials that are stored in the database. All users share one password, all clients one secret.
