@@ -160,6 +160,11 @@ impl Users {
         Search { base: base.clone(), scope: *scope, filter, attributes: self.attributes.to_vec() }
     }
 
+    /// The text form of `attribute` in any entry, such as a group's, if it is the provider's UUID attribute.
+    pub fn uuid_of(&self, entry: &Entry, attribute: &str) -> Option<String> {
+        self.schema.id.of(entry).filter(|_| self.schema.id.attribute.eq_ignore_ascii_case(attribute))
+    }
+
     /// Reads the id and username of an entry.
     ///
     /// # Errors

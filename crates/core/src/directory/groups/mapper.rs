@@ -1,6 +1,6 @@
 //! The settings of `group-ldap-mapper` and `role-ldap-mapper`, and the searches that follow from them.
 
-use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, Scope, Search};
+use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, Scope, Search, users::Users};
 use keyraft_model::Component;
 
 use super::tree::DirectoryGroup;
@@ -76,8 +76,8 @@ pub(crate) struct Mapper {
     pub(super) uid_attribute: Option<String>,
     /// The attributes that are copied between an entry and its group.
     pub(super) attributes: Vec<String>,
-    /// The attribute that is shown as a UUID if it is binary.
-    uuid_attribute: Option<String>,
+    /// The provider's users, if a binary UUID of a group is decoded like theirs.
+    uuids: Option<Users>,
     scope: Scope,
     filter: Filter,
 }
@@ -151,7 +151,13 @@ impl Mapper {
     /// Returns a provider's mappers of groups and roles.
     pub(super) fn all(provider: &LdapProvider) -> Result<Vec<Self>, LdapError> {
         let mappers = provider.mappers.iter().filter(|mapper| Self::runs(mapper));
-        mappers.map(|mapper| Self::new(&provider.component, mapper)).collect()
+        mappers.map(|mapper| Self::of(provider, mapper)).collect()
+    }
+
+    /// Returns one mapper of a provider.
+    pub(crate) fn of(provider: &LdapProvider, mapper: &Component) -> Result<Self, LdapError> {
+        let uuids = is_on(mapper, "decode.group.uuid.attribute", false).then(|| provider.users.clone());
+        Ok(Self { uuids, ..Self::new(&provider.component, mapper)? })
     }
 
     /// Reads the settings of a mapper, with Keycloak's defaults.
@@ -176,7 +182,6 @@ impl Mapper {
             }
             Some(_) => return Err(misconfigured("membership.attribute.type", "expected DN or UID")),
         };
-        let uuid_attribute = setting(provider, "uuidLDAPAttribute").unwrap_or("objectGUID");
         Ok(Self {
             mode: mode(mapper)?,
             strategy: strategy(mapper)?,
@@ -187,8 +192,7 @@ impl Mapper {
             member_attribute: setting(mapper, "membership.ldap.attribute").unwrap_or("member").to_owned(),
             uid_attribute: uid_attribute.map(str::to_owned),
             attributes: list(setting(mapper, "mapped.group.attributes").unwrap_or_default()),
-            uuid_attribute: is_on(mapper, "decode.group.uuid.attribute", false)
-                .then(|| uuid_attribute.to_owned()),
+            uuids: None,
             scope: if setting(provider, "searchScope") == Some("1") {
                 Scope::OneLevel
             } else {
@@ -279,9 +283,9 @@ impl Mapper {
     }
 
     fn values(&self, entry: &Entry, attribute: &str) -> Vec<String> {
-        if self.uuid_attribute.as_ref().is_some_and(|uuid| uuid.eq_ignore_ascii_case(attribute)) {
-            return entry.first(attribute).map(str::to_owned).into_iter().collect();
+        match self.uuids.as_ref().and_then(|users| users.uuid_of(entry, attribute)) {
+            Some(uuid) => vec![uuid],
+            None => entry.values(attribute).into_iter().map(str::to_owned).collect(),
         }
-        entry.values(attribute).into_iter().filter(|value| !value.contains('\0')).map(str::to_owned).collect()
     }
 }

@@ -127,7 +127,7 @@ impl LeasedSync {
             if !Mapper::runs(component) || only.is_some_and(|id| *id != component.id) {
                 continue;
             }
-            let mapper = Mapper::new(&provider.component, component)?;
+            let mapper = Mapper::of(&provider, component)?;
             let result = if matches!(self.run.kind, SyncKind::ToDirectory(_)) {
                 self.core.export_groups(&realm.id, directory, &mapper).await?
             } else {
