@@ -119,7 +119,9 @@ impl Core {
             own.map(|mapper| mapper.provider_id.as_str())
                 .any(|kind| matches!(kind, GROUP_MAPPER | ROLE_MAPPER | HARDCODED_GROUP | HARDCODED_ROLE))
         };
-        let Some(id) = link(user).filter(has_mappers) else { return Ok(None) };
+        // A realm file can link a user without naming an entry.
+        let has_entry = user.attribute("LDAP_ID").is_some();
+        let Some(id) = link(user).filter(|id| has_entry && has_mappers(id)) else { return Ok(None) };
         let Some(provider) = self.ldap_provider(realm, &id.into())? else { return Ok(None) };
         Ok(Some(Linked { user, mappers: Mapper::all(&provider)?, provider }))
     }
