@@ -113,13 +113,11 @@ pub(crate) fn pgbouncer() -> Result<(), String> {
 }
 
 /// Ensures that an LDAP server and its clients are installed.
-#[expect(dead_code, reason = "no suite requires it yet")]
 pub(crate) fn openldap() -> Result<(), String> {
     OPENLDAP.ensure_installed()
 }
 
 /// Ensures that the directory servers of the slow tests are installed.
-#[expect(dead_code, reason = "no suite requires it yet")]
 pub(crate) fn directory_servers() -> Result<(), String> {
     DIRECTORY_SERVERS.ensure_installed()
 }
@@ -150,7 +148,6 @@ pub(crate) fn java() -> Result<(), String> {
 }
 
 /// Ensures that a KDC and its clients are installed.
-#[expect(dead_code, reason = "no suite requires it yet")]
 pub(crate) fn kerberos() -> Result<(), String> {
     KERBEROS.ensure_installed()
 }

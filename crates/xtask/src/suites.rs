@@ -205,8 +205,15 @@ pub(crate) fn run(named: &[Suite], full: bool) -> Result<()> {
 
 fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
     let mut outcome = Outcome::of(suite);
+    if matches!(suite, Suite::Unit | Suite::E2e | Suite::Cluster | Suite::Parity | Suite::Browser) {
+        outcome.require(needs::openldap());
+    }
+    if full && matches!(suite, Suite::Unit | Suite::E2e) {
+        outcome.require(needs::directory_servers());
+        outcome.require(needs::kerberos());
+    }
     match suite {
-        Suite::Unit => unit(&mut outcome)?,
+        Suite::Unit => unit(&mut outcome, full)?,
         Suite::Cockroach => folder(&mut outcome, "tests/cockroach", needs::go())?,
         // The script itself reports a missing Kubernetes cluster.
         Suite::Helm => folder(&mut outcome, "tests/helm", needs::python())?,
@@ -226,7 +233,7 @@ fn run_suite(suite: Suite, full: bool) -> Result<Outcome> {
                 &mut outcome,
                 &mut command,
                 full,
-                "creating a realm with each field null in turn, Mailpit, and the expiry of emailed codes",
+                "creating a realm with each field null in turn, Mailpit, Samba, Kerberos, and the expiry of emailed codes",
             );
             count(&mut outcome, &mut command)?;
             on_servers(&mut outcome, full)?;
@@ -353,7 +360,7 @@ fn cluster(outcome: &mut Outcome) -> Result<()> {
 }
 
 /// Runs everything except the suites that test the binary, on a PostgreSQL if one is available.
-fn unit(outcome: &mut Outcome) -> Result<()> {
+fn unit(outcome: &mut Outcome, full: bool) -> Result<()> {
     let postgres = Server::find(outcome, "the store")?;
     if std::env::var_os("KEYRAFT_TEST_CRDB_URL").is_none() {
         outcome.left_out.push("a real CockroachDB: KEYRAFT_TEST_CRDB_URL is not set".to_owned());
@@ -361,6 +368,7 @@ fn unit(outcome: &mut Outcome) -> Result<()> {
     let targets = CRATE_TARGETS.into_iter().flat_map(|name| ["--test", name]);
     let targets = ["--no-fail-fast", "--lib", "--bins"].into_iter().chain(targets);
     let mut command = parallel(targets, TESTS_PER_CORE);
+    slow_tests(outcome, &mut command, full, "Samba, 389 DS and an MIT KDC");
     if let Some(postgres) = &postgres {
         command.env("KEYRAFT_TEST_PG_URL", postgres.url());
     }

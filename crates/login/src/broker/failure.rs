@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::Error;
+use keyraft_core::{Error, broker::links::display_name};
 use keyraft_federation::upstream::UpstreamError;
 use keyraft_model::{Event, EventType, IdentityProvider};
 
@@ -85,7 +85,7 @@ pub(super) async fn upstream(
         UpstreamError::WrongNonce => (StatusCode::BAD_REQUEST, UNEXPECTED),
         UpstreamError::Misconfigured(_) | UpstreamError::Invalid(_) => (StatusCode::BAD_GATEWAY, UNEXPECTED),
     };
-    cx.with_cookies(view::error_naming(cx, status, key, providers::name(provider)))
+    cx.with_cookies(view::error_naming(cx, status, key, display_name(provider)))
 }
 
 /// Responds to a provider's error response (RFC 6749 section 4.1.2.1), usually with the login page.
@@ -108,7 +108,7 @@ pub(super) async fn declined(
         cx.enter(FlowBinding::SignIn);
     }
     cx.auth_session.notes.insert(DECLINED.to_owned(), String::new());
-    let name = providers::name(provider);
+    let name = display_name(provider);
     let (status, key, notice) = if error == "access_denied" {
         (StatusCode::UNAUTHORIZED, DENIED, Notice::DeniedByProvider(name.to_owned()))
     } else {

@@ -18,7 +18,7 @@ mod profile;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, admin::flows::providers::Authenticator};
+use keyraft_core::{Error, admin::flows::providers::Authenticator, broker::links::display_name};
 use keyraft_model::{EventType, FederatedIdentity, MultiAttributes, UserId};
 use keyraft_web::{Messages, page::redirect};
 use serde::{Deserialize, Serialize};
@@ -115,5 +115,5 @@ impl AuthContext {
 /// The display name of an identity provider, or else its alias.
 pub(crate) fn provider_title(cx: &AuthContext, alias: &str, t: &Messages) -> String {
     let provider = cx.browser.realm.identity_provider(alias);
-    t.resolve(provider.as_ref().map_or(alias, super::providers::name)).into_owned()
+    t.resolve(provider.as_ref().map_or(alias, display_name)).into_owned()
 }

@@ -3,6 +3,7 @@
 use keyraft_core::{
     RealmView,
     admin::{identity_providers, organizations},
+    broker::links::display_name,
 };
 use keyraft_federation::upstream;
 use keyraft_model::{IdentityProvider, Organization, User};
@@ -40,12 +41,6 @@ pub(super) fn is_on(provider: &IdentityProvider, key: &str) -> bool {
     provider.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"))
 }
 
-/// The name that users know a provider by. It may be a `${key}` of a message.
-pub(crate) fn name(provider: &IdentityProvider) -> &str {
-    let own = provider.display_name.as_deref().filter(|name| !name.is_empty());
-    own.or(upstream::default_display_name(&provider.provider_id)).unwrap_or(&provider.alias)
-}
-
 /// Returns the buttons of a login page: for a signed-in user their own providers, and otherwise the public ones.
 ///
 /// Prevents user enumeration: of a typed name, only the email domain changes the buttons.
@@ -67,7 +62,7 @@ pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
     let links = cx.links();
     let button = |provider: &IdentityProvider| ProviderButton {
         alias: provider.alias.clone(),
-        label: t.with("continueWithProvider", &[&t.resolve(name(provider))]).into_owned(),
+        label: t.with("continueWithProvider", &[&t.resolve(display_name(provider))]).into_owned(),
         href: links.to_provider(&provider.alias),
     };
     offered.iter().map(button).collect()
