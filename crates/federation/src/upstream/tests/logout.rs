@@ -83,7 +83,7 @@ async fn logout_token_needs_a_signature_and_an_issuer_whatever_the_settings() {
 
     assert!(verify(&lax, &KEY, &none).await.is_ok());
     assert_refused(verify(&lax, &other_key(), &none).await, "Invalid", "no key fits");
-    let keyless = with(lax, &json!({"useJwksUrl": null}));
+    let keyless = with(lax, &json!({"useJwksUrl": "false"}));
     assert_refused(verify(&keyless, &KEY, &none).await, "Misconfigured", "is not set");
     assert_refused(verify(&json!({"issuer": null}), &KEY, &none).await, "Misconfigured", "issuer");
     let github = Mock::of("github", &none);
