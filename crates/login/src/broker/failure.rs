@@ -6,7 +6,6 @@ use keyraft_core::{Error, broker::links::display_name};
 use keyraft_federation::upstream::UpstreamError;
 use keyraft_model::{Event, EventType, IdentityProvider};
 
-use super::providers;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
