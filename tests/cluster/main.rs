@@ -17,6 +17,7 @@ mod clock;
 mod console;
 mod data;
 mod database;
+mod directory;
 mod directory_sync;
 mod eligibility;
 mod email_code;

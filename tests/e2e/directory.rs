@@ -3,3 +3,4 @@
 mod active_directory;
 mod kerberos;
 mod sync;
+mod users;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use http::{HeaderMap, header};
+use keyraft_core::directory::Purpose;
 use keyraft_core::{
     ClientView, Core, RealmView, UserRecord,
     admin::{
@@ -134,7 +135,8 @@ impl Context {
     /// 404.
     pub(crate) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));
-        self.core.user(&self.realm, &id).await?.ok_or_else(|| Error::not_found("User not found"))
+        let found = self.core.current_user(&self.realm, &id, Purpose::Administration).await?;
+        found.ok_or_else(|| Error::not_found("User not found"))
     }
 
     /// Returns the client in the path. Management clients, whose roles define admin permissions, are read-only.

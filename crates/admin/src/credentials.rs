@@ -7,6 +7,7 @@ use keyraft_core::{
         credentials::MISSING_LABEL,
         users::{CredentialInput, NewPassword, SERVICE_ACCOUNT_FIELD},
     },
+    realm::federation,
 };
 use keyraft_crypto::Secret;
 use keyraft_model::CredentialId;
@@ -94,8 +95,8 @@ pub(crate) async fn disable_types(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::NoContent)
 }
 
-/// `GET …/configured-user-storage-credential-types`: always empty, because there are no user storage providers.
+/// `GET …/configured-user-storage-credential-types`: `password` for a user whose provider checks it.
 pub(crate) async fn storage_types(cx: Context) -> Result<Reply, Error> {
-    cx.user().await?;
-    Ok(Reply::Json(json!([])))
+    let password = federation::password_credential(&cx.realm, &cx.user().await?.user);
+    Ok(Reply::Json(password.iter().map(|held| json!(held.kind)).collect()))
 }

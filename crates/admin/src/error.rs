@@ -153,6 +153,10 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
             json!({"error": violation.error, "error_description": violation.description}),
         ),
         E::Profile(faults) => (StatusCode::BAD_REQUEST, profile(faults)),
+        _ if error.is_of_directory() => {
+            let again = "The user's directory is unavailable, try again later";
+            (StatusCode::SERVICE_UNAVAILABLE, json!({"error": "unavailable", "error_description": again}))
+        }
         E::Busy | E::Unavailable(_) => {
             let again = "The server cannot answer now, try again later";
             (StatusCode::SERVICE_UNAVAILABLE, json!({"error": "unavailable", "error_description": again}))

@@ -195,7 +195,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 /// `GET users/{user-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let profile = cx.realm.profile();
+    let profile = cx.realm.profile_of(&record.user);
     let totp = has_otp(&cx, &record.user).await?;
     let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
     if !identity_providers::all(&cx.realm.settings).is_empty() {

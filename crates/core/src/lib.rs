@@ -54,6 +54,8 @@ pub struct Parts {
     pub mail: Mailer,
     /// The in-memory caches.
     pub caches: Arc<Caches>,
+    /// The LDAP providers with their connections.
+    pub(crate) directories: directory::Directories,
     /// The cache of branding images.
     pub(crate) images: storage::images::ImageCache,
     /// The running requests and cached keys of identity providers.
@@ -115,6 +117,7 @@ impl Core {
             mail: Mailer::new(&outbound),
             outbound,
             caches,
+            directories: directory::Directories::default(),
             images: storage::images::ImageCache::new(),
             upstreams: broker::upstream::ProviderStates::default(),
             disk_cache,

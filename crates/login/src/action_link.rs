@@ -53,7 +53,9 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
         Err(ActionTokenError::Invalid) => return refuse(login, req, None, "invalidCodeMessage").await,
         Err(ActionTokenError::Expired(token)) => return expired(login, req, &token).await,
     };
-    let user = core.user(realm, &UserId::from(token.sub.as_str())).await?;
+    let user = core
+        .current_user(realm, &UserId::from(token.sub.as_str()), keyraft_core::directory::Purpose::SignIn)
+        .await?;
     let Some(user) = user else { return refuse(login, req, Some(&token), "invalidUserMessage").await };
     if eligibility::check_user(realm, &user).is_err() {
         return refuse(login, req, Some(&token), "accountDisabledMessage").await;
@@ -72,7 +74,7 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     let sets_password = purpose == Purpose::ResetCredentials
         || token.rqac.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
     if (purpose == Purpose::ResetCredentials && !realm.reset_password_allowed)
-        || (sets_password && !federation::may_reset_password(&user.user))
+        || (sets_password && !federation::may_reset_password(realm, &user.user))
     {
         return refuse(login, req, Some(&token), "resetCredentialNotAllowedMessage").await;
     }
@@ -196,7 +198,7 @@ async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Resp
     let is_own_login =
         !verified_link.is_confirmed() && cx.user.as_ref().is_some_and(|own| own.user.id == user.id);
     let awaits_first_password = user.required_actions.iter().any(|due| due == Action::UpdatePassword.alias())
-        && core.credentials(&realm.id, &user.id).await?.is_empty();
+        && core.credentials_with_federated(&realm.id, &user.id).await?.is_empty();
     if awaits_first_password && !is_own_login {
         let link = FollowedLink { taken: true, ..verified_link.link(true) };
         return run_actions(cx, &user.id, link, Vec::new()).await;

@@ -162,7 +162,7 @@ impl AuthContext {
         }
         if let Some(found) = &identity
             && core
-                .user(&browser.realm, &found.session.user)
+                .current_user(&browser.realm, &found.session.user, keyraft_core::directory::Purpose::Session)
                 .await?
                 .is_none_or(|user| eligibility::check_user(&browser.realm, &user).is_err())
         {

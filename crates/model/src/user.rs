@@ -43,6 +43,13 @@ pub struct User {
     pub extra: JsonObject,
 }
 
+impl UserId {
+    /// The provider and the username in an id of the form `f:<provider>:<username>`.
+    pub fn split_external(&self) -> Option<(&str, &str)> {
+        self.as_str().strip_prefix("f:")?.split_once(':')
+    }
+}
+
 impl User {
     /// Returns first and last name, whichever are set, separated by a space.
     pub fn full_name(&self) -> Option<String> {
@@ -55,6 +62,12 @@ impl User {
     /// Returns the user's membership in an organization, if any.
     pub fn membership(&self, organization: &OrganizationId) -> Option<&Membership> {
         self.organizations.iter().find(|membership| membership.id == *organization)
+    }
+
+    /// The username in the id `f:<provider>:<username>` of a user whose federation provider does not import users.
+    pub fn external_name(&self) -> Option<&str> {
+        let (provider, name) = self.id.split_external()?;
+        (self.federation_link.as_deref() == Some(provider)).then_some(name)
     }
 
     /// The first value of the attribute of that name.

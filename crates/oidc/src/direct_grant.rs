@@ -158,6 +158,7 @@ struct UserState {
     name: String,
     user: Option<Arc<UserRecord>>,
     credentials: Vec<Credential>,
+    must_change_password: bool,
 }
 
 struct FlowRun<'a> {
@@ -219,7 +220,8 @@ impl FlowRun<'_> {
         if let Some(user) = &self.identified.user {
             // It is set only once, because a flow asks for the username once.
             let _ = about.set(user.user.id.clone());
-            self.identified.credentials = oidc.core.credentials(&req.realm.id, &user.user.id).await?;
+            self.identified.credentials =
+                oidc.core.credentials_with_federated(&req.realm.id, &user.user.id).await?;
         }
         Ok(())
     }
@@ -235,6 +237,7 @@ impl FlowRun<'_> {
             .map_err(unchecked)?
         {
             CredentialCheck::Valid(attempt) => {
+                self.identified.must_change_password = attempt.must_change_password;
                 *self.attempt = attempt;
                 // A disabled account is revealed only after a correct password.
                 if user.is_some_and(|user| self.cx.is_eligible(user)) {
@@ -289,7 +292,9 @@ impl FlowRun<'_> {
         let has_expired = policy.expires_after_days().is_some()
             && policy
                 .has_expired(&self.identified.credentials, self.cx.oidc.core.sessions.view().await?.now());
-        let needs_page = !completion.enrolments.is_empty() || !completion.resets.is_empty();
+        let needs_page = self.identified.must_change_password
+            || !completion.enrolments.is_empty()
+            || !completion.resets.is_empty();
         if needs_page || is_incomplete(&self.cx, &user, has_expired) {
             return Err(GrantError::AccountIncomplete);
         }

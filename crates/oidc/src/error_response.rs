@@ -52,6 +52,11 @@ impl ErrorResponse {
                 ErrorCode::TemporarilyUnavailable,
                 "Too many failed logins from this IP address, try again later",
             ),
+            _ if error.is_of_directory() => Self::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                ErrorCode::TemporarilyUnavailable,
+                "The user's directory is unavailable, try again later",
+            ),
             keyraft_core::Error::Busy | keyraft_core::Error::Unavailable(_) => Self::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 ErrorCode::TemporarilyUnavailable,

@@ -11,6 +11,7 @@ pub mod token_exchange;
 use std::sync::{Arc, OnceLock};
 
 use http::StatusCode;
+use keyraft_core::directory::Purpose;
 use keyraft_core::{
     ClientView, UserRecord,
     auth::{client_access::NotAdmitted, eligibility},
@@ -238,7 +239,7 @@ impl<'a> GrantContext<'a> {
 
     /// Returns the user with this id, if they may get tokens.
     async fn enabled_user(&self, id: &keyraft_model::UserId) -> Result<Arc<UserRecord>, GrantError> {
-        let user = self.oidc.core.user(&self.req.realm, id).await?;
+        let user = self.oidc.core.current_user(&self.req.realm, id, Purpose::Session).await?;
         let user = user.filter(|user| self.is_eligible(user)).ok_or(GrantError::UserDisabled)?;
         self.require_admitted(&self.client.client, &user).await?;
         Ok(user)

@@ -94,6 +94,7 @@ impl From<Ineligible> for Inactive {
             Ineligible::UserDisabled
             | Ineligible::OrganizationDisabled
             | Ineligible::ProviderDisabled
+            | Ineligible::EntryMissing
             | Ineligible::ProviderMissing => Self::UserDisabled,
         }
     }

@@ -61,6 +61,9 @@ statements! {
     LEAVE_GROUP = "DELETE FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 AND grp_id = $3";
 }
 
+/// The name of an attribute row that marks the users who have an external name. No user has such an attribute.
+const EXTERNAL: &str = "kc.external";
+
 /// A user with their direct roles, direct groups and consents.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct UserRecord {
@@ -336,7 +339,18 @@ fn attributes(realm: &RealmId, user: &User) -> Vec<Vec<Arg>> {
         };
         (0_i64..).zip(values).map(row).collect::<Vec<_>>()
     };
-    user.attributes.iter().flat_map(of).collect()
+    let mut rows: Vec<_> =
+        user.attributes.iter().filter(|(name, _)| *name != EXTERNAL).flat_map(of).collect();
+    if user.external_name().is_some() {
+        rows.extend(of((&EXTERNAL.to_owned(), &vec!["true".to_owned()])));
+    }
+    rows
+}
+
+/// Narrows a query to the users who have an [external name](User::external_name).
+pub fn external_only(mut query: UserQuery) -> UserQuery {
+    query.attributes.insert(0, (EXTERNAL.to_owned(), "true".to_owned()));
+    query
 }
 
 /// Adjusts a realm's user count, which is spread over 16 rows so that writers rarely conflict.

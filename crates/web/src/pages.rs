@@ -117,7 +117,7 @@ pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, 
         ) => "askAdministrator",
         ("registrationNotAllowedMessage", _) => "askForAccount",
         ("resetCredentialNotAllowedMessage", _) => "askForPassword",
-        ("internalServerError", _) => "tryAgainLater",
+        ("internalServerError" | "directoryUnavailableMessage", _) => "tryAgainLater",
         (
             "accountDisabledMessage"
             | "cookieNotFoundMessage"

@@ -1,4 +1,4 @@
-//! Users who are linked to a user federation provider whose directory is never asked.
+//! Users who are linked to a user federation provider but have no `LDAP_ID`, so that no directory is asked.
 
 use anyhow::Result;
 use http::Method;

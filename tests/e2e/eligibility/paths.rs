@@ -165,7 +165,11 @@ impl Held {
         let has_code = |answer: Answer| parameter(&answer.url, "code").is_ok();
         let account = self.account_browser.open(&format!("{}/account/devices", shop.realm.issuer())).await?;
         let mut outcomes = vec![
-            ("account page", Needs::User, account.status == 200),
+            (
+                "account page",
+                Needs::User,
+                account.status == 200 && account.body.contains("<body class=\"account\""),
+            ),
             ("login", Needs::UserAndClient, browser().sign_in(&url, alice).await.is_ok()),
             ("identity cookie", Needs::UserAndClient, has_code(self.sso_browser.open(&url).await?)),
             (

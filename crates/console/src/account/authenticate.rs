@@ -5,6 +5,7 @@ use axum::{
     response::Response,
 };
 use http::{HeaderMap, StatusCode, request::Parts};
+use keyraft_core::directory::Purpose;
 use keyraft_core::{
     Core, Error,
     auth::eligibility::{self, Ineligible},
@@ -95,7 +96,7 @@ pub(super) async fn authenticate<'a>(
         });
     };
     let ineligible = |cause| refuse(StatusCode::FORBIDDEN, message_of(cause));
-    let user = core.user(&realm, &identity.session.user).await.map_err(failed)?;
+    let user = core.current_user(&realm, &identity.session.user, Purpose::Session).await.map_err(failed)?;
     let user = user.ok_or_else(|| ineligible(Ineligible::UserDisabled))?;
     // The cookie may come from a login to any client, so the checks of a login to this one are repeated.
     eligibility::check(&realm, &console, &user).map_err(ineligible)?;
@@ -146,6 +147,7 @@ fn message_of(cause: Ineligible) -> &'static str {
         Ineligible::UserDisabled
         | Ineligible::OrganizationDisabled
         | Ineligible::ProviderDisabled
+        | Ineligible::EntryMissing
         | Ineligible::ProviderMissing => "accountDisabledMessage",
     }
 }

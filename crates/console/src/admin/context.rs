@@ -3,6 +3,7 @@
 use std::{ops::Deref, sync::Arc};
 
 use http::HeaderMap;
+use keyraft_core::directory::Purpose;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     admin::actor::{Actor, Permission, Principal, RequestInfo},
@@ -116,7 +117,10 @@ impl Context {
     /// Returns the user in the path parameter `user-id`.
     pub(super) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));
-        self.core.user(&self.realm, &id).await?.ok_or(Error::NotFound("user"))
+        self.core
+            .current_user(&self.realm, &id, Purpose::Administration)
+            .await?
+            .ok_or(Error::NotFound("user"))
     }
 
     /// Returns the client in the path parameter `client-uuid`, with its secrets.

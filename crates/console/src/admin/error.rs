@@ -45,7 +45,11 @@ pub(super) fn describe(error: &Error, id: RequestId) -> (StatusCode, Vec<Problem
         }
         Error::Busy | Error::Unavailable(_) => {
             tracing::error!(?error, "failed to serve a console request");
-            let message = "The database or the cluster did not answer. Try again in a moment.";
+            let message = if error.is_of_directory() {
+                "The directory did not answer, or its provider is misconfigured. The server's log has the cause."
+            } else {
+                "The database or the cluster did not answer. Try again in a moment."
+            };
             (StatusCode::SERVICE_UNAVAILABLE, "", message.to_owned())
         }
         Error::CodeUsed | Error::Internal(_) => {

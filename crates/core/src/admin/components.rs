@@ -12,7 +12,6 @@ use keyraft_model::{
     secrets::MASKED,
 };
 use keyraft_store::components;
-pub use providers::{Provider, of_type, provider, takes, types};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -24,9 +23,10 @@ use crate::{
         merge::{fits, invalid},
     },
     directory::kerberos::executions as spnego,
-    realm::user_profile::UserProfile,
+    realm::{federation, user_profile::UserProfile},
 };
 
+pub use providers::{Provider, of_type, provider, takes, types};
 const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
 const PROFILE: &str = "kc.user.profile.config";
 
@@ -184,7 +184,7 @@ impl Core {
         Ok(())
     }
 
-    /// Deletes a component with its subcomponents.
+    /// Deletes a component with its subcomponents, and a user federation provider with its users.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
@@ -195,6 +195,15 @@ impl Core {
         id: &ComponentId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        if realm
+            .components
+            .iter()
+            .any(|found| found.id == *id && found.provider_type == federation::USER_STORAGE)
+        {
+            // First, so that a failure leaves the provider and the request can be repeated.
+            self.remove_users_of(actor, realm, id, federation::Users::All).await?;
+            self.forget_ldap_provider(realm, id);
+        }
         let audit = audit(actor, realm, Operation::Delete, id);
         let of = &realm.id;
         self.write_audited(&audit, async |tx| {

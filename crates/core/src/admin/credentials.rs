@@ -52,7 +52,12 @@ impl Core {
         user: &UserId,
     ) -> Result<Vec<Credential>, Error> {
         actor.require_or_self(realm, Permission::ViewUsers, user)?;
-        let held = self.credentials_with_counters(&realm.id, user).await?.into_iter();
+        let federated = self.federated_password(&realm.id, user).await?;
+        let mut held = self.credentials_with_counters(&realm.id, user).await?;
+        if !held.iter().any(|held| held.kind == credential_type::PASSWORD) {
+            held.splice(..0, federated);
+        }
+        let held = held.into_iter();
         let current = held.filter(|held| held.kind != credential_type::PASSWORD_HISTORY);
         Ok(current.map(|held| Credential { secret_data: String::new(), ..held }).collect())
     }

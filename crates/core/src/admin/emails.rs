@@ -138,11 +138,8 @@ impl Core {
             }
         };
         let sets_password = actions.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
-        if sets_password && !federation::may_reset_password(user) {
-            return Err(invalid(
-                "actions",
-                "Can't reset password by email as user federation is not supported",
-            ));
+        if sets_password && !federation::may_reset_password(realm, user) {
+            return Err(invalid("actions", "Can't reset password as account is read only"));
         }
         let purpose = if actions.is_some() { Purpose::ExecuteActions } else { Purpose::VerifyEmail };
         let seconds = options.lifespan.unwrap_or(realm.action_token_generated_by_admin_lifespan);

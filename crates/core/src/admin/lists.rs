@@ -11,7 +11,7 @@ use crate::{
         actor::{Actor, Permission, Resource},
         users::UserQuery,
     },
-    realm::group_index::Groups,
+    realm::{federation, group_index::Groups},
 };
 
 pub use keyraft_store::realm_lists::RealmSummary;
@@ -109,6 +109,9 @@ impl Core {
             return Ok(Vec::new());
         }
         let max = max.unwrap_or(i64::MAX);
+        if federation::has_providers(realm) {
+            return Box::pin(self.list_with_directories(realm, query, (first, max))).await;
+        }
         Ok(values(users::search::search(&self.store, &realm.id, query, first, max).await?))
     }
 
@@ -126,7 +129,8 @@ impl Core {
         if !actor.has(Permission::ViewUsers) {
             return Ok(0);
         }
-        Ok(users::search::count(&self.store, &realm.id, query).await?)
+        let all = users::search::count(&self.store, &realm.id, query).await?;
+        Ok((all - self.count_external_users(realm, query).await?).max(0))
     }
 
     /// Returns the ids of those of `users` who have an OTP credential (Keycloak's `totp`).

@@ -137,7 +137,7 @@ impl Core {
         actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
         let mut found = Vec::from_iter(self.sessions.find(realm, text, kind).await?);
         // A match by email address would reveal that address to a caller who may not view users.
-        let named = self.find_user(realm, text).await?.filter(|named| {
+        let named = self.find_stored_user(realm, text).await?.filter(|named| {
             actor.has(Permission::ViewUsers) || named.user.username == keyraft_model::text::lower(text)
         });
         for user in [named, self.user(realm, &text.into()).await?].into_iter().flatten() {

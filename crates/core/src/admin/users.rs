@@ -5,12 +5,15 @@
 //! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
 //! which would let an administrator lock out a more privileged one.
 
+mod federated;
 mod input;
 mod names;
 mod own_account;
 pub mod own_email;
 mod own_profile;
 mod patch;
+
+use std::borrow::Cow;
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
@@ -97,10 +100,14 @@ impl Core {
         let groups = initial_groups(realm, input, actor)?;
         let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
         add_temporary(&mut user, &new);
-        let credentials: Vec<_> = new.into_iter().map(|new| new.credential).collect();
+        let password = federated::plain_password(input).map(|new| new.password);
+        let entry = Box::pin(self.create_entry(realm, &mut user, password.as_ref())).await?;
+        let mut credentials: Vec<_> = new.into_iter().map(|new| new.credential).collect();
+        credentials.retain(|held| held.kind != PASSWORD || entry.is_none() || password.is_none());
         let audit =
             actor.audit(realm, Operation::Create, ResourceType::User, "users").created(&user.id).input(input);
-        self.insert_user(&audit, realm, &user, (&groups, &credentials), None).await?;
+        let inserted = self.insert_user(&audit, realm, &user, (&groups, &credentials), None).await;
+        Box::pin(self.finish_entry(realm, entry, inserted)).await?;
         Ok(user)
     }
 
@@ -182,8 +189,15 @@ impl Core {
             }
         }
         let now = self.sessions.view().await?.now();
-        let new = self.new_credentials(realm, &record.user, representation, now, ip).await?;
+        let (local, for_directory) = federated::split_password(realm, &record.user, representation)?;
+        let new = self.new_credentials(realm, &record.user, &local, now, ip).await?;
         let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
+        if federation::has_providers(realm) {
+            let values = validate_update(&self.store, realm, record, representation, actor).await?;
+            let mut changed = record.user.clone();
+            change(&mut changed, values, representation, actions.as_deref());
+            Box::pin(self.update_entry(realm, &record.user, &changed)).await?;
+        }
         let (of, id, unique_email) = (&realm.id, &record.user.id, !realm.duplicate_emails_allowed);
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
         let (new, actions, policy) = (&new, &actions, &policy);
@@ -214,6 +228,9 @@ impl Core {
             return Err(Error::Conflict { what: "user", name: record.user.username.clone() });
         }
         written?;
+        if let Some(password) = for_directory {
+            self.set_password_audited(audit, realm, id, password, ip).await?;
+        }
         if representation.enabled == Some(true) && attempts::policy(&realm.settings).is_some() {
             attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
         }
@@ -232,6 +249,7 @@ impl Core {
         let audit = actor
             .audit_user(realm, Operation::Delete, &user.id, "")
             .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
+        Box::pin(self.delete_entry_as(actor, realm, &user.id)).await?;
         self.remove_user(actor, &audit, realm, &user.id).await
     }
 
@@ -273,6 +291,9 @@ impl Core {
         }
         may_have_credentials(user)?;
         actor.require_permissions_of_user(realm, record)?;
+        if federation::edit_mode(realm, user) == Some(federation::EditMode::ReadOnly) {
+            return Err(invalid("password", "Can't reset password as account is read only"));
+        }
         self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
         let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
         self.set_password_audited(&audit, realm, &user.id, new, ip).await
@@ -425,6 +446,9 @@ async fn validate_update(
     if changes_access {
         actor.require_permissions_of_user(realm, record)?;
     }
+    if unlinks(representation) && record.user.external_name().is_some() {
+        return Err(invalid("federationLink", "A user who is not imported cannot be unlinked"));
+    }
     keep_enabled(realm, &record.user, representation)?;
     Ok(values)
 }
@@ -486,7 +510,8 @@ fn check(
         email_as_username,
         scopes: &[],
     };
-    realm.profile().check(&change).map_err(Error::Profile)
+    let profile = stored.map_or_else(|| Cow::Borrowed(realm.profile()), |(user, _)| realm.profile_of(user));
+    profile.check(&change).map_err(Error::Profile)
 }
 
 /// Returns the attributes of an update: the representation's, or else the stored ones, overridden by its username,

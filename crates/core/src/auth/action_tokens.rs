@@ -219,7 +219,7 @@ impl ActionToken {
             return core.sign_internal_token(realm, self).await;
         }
         let user = UserId::from(self.sub.as_str());
-        let version = password_version(&core.credentials(&realm.id, &user).await?);
+        let version = password_version(&core.credentials_with_federated(&realm.id, &user).await?);
         let mut bound = self.clone();
         // A confirmed link (`oasid`) must keep the nonce of the one that was mailed.
         if self.purpose() == Purpose::ResetCredentials && self.oasid.is_none() {
@@ -319,7 +319,8 @@ impl Core {
         {
             return Ok(true);
         }
-        Ok(token.sets_password() && token.is_superseded(&self.credentials(&realm.id, &user).await?))
+        Ok(token.sets_password()
+            && token.is_superseded(&self.credentials_with_federated(&realm.id, &user).await?))
     }
 
     /// Whether [`Core::consume_action_token`] has succeeded for a ticket. Unlike a spent link, that proves its use.

@@ -44,12 +44,19 @@ enum ReservedFor {
 pub struct SuccessfulAttempt {
     pub(crate) reservation: Option<Reservation>,
     pub(crate) step: Option<Box<OtpStep>>,
+    /// Whether a directory accepted the password only so that it can be changed.
+    pub must_change_password: bool,
 }
 
 /// The time step of an OTP, and how long that OTP could be accepted.
 pub(crate) type OtpStep = (OnceKey, DurationMs);
 
 impl SuccessfulAttempt {
+    /// An attempt that consumes no OTP.
+    pub(crate) fn of(reservation: Option<Reservation>) -> Self {
+        Self { reservation, ..Self::default() }
+    }
+
     /// Settles the attempt if it is still pending. Earlier failures are kept: a password alone must not reset OTP
     /// failures.
     ///

@@ -10,6 +10,7 @@ use keyraft_crypto::{
     otp::{Otp, OtpKind},
     password::{self, Hash, HashParameters},
 };
+use keyraft_federation::ldap::users::Bind;
 use keyraft_model::{Credential, DurationMs, Event, EventType, UnixMs, User, UserId, credential_type, text};
 
 use crate::{
@@ -18,7 +19,7 @@ use crate::{
         attempts::{self, Admission, OtpStep, SuccessfulAttempt},
         sessions::predates_epoch,
     },
-    realm::policies::password::PasswordPolicy,
+    realm::{federation, policies::password::PasswordPolicy},
 };
 
 /// The maximum length of a password that is checked, in bytes.
@@ -67,6 +68,8 @@ impl Core {
         password: Secret,
         ip: &str,
     ) -> Result<CredentialCheck, Error> {
+        // No password can be right, and settings that hide an entry must not lead to a lockout.
+        let user = user.filter(|user| !federation::is_entry_missing(&user.user));
         let is_possible = !password.is_empty() && password.expose().len() <= MAX_PASSWORD;
         let id = user.map(|user| &user.user.id);
         let reservation = match attempts::reserve(&self.sessions, &realm.settings, id).await? {
@@ -76,23 +79,40 @@ impl Core {
                 return Ok(CredentialCheck::Locked);
             }
         };
-        // Any error from here on releases the attempt, so that a database outage locks no user out.
+        // Any error from here on releases the attempt, so that an outage locks no user out.
         let result = async {
             let stored = match id {
                 Some(id) => self.credentials(&realm.id, id).await?,
                 None => Vec::new(),
             };
-            let stored =
-                stored.iter().find(|credential| credential.kind == credential_type::PASSWORD && is_possible);
-            match user.zip(stored) {
-                Some((user, credential)) => self.compare(realm, &user.user, credential, password, ip).await,
-                None => self.compare_decoy(realm, id, name, password, ip).await.map(|()| false),
+            let stored = stored.iter().find(|credential| credential.kind == credential_type::PASSWORD);
+            let answer = match (user.map(|user| &user.user).filter(|_| is_possible), stored) {
+                (Some(user), Some(credential)) => {
+                    let is_valid = self.compare(realm, user, credential, password, ip).await?;
+                    return Ok(if is_valid { Bind::Valid } else { Bind::Invalid });
+                }
+                (Some(user), None) if federation::password_credential(realm, user).is_some() => {
+                    Box::pin(self.check_federated_password(realm, user, &password)).await?
+                }
+                _ => Bind::Invalid,
+            };
+            // Also after a bind, which is much faster than a hash.
+            if answer == Bind::Invalid {
+                self.compare_decoy(realm, id, name, password, ip).await?;
             }
+            Ok::<_, Error>(answer)
         }
         .await;
         let outcome = match &result {
-            Ok(true) => return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, step: None })),
-            Ok(false) => AttemptOutcome::Failure { secondary: false },
+            Ok(answer @ (Bind::Valid | Bind::MustChange)) => {
+                let must_change_password = *answer == Bind::MustChange;
+                return Ok(CredentialCheck::Valid(SuccessfulAttempt {
+                    reservation,
+                    step: None,
+                    must_change_password,
+                }));
+            }
+            Ok(Bind::Invalid) => AttemptOutcome::Failure { secondary: false },
             Err(_) => AttemptOutcome::Released,
         };
         let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
@@ -329,7 +349,7 @@ impl Core {
             }
         };
         let is_used = step.as_ref().is_some_and(|(key, _)| view.is_taken(key));
-        Ok((!is_used).then(|| SuccessfulAttempt { reservation: None, step: step.map(Box::new) }))
+        Ok((!is_used).then(|| SuccessfulAttempt { step: step.map(Box::new), ..SuccessfulAttempt::default() }))
     }
 
     /// Consumes a time step of a TOTP credential. Returns `false` if it was used before and the realm allows no reuse

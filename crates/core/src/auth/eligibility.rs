@@ -33,6 +33,9 @@ pub enum Ineligible {
     /// The user is linked to a user federation provider that the realm does not have. Keycloak deletes such a user.
     #[error("the user's federation provider does not exist")]
     ProviderMissing,
+    /// The user's directory no longer shows their entry, and the user was kept.
+    #[error("the user's directory does not show their entry")]
+    EntryMissing,
 }
 
 /// Checks the realm, the client and the user, in that order.
@@ -81,6 +84,9 @@ pub fn check_account(realm: &RealmView, user: &User) -> Result<(), Ineligible> {
         let provider = federation::provider(realm, link).ok_or(Ineligible::ProviderMissing)?;
         if !provider.enabled {
             return Err(Ineligible::ProviderDisabled);
+        }
+        if federation::is_entry_missing(user) {
+            return Err(Ineligible::EntryMissing);
         }
     }
     // Deleting an organization deletes its managed members, so one that is not found fails closed.

@@ -130,7 +130,7 @@ impl Core {
         let result = self.guess(challenge, code, ip).await;
         let outcome = match result {
             Ok(Guess::Correct) => {
-                let attempt = SuccessfulAttempt { reservation, step: None };
+                let attempt = SuccessfulAttempt::of(reservation);
                 return self.end_limited_login(limited, CredentialCheck::Valid(attempt)).await;
             }
             Ok(Guess::Wrong | Guess::Limited) => AttemptOutcome::Failure { secondary },
@@ -163,7 +163,7 @@ impl Core {
         let Admission::Allowed(reservation) = admission else { return Ok(CredentialCheck::Locked) };
         let consumed = self.consume(challenge, recipient.user).await;
         if matches!(consumed, Ok(true)) {
-            return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, step: None }));
+            return Ok(CredentialCheck::Valid(SuccessfulAttempt::of(reservation)));
         }
         attempts::settle(&self.sessions, reservation, AttemptOutcome::Released, "").await?;
         consumed.map(|_| CredentialCheck::Invalid)

@@ -16,9 +16,11 @@ use crate::{
     Core, Error, RealmView, UserRecord,
     admin::{audit::Audit, users::NewPassword},
     auth::credential_check::MAX_PASSWORD,
+    directory::passwords::is_policy_applied,
     realm::{
         federation,
         policies::password::{PasswordPolicy, Subject, Violation},
+        user_profile::Editor,
     },
 };
 
@@ -31,7 +33,7 @@ const DAY_MS: i64 = 86_400_000;
 impl Core {
     /// Checks whether a user may choose a password. The inner error is the first violated policy.
     ///
-    /// A user who is linked to a user federation provider can only replace a password that is stored here. If the provider
+    /// Unless their provider takes new passwords, a linked user can only replace one that is stored here. If the provider
     /// is read-only, that password must also be temporary or expired, because the user could not sign in otherwise.
     ///
     /// # Errors
@@ -43,7 +45,9 @@ impl Core {
         password: &Secret,
         ip: &str,
     ) -> Result<Result<(), Violation>, Error> {
-        if federation::link(&user.user).is_some() && !self.may_replace_linked(realm, &user.user).await? {
+        if !federation::may_reset_password(realm, &user.user)
+            && !self.may_replace_linked(realm, &user.user).await?
+        {
             return Ok(Err(READ_ONLY));
         }
         self.meets_policy(realm, &user.user, password, ip).await
@@ -66,7 +70,8 @@ impl Core {
         password: &Secret,
         ip: &str,
     ) -> Result<Result<(), Violation>, Error> {
-        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let line = realm.password_policy.as_deref().filter(|_| is_policy_applied(realm, user));
+        let policy = PasswordPolicy::of(line);
         if let Err(violation) = check_new(&policy, user, password).await {
             return Ok(Err(violation));
         }
@@ -124,10 +129,10 @@ impl Core {
     }
 
     /// Sets a password that the caller has validated. A temporary one adds the required action `UPDATE_PASSWORD`; any
-    /// other removes it.
+    /// other removes it. The password of a `WRITABLE` provider's user goes to the directory.
     ///
     /// # Errors
-    /// [`Error::Busy`]; [`Error::Unavailable`].
+    /// [`Error::Password`] if the directory refuses it; [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn set_password(
         &self,
         realm: &RealmView,
@@ -136,19 +141,26 @@ impl Core {
         temporary: bool,
         ip: &str,
     ) -> Result<(), Error> {
-        self.set_password_audited(&Audit::default(), realm, user, NewPassword { password, temporary }, ip)
-            .await
+        let (audit, new) = (Audit::default(), NewPassword { password, temporary });
+        if Box::pin(self.set_directory_password(&audit, realm, user, (&new, Editor::User))).await? {
+            return Ok(());
+        }
+        self.set_password_audited(&audit, realm, user, new, ip).await
     }
 
-    /// Like [`Self::set_password`], with an admin event.
+    /// Like [`Self::set_password`], for an administrator and with an admin event.
     pub(crate) async fn set_password_audited(
         &self,
         audit: &Audit,
         realm: &RealmView,
         user: &UserId,
-        NewPassword { password, temporary }: NewPassword,
+        new: NewPassword,
         ip: &str,
     ) -> Result<(), Error> {
+        if Box::pin(self.set_directory_password(audit, realm, user, (&new, Editor::Admin))).await? {
+            return Ok(());
+        }
+        let NewPassword { password, temporary } = new;
         let now = self.sessions.view().await?.now();
         let credential = self.new_password(realm, password, now, ip).await?;
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());

@@ -186,7 +186,7 @@ impl Core {
         let result = self.consume_recovery_code(realm, id, code).await;
         let outcome = match result {
             Ok(true) => {
-                let attempt = SuccessfulAttempt { reservation, step: None };
+                let attempt = SuccessfulAttempt::of(reservation);
                 return self.end_limited_login(limited, CredentialCheck::Valid(attempt)).await;
             }
             // Keycloak's `maxSecondaryAuthFailures` counts only OTPs.

@@ -105,7 +105,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Conflict`] (`email`, `username`) after a concurrent registration; [`Error::NotFound`] if the invitation
-    /// no longer exists or is for another email address; [`Error::Busy`].
+    /// no longer exists or is for another email address; [`Error::Password`] if a directory refuses it; [`Error::Busy`].
     pub async fn register(
         &self,
         realm: &RealmView,
@@ -133,7 +133,9 @@ impl Core {
         {
             return Err(Error::NotFound("invitation"));
         }
-        let held = match password {
+        let given =
+            if let FirstPassword::Given(password) = &password { Some(password.clone()) } else { None };
+        let mut held = match password {
             FirstPassword::Given(password) => vec![self.new_password(realm, password, now, ip).await?],
             FirstPassword::Later => {
                 let action = Action::UpdatePassword.alias();
@@ -143,14 +145,18 @@ impl Core {
             }
             FirstPassword::None => Vec::new(),
         };
-        self.insert_user(
-            &crate::admin::audit::Audit::default(),
-            realm,
-            &user,
-            (&realm.default_groups, &held),
-            invitation,
-        )
-        .await?;
+        let entry = Box::pin(self.create_entry(realm, &mut user, given.as_ref())).await?;
+        held.retain(|_| entry.is_none());
+        let inserted = self
+            .insert_user(
+                &crate::admin::audit::Audit::default(),
+                realm,
+                &user,
+                (&realm.default_groups, &held),
+                invitation,
+            )
+            .await;
+        Box::pin(self.finish_entry(realm, entry, inserted)).await?;
         Ok(user)
     }
 }

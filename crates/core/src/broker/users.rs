@@ -13,6 +13,7 @@ use crate::{
         merge::{fits, invalid},
         organizations,
     },
+    directory::Purpose,
     realm::{federation, user_profile},
     storage::read::is_unstorable,
 };
@@ -84,7 +85,8 @@ impl Core {
         {
             [] => Ok(None),
             [id] => {
-                Ok(self.user(realm, id).await?.filter(|found| found.user.service_account_client.is_none()))
+                let found = self.current_user(realm, id, Purpose::SignIn).await?;
+                Ok(found.filter(|found| found.user.service_account_client.is_none()))
             }
             _ => Err(conflict(alias)),
         }
@@ -125,14 +127,17 @@ impl Core {
             grants.groups.push(Some(group.clone()), true);
         }
         self.is_free(realm, &user_profile::values_of(&user), None).await?;
+        let entry = Box::pin(self.create_entry(realm, &mut user, None)).await?;
         let (user, grants) = (&user, &grants);
-        self.write(async |tx| {
-            require_unlinked(&tx, realm, provider, identity, &user.id).await?;
-            users::insert(&tx, &realm.id, user, !realm.duplicate_emails_allowed).await?;
-            grants.write(&tx, realm, &user.id).await?;
-            Ok::<_, Error>(())
-        })
-        .await?;
+        let inserted = self
+            .write(async |tx| {
+                require_unlinked(&tx, realm, provider, identity, &user.id).await?;
+                users::insert(&tx, &realm.id, user, !realm.duplicate_emails_allowed).await?;
+                grants.write(&tx, realm, &user.id).await?;
+                Ok::<_, Error>(())
+            })
+            .await;
+        Box::pin(self.finish_entry(realm, entry, inserted)).await?;
         self.reload_user(realm, &user.id).await
     }
 

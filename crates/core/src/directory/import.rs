@@ -1,11 +1,28 @@
 //! Copies directory entries to users.
+//!
+//! An entry and a user belong together if the user is linked to the provider and has the entry's id. A name alone never
+//! takes an account over.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
-use keyraft_federation::ldap::users::UserEntry;
+use keyraft_federation::ldap::users::{Read, UserEntry};
+use keyraft_model::{UnixMs, User, UserId};
+use keyraft_store::{
+    RolesOf, Tx, role_lists,
+    users::{self, NewUser, holdings},
+};
 
-use super::LdapProvider;
-use crate::{Core, Error, RealmView, UserRecord};
+use super::{
+    LdapProvider,
+    copy::{Source, differs, has_outlived_id, has_valid_names},
+};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::federation::{self, EditMode, LDAP_ID},
+};
+
+/// The most users that one transaction writes.
+const BATCH: usize = 250;
 
 /// The result of synchronizing entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,6 +33,28 @@ pub(crate) struct Imported {
     pub(crate) updated: u64,
     /// Entries that conflict with another user or are invalid.
     pub(crate) failed: u64,
+}
+
+/// An entry that must be written, with its place in the page.
+struct Pending<'a> {
+    place: usize,
+    source: Source<'a>,
+    target: Target,
+}
+
+enum Target {
+    New(Box<UserRecord>),
+    Known(UserId),
+}
+
+/// The fate of one entry.
+#[derive(Clone)]
+enum Outcome {
+    Added(UserId),
+    Known(UserId),
+    /// The user was updated except for the username and email address, which are taken or invalid.
+    KeptNames(UserId),
+    Failed,
 }
 
 impl Core {
@@ -29,7 +68,14 @@ impl Core {
         provider: &LdapProvider,
         entry: &UserEntry,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        todo!()
+        // A lookup must not undo changes that are stored here only.
+        let read = if provider.edit_mode() == EditMode::Unsynced { Read::Always } else { Read::All };
+        match self.import(realm, provider, std::slice::from_ref(entry), read).await?.pop() {
+            Some(Outcome::Added(id) | Outcome::Known(id) | Outcome::KeptNames(id)) => {
+                self.user(realm, &id).await
+            }
+            Some(Outcome::Failed) | None => Ok(None),
+        }
     }
 
     /// Creates or updates the users of one page of a sync, in few transactions.
@@ -42,6 +88,245 @@ impl Core {
         provider: &LdapProvider,
         entries: &[UserEntry],
     ) -> Result<Imported, Error> {
-        todo!()
+        let mut imported = Imported::default();
+        for outcome in self.import(realm, provider, entries, Read::All).await? {
+            match outcome {
+                Outcome::Added(_) => imported.added += 1,
+                Outcome::Known(_) => imported.updated += 1,
+                Outcome::KeptNames(_) | Outcome::Failed => imported.failed += 1,
+            }
+        }
+        Ok(imported)
     }
+
+    /// The users of those entries that are imported, by the entry's id.
+    pub(super) async fn imported_users(
+        &self,
+        realm: &RealmView,
+        provider: &LdapProvider,
+        entries: &[UserEntry],
+    ) -> Result<HashMap<String, UserRecord>, Error> {
+        let ids: Vec<_> = entries.iter().map(|entry| entry.id.as_str()).collect();
+        let mut found = holdings::with_ldap_ids(&self.store, &realm.id, &ids).await?;
+        found.retain(|user| provider.owns(user));
+        let groups = holdings::groups(&self.store, &realm.id, &found).await?;
+        let roles = holdings::roles(&self.store, &realm.id, &found).await?;
+        let records = found.into_iter().zip(groups).zip(roles).filter_map(|((user, groups), roles)| {
+            let id = user.attribute(LDAP_ID)?.to_owned();
+            Some((id, UserRecord { user, roles, groups, ..UserRecord::default() }))
+        });
+        Ok(records.collect())
+    }
+
+    /// Imports entries, and returns the outcome of each.
+    async fn import(
+        &self,
+        realm: &RealmView,
+        provider: &LdapProvider,
+        entries: &[UserEntry],
+        read: Read,
+    ) -> Result<Vec<Outcome>, Error> {
+        let memberships = self.directory_memberships(realm, provider, entries).await?;
+        let known = self.imported_users(realm, provider, entries).await?;
+        let now = self.sessions.view().await?.now();
+        let (mut outcomes, mut pending) = (vec![Outcome::Failed; entries.len()], Vec::new());
+        for (place, (entry, memberships)) in entries.iter().zip(&memberships).enumerate() {
+            let source = Source { provider, entry, memberships, read, keeps_names: false };
+            let mut stored = known.get(&entry.id);
+            if let Some(old) = stored.take_if(|stored| has_outlived_id(&stored.user, entry)) {
+                self.remove_user_of_entry(realm, &old.user).await?;
+            }
+            let target = match stored {
+                Some(stored) if !differs(stored, &source.known_user(realm, stored)) => {
+                    outcomes[place] = Outcome::Known(stored.user.id.clone());
+                    continue;
+                }
+                Some(stored) => Target::Known(stored.user.id.clone()),
+                None => Target::New(Box::new(source.new_user(realm, now))),
+            };
+            pending.push(Pending { place, source, target });
+        }
+        // A batch that is refused is halved until the entry at fault is alone.
+        let mut batches: Vec<_> = pending.chunks(BATCH).rev().collect();
+        while let Some(batch) = batches.pop() {
+            if self.try_write(realm, batch).await? {
+                for one in batch {
+                    outcomes[one.place] = one.written();
+                }
+            } else if let [one] = batch {
+                outcomes[one.place] = Box::pin(self.resolve_conflict(realm, one, now)).await?;
+            } else {
+                let (first, second) = batch.split_at(batch.len() / 2);
+                batches.extend([second, first]);
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// Copies an entry to its known user, if that changes anything.
+    pub(super) async fn refresh_user(
+        &self,
+        realm: &RealmView,
+        source: Source<'_>,
+        stored: &UserRecord,
+    ) -> Result<(), Error> {
+        if differs(stored, &source.known_user(realm, stored)) {
+            self.write_known(realm, source, &stored.user.id).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes a known user. A name that is taken must not hold back a lost membership or a disabled account.
+    async fn write_known(
+        &self,
+        realm: &RealmView,
+        source: Source<'_>,
+        id: &UserId,
+    ) -> Result<Outcome, Error> {
+        let pending = |source| [Pending { place: 0, source, target: Target::Known(id.clone()) }];
+        if self.try_write(realm, &pending(source)).await? {
+            return Ok(Outcome::Known(id.clone()));
+        }
+        log_conflict(realm, source);
+        if self.try_write(realm, &pending(Source { keeps_names: true, ..source })).await? {
+            return Ok(Outcome::KeptNames(id.clone()));
+        }
+        Ok(Outcome::Failed)
+    }
+
+    /// Handles an entry whose names another user has. That user's own entry may have been renamed or deleted.
+    async fn resolve_conflict(
+        &self,
+        realm: &RealmView,
+        one: &Pending<'_>,
+        now: UnixMs,
+    ) -> Result<Outcome, Error> {
+        let Source { provider, entry, .. } = one.source;
+        let wanted = one.source.new_user(realm, now).user;
+        for holder in self.holders(realm, &wanted).await?.iter().filter(|holder| provider.owns(holder)) {
+            let has_name = holder.id == wanted.id || holder.username == wanted.username;
+            let is_same = holder.attribute(LDAP_ID).map_or(has_name, |id| id == entry.id);
+            match (&one.target, self.user(realm, &holder.id).await?) {
+                // Another request has imported the entry, or a realm file has linked the user by name.
+                (Target::New(_), _) if is_same => {
+                    return self.write_known(realm, one.source, &holder.id).await;
+                }
+                (_, Some(other)) if !is_same && federation::owner(realm, holder).is_some() => {
+                    self.ask_about(realm, provider, &other).await?;
+                }
+                _ => {}
+            }
+        }
+        if let Target::Known(id) = &one.target {
+            return self.write_known(realm, one.source, id).await;
+        }
+        if self.try_write(realm, std::slice::from_ref(one)).await? {
+            return Ok(one.written());
+        }
+        log_conflict(realm, one.source);
+        Ok(Outcome::Failed)
+    }
+
+    /// The users who have the id, the username or the email address of `wanted`.
+    async fn holders(&self, realm: &RealmView, wanted: &User) -> Result<Vec<User>, Error> {
+        let (on, of, email) = (&self.store, &realm.id, wanted.email.as_deref().unwrap_or_default());
+        if [&wanted.username, email].into_iter().any(crate::storage::read::is_unstorable) {
+            return Ok(Vec::new());
+        }
+        let found = [
+            users::find(on, of, &wanted.id).await?,
+            users::find_by_username(on, of, &wanted.username).await?,
+            users::find_by_email(on, of, email).await?,
+        ];
+        let mut holders: Vec<_> = found.into_iter().flatten().map(|found| found.value).collect();
+        holders.dedup_by(|one, other| one.id == other.id);
+        Ok(holders)
+    }
+
+    /// Writes a batch in one transaction. Returns `false` if a name is taken or a value cannot be stored.
+    async fn try_write(&self, realm: &RealmView, batch: &[Pending<'_>]) -> Result<bool, Error> {
+        match self.write(async |tx| write(&tx, realm, batch).await).await {
+            Ok(()) => Ok(true),
+            Err(Error::Conflict { .. } | Error::Invalid { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Pending<'_> {
+    fn written(&self) -> Outcome {
+        match &self.target {
+            Target::New(record) => Outcome::Added(record.user.id.clone()),
+            Target::Known(id) => Outcome::Known(id.clone()),
+        }
+    }
+}
+
+async fn write(tx: &Tx, realm: &RealmView, batch: &[Pending<'_>]) -> Result<(), Error> {
+    let mut new = Vec::new();
+    for one in batch {
+        match &one.target {
+            Target::New(record) => {
+                let UserRecord { user, roles, groups, .. } = &**record;
+                check_new(realm, user)?;
+                new.push(NewUser { user, credentials: &[], roles, groups, consents: &[] });
+            }
+            Target::Known(id) => update(tx, realm, one.source, id).await?,
+        }
+    }
+    Ok(users::insert_all(tx, &realm.id, &new, !realm.duplicate_emails_allowed).await?)
+}
+
+/// Copies an entry to the user's current row, so that concurrent changes to other fields are kept.
+async fn update(tx: &Tx, realm: &RealmView, source: Source<'_>, id: &UserId) -> Result<(), Error> {
+    let of = &realm.id;
+    let found = users::load(tx, of, id).await?;
+    let Some(found) = found.filter(|found| source.provider.owns(&found.value.user)) else { return Ok(()) };
+    let (before, after) = (&found.value, source.known_user(realm, &found.value));
+    if after.user != before.user {
+        check_names(&after.user)?;
+        users::update(tx, of, &after.user, found.ver, !realm.duplicate_emails_allowed).await?;
+    }
+    for group in without(&before.groups, &after.groups) {
+        users::leave_group(tx, of, id, &group).await?;
+    }
+    for group in without(&after.groups, &before.groups) {
+        users::join_group(tx, of, id, &group).await?;
+    }
+    let (lost, gained) = (without(&before.roles, &after.roles), without(&after.roles, &before.roles));
+    if !lost.is_empty() || !gained.is_empty() {
+        role_lists::remove(tx, of, RolesOf::User(id), &lost).await?;
+        role_lists::add(tx, of, RolesOf::User(id), &gained).await?;
+    }
+    Ok(())
+}
+
+fn without<T: Clone + PartialEq>(items: &[T], others: &[T]) -> Vec<T> {
+    items.iter().filter(|item| !others.contains(item)).cloned().collect()
+}
+
+fn check_names(user: &User) -> Result<(), Error> {
+    if has_valid_names(user) { Ok(()) } else { Err(refusal("the username or email address is invalid")) }
+}
+
+/// Also refuses a user whose second factors an earlier release kept unread in the realm's `federatedUsers`.
+fn check_new(realm: &RealmView, user: &User) -> Result<(), Error> {
+    let unread = realm.extra.get(keyraft_model::Realm::FEDERATED_USERS).and_then(|list| list.as_array());
+    if unread.into_iter().flatten().any(|listed| listed["id"] == user.id.as_str()) {
+        tracing::warn!(user = %user.id, "the user is in federatedUsers; export the realm and import it again");
+        return Err(refusal("the user is in federatedUsers"));
+    }
+    check_names(user)
+}
+
+fn refusal(rule: &str) -> Error {
+    Error::Invalid { field: "username".into(), rule: rule.into() }
+}
+
+fn log_conflict(realm: &RealmView, source: Source<'_>) {
+    tracing::warn!(
+        realm = realm.name,
+        entry = ?source.entry.entry.dn.to_string(),
+        "failed to import an LDAP entry: its username or email address is taken or invalid"
+    );
 }

@@ -1,16 +1,30 @@
 //! Builds LDAP providers from their components, and keeps their connection pools.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
-use keyraft_federation::ldap::{LdapError, users::Users};
-use keyraft_model::{Component, ComponentId};
+use keyraft_federation::ldap::{Directory, LdapError, users::Users};
+use keyraft_model::{Component, ComponentId, RealmId, User, UserId};
+use quick_cache::sync::Cache;
 
-use crate::{Core, Error, RealmView};
+use super::{freshness::Check, groups};
+use crate::{
+    Core, Error, RealmView,
+    realm::federation::{self, EditMode, Kind, Provider},
+};
+
+/// The most providers whose connections a node keeps.
+const PROVIDERS: usize = 1_000;
+
+/// The most users whose last check a node remembers.
+const CHECKS: usize = 50_000;
+
+/// The setting that a sync writes. It has no effect on connections or users.
+const LAST_SYNC: &str = "lastSync";
 
 /// An LDAP provider that is ready for use.
 #[derive(Debug)]
 pub struct LdapProvider {
-    /// Its component.
+    /// Its component. Its `lastSync` may be out of date.
     pub component: Component,
     /// The components of all its mappers.
     pub mappers: Vec<Component>,
@@ -18,9 +32,55 @@ pub struct LdapProvider {
     pub users: Users,
 }
 
+/// A node's LDAP providers, and the times at which it last asked them about users.
+pub(crate) struct Directories {
+    providers: Cache<(RealmId, ComponentId), Arc<LdapProvider>>,
+    pub(super) checks: Cache<(RealmId, UserId), Check>,
+}
+
+impl Default for Directories {
+    fn default() -> Self {
+        Self { providers: Cache::new(PROVIDERS), checks: Cache::new(CHECKS) }
+    }
+}
+
+impl LdapProvider {
+    pub(super) fn flag(&self, name: &str, default: bool) -> bool {
+        federation::flag(&self.component, name, default)
+    }
+
+    pub(super) fn edit_mode(&self) -> EditMode {
+        Provider::of(&self.component).edit_mode
+    }
+
+    pub(super) fn owns(&self, user: &User) -> bool {
+        federation::link(user) == Some(self.component.id.as_str())
+    }
+
+    fn has_settings(&self, component: &Component, mappers: &[Cow<'_, Component>]) -> bool {
+        let includes = |one: &Component, other: &Component| {
+            other
+                .config
+                .iter()
+                .all(|(name, values)| name == LAST_SYNC || one.config.get(name) == Some(values))
+        };
+        self.component.name == component.name
+            && includes(&self.component, component)
+            && includes(component, &self.component)
+            && self.mappers.iter().eq(mappers.iter().map(|mapper| &**mapper))
+    }
+}
+
 impl From<LdapError> for Error {
     fn from(error: LdapError) -> Self {
         Self::Unavailable(Box::new(error))
+    }
+}
+
+impl Error {
+    /// Whether the cause is a directory, rather than the database or the cluster.
+    pub fn is_of_directory(&self) -> bool {
+        matches!(self, Self::Unavailable(source) if source.is::<LdapError>())
     }
 }
 
@@ -34,6 +94,46 @@ impl Core {
         realm: &RealmView,
         id: &ComponentId,
     ) -> Result<Option<Arc<LdapProvider>>, Error> {
-        todo!()
+        let key = (realm.id.clone(), id.clone());
+        let found = federation::component(realm, id.as_str());
+        let Some(component) = found.filter(|found| Provider::of(found).kind == Kind::Ldap) else {
+            return Ok(None);
+        };
+        let mappers: Vec<_> = federation::mappers(realm, id.as_str()).collect();
+        let known = self.directories.providers.get(&key);
+        if let Some(known) = known.filter(|known| known.has_settings(&component, &mappers)) {
+            return Ok(Some(known));
+        }
+        self.forget_ldap_provider(realm, id);
+        let mappers: Vec<_> = mappers.into_iter().map(Cow::into_owned).collect();
+        let directory = Directory::new(&component, self.directory_network())?;
+        let extra = groups::user_attributes(&mappers);
+        let users = Users::new(directory, &component, &mappers.iter().collect::<Vec<_>>(), extra)?;
+        let provider = Arc::new(LdapProvider { component: component.into_owned(), mappers, users });
+        self.directories.providers.insert(key, Arc::clone(&provider));
+        Ok(Some(provider))
     }
+
+    /// Drops this node's connections to a provider.
+    pub(crate) fn forget_ldap_provider(&self, realm: &RealmView, id: &ComponentId) {
+        self.directories.providers.remove(&(realm.id.clone(), id.clone()));
+    }
+
+    /// Returns the enabled LDAP provider that has a user's entry.
+    pub(super) fn ldap_provider_of(
+        &self,
+        realm: &RealmView,
+        user: &User,
+    ) -> Result<Option<Arc<LdapProvider>>, Error> {
+        match federation::link(user).zip(federation::owner(realm, user)) {
+            Some((link, owner)) if owner.enabled => self.ldap_provider(realm, &link.into()),
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Logs a failure of a provider that the request survives.
+pub(super) fn log_failure(realm: &RealmView, provider: &str, error: &Error) {
+    let error = crate::error::chain(error);
+    tracing::warn!(realm = realm.name, provider, error, "user federation provider failed");
 }

@@ -1,12 +1,13 @@
-//! Restricts users who are linked to a user federation provider (LDAP, Kerberos).
+//! The rules for users who are linked to a user federation provider, as far as they need no directory.
 //!
-//! No directory is contacted, so nothing shows whether it has disabled or removed a user. A linked user therefore signs
-//! in only with a password that is already stored here, as an import or an administrator left it. Keycloak also prefers
-//! such a password to the directory's, in every edit mode. Neither a mailbox nor a session can create one.
+//! [`crate::directory`] contacts the providers.
 
-use keyraft_model::{Component, ComponentId, Realm, User, UserId};
+mod legacy;
+
+use std::borrow::Cow;
+
+use keyraft_model::{Component, ComponentId, Credential, Realm, User, UserId, credential_type::PASSWORD};
 use keyraft_store::users;
-use serde::Deserialize as _;
 
 use crate::{
     Core, Error, RealmView,
@@ -19,45 +20,114 @@ use crate::{
 /// `providerType` of user federation providers.
 pub const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
 
+/// The user attribute with the id of the user's entry.
+pub(crate) const LDAP_ID: &str = "LDAP_ID";
+
+/// The user attribute with the name of the user's entry.
+pub(crate) const LDAP_ENTRY_DN: &str = "LDAP_ENTRY_DN";
+
+/// The internal field of a user whose entry the directory no longer shows.
+pub(crate) const ENTRY_MISSING: &str = "_entryMissing";
+
+/// The internal field with a random value that changes whenever this server sets the user's password in the directory.
+pub(crate) const PASSWORD_VERSION: &str = "_passwordVersion";
+
+/// The field of a credential that names the provider which checks it.
+pub const CREDENTIAL_LINK: &str = "federationLink";
+
 /// Users read per query, and at most written per transaction, when a provider's users are unlinked or removed.
 const PAGE: i64 = 500;
+
+/// The type of a provider.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Ldap,
+    Kerberos,
+    /// A Java extension of Keycloak, which does not run here.
+    Other,
+}
+
+/// The destination of changes to a provider's users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EditMode {
+    /// Changes to the profile and the password are refused.
+    ReadOnly,
+    /// Changes go to the directory.
+    Writable,
+    /// Changes are stored here only.
+    Unsynced,
+}
 
 /// The settings of a provider that apply without its directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Provider {
+    pub(crate) kind: Kind,
     pub(crate) enabled: bool,
-    read_only: bool,
+    pub(crate) edit_mode: EditMode,
+    /// Whether it checks passwords.
+    has_passwords: bool,
 }
 
 impl Provider {
     /// Applies Keycloak's defaults. An unknown edit mode is read-only.
-    fn new(provider_id: &str, enabled: Option<&str>, edit_mode: Option<&str>) -> Self {
-        Self {
-            enabled: enabled.is_none_or(|value| value.eq_ignore_ascii_case("true")),
-            read_only: edit_mode
-                .map_or(provider_id != "kerberos", |mode| !matches!(mode, "WRITABLE" | "UNSYNCED")),
-        }
+    pub(crate) fn of(component: &Component) -> Self {
+        let kind = match component.provider_id.as_str() {
+            "ldap" => Kind::Ldap,
+            "kerberos" => Kind::Kerberos,
+            _ => Kind::Other,
+        };
+        let edit_mode = match (component.config("editMode"), kind) {
+            (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), Kind::Kerberos) => EditMode::Unsynced,
+            (Some("WRITABLE"), _) => EditMode::Writable,
+            _ => EditMode::ReadOnly,
+        };
+        let has_passwords = kind != Kind::Kerberos || flag(component, "allowPasswordAuthentication", false);
+        Self { kind, enabled: flag(component, "enabled", true), edit_mode, has_passwords }
     }
 }
 
-/// An entry of `userFederationProviders`, which old exports have instead of a component.
-#[derive(Default, serde::Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct LegacyProvider {
-    provider_name: String,
-    config: LegacyConfig,
-}
-
-#[derive(Default, serde::Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct LegacyConfig {
-    enabled: Option<String>,
-    edit_mode: Option<String>,
+/// A boolean setting of a provider or mapper.
+pub(crate) fn flag(component: &Component, name: &str, default: bool) -> bool {
+    component.config(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
 }
 
 /// The id of the provider that a user is linked to. A blank link is none.
 pub fn link(user: &User) -> Option<&str> {
     user.federation_link.as_deref().filter(|link| !link.trim().is_empty())
+}
+
+fn components_in<'a>(
+    realm: &'a Realm,
+    components: &'a [Component],
+) -> impl Iterator<Item = Cow<'a, Component>> {
+    let current = components.iter().filter(|component| component.provider_type == USER_STORAGE);
+    current.map(Cow::Borrowed).chain(legacy::providers(realm).map(Cow::Owned))
+}
+
+/// Whether the realm has a provider.
+pub(crate) fn has_providers(realm: &RealmView) -> bool {
+    components_in(&realm.settings, &realm.components).next().is_some()
+}
+
+/// The realm's enabled providers, in the order in which they are asked.
+pub(crate) fn enabled_providers(realm: &RealmView) -> Vec<Cow<'_, Component>> {
+    let all = components_in(&realm.settings, &realm.components);
+    let mut enabled: Vec<_> = all.filter(|component| Provider::of(component).enabled).collect();
+    enabled.sort_by_key(|component| {
+        component.config("priority").and_then(|priority| priority.trim().parse::<i64>().ok()).unwrap_or(0)
+    });
+    enabled
+}
+
+/// The component of the realm's provider with that id.
+pub(crate) fn component<'a>(realm: &'a RealmView, id: &str) -> Option<Cow<'a, Component>> {
+    components_in(&realm.settings, &realm.components).find(|component| component.id.as_str() == id)
+}
+
+/// The mappers of the provider with that id.
+pub(crate) fn mappers<'a>(realm: &'a RealmView, id: &'a str) -> impl Iterator<Item = Cow<'a, Component>> {
+    let current = realm.components.iter().filter(move |component| component.parent_id == id);
+    current.map(Cow::Borrowed).chain(legacy::mappers(&realm.settings, id).map(Cow::Owned))
 }
 
 /// The realm's provider with that id.
@@ -67,28 +137,65 @@ pub(crate) fn provider(realm: &RealmView, id: &str) -> Option<Provider> {
 
 /// As [`provider`], for a realm that is being imported.
 pub(crate) fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<Provider> {
-    let found = components.iter().find(|of| of.id.as_str() == id && of.provider_type == USER_STORAGE);
-    if let Some(found) = found {
-        return Some(Provider::new(&found.provider_id, found.config("enabled"), found.config("editMode")));
-    }
-    let legacy = realm.extra.get("userFederationProviders")?.as_array()?;
-    let LegacyProvider { provider_name, config } =
-        LegacyProvider::deserialize(legacy.iter().find(|entry| entry["id"] == id)?).ok()?;
-    Some(Provider::new(&provider_name, config.enabled.as_deref(), config.edit_mode.as_deref()))
+    components_in(realm, components).find(|of| of.id.as_str() == id).map(|found| Provider::of(&found))
+}
+
+/// The provider that can be asked about a user.
+///
+/// Some linked users have none: their provider does not run here, or they lack an `LDAP_ID`. Nothing shows whether a
+/// directory has disabled such a user, so they sign in only with a password that is already stored. Neither a mailbox nor
+/// a session can create one.
+pub(crate) fn owner(realm: &RealmView, user: &User) -> Option<Provider> {
+    provider(realm, link(user)?).filter(|provider| match provider.kind {
+        Kind::Ldap => user.attribute(LDAP_ID).or_else(|| user.external_name()).is_some(),
+        Kind::Kerberos => true,
+        Kind::Other => false,
+    })
+}
+
+/// The edit mode of a user who has an entry in a directory or a Kerberos realm. A disabled provider is read-only.
+pub fn edit_mode(realm: &RealmView, user: &User) -> Option<EditMode> {
+    owner(realm, user).map(|provider| if provider.enabled { provider.edit_mode } else { EditMode::ReadOnly })
 }
 
 /// Whether a `READ_ONLY` provider owns the user's profile and password, so that the user cannot change them.
 pub fn is_read_only(realm: &RealmView, user: &User) -> bool {
-    link(user).is_some_and(|id| provider(realm, id).is_none_or(|provider| provider.read_only))
+    link(user).is_some_and(|id| provider(realm, id).is_none_or(|of| of.edit_mode == EditMode::ReadOnly))
 }
 
-/// Whether an emailed link may set the user's password. For a linked user it would bypass a lock in the directory.
-pub fn may_reset_password(user: &User) -> bool {
-    link(user).is_none()
+/// Whether an emailed link may set the user's password.
+pub fn may_reset_password(realm: &RealmView, user: &User) -> bool {
+    link(user).is_none() || edit_mode(realm, user).is_some_and(|mode| mode != EditMode::ReadOnly)
+}
+
+/// Whether the user's provider no longer shows their entry, and the user was kept.
+pub(crate) fn is_entry_missing(user: &User) -> bool {
+    link(user).is_some() && user.extra.contains_key(ENTRY_MISSING)
+}
+
+/// Describes the password that a user's provider checks. Its date is unknown, which Keycloak writes as -1.
+pub fn password_credential(realm: &RealmView, user: &User) -> Option<Credential> {
+    owner(realm, user).filter(|provider| provider.has_passwords)?;
+    let version = user.extra.get(PASSWORD_VERSION).and_then(|version| version.as_str());
+    Some(Credential {
+        id: version.unwrap_or("federated").into(),
+        kind: PASSWORD.into(),
+        created_date: -1,
+        extra: [(CREDENTIAL_LINK.to_owned(), link(user)?.into())].into_iter().collect(),
+        ..Credential::default()
+    })
+}
+
+/// A selection among the users of a provider.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Users {
+    Imported,
+    /// Also those whose row only holds the second factors and roles of an entry.
+    All,
 }
 
 impl Core {
-    /// Turns every user of a provider into a local user. After a failure, calling it again continues the work.
+    /// Turns every imported user of a provider into a local user. After a failure, calling it again continues the work.
     ///
     /// # Errors
     /// [`Error::Denied`], also at a user with more permissions than the caller; [`Error::Unavailable`].
@@ -101,7 +208,7 @@ impl Core {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let (of, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
         let mut after = String::new();
-        while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
+        while let Some(linked) = self.next_linked(realm, provider, Users::Imported, &mut after).await? {
             let linked = &linked;
             self.write(async |tx| {
                 for id in linked {
@@ -119,7 +226,7 @@ impl Core {
         Ok(())
     }
 
-    /// Deletes every user of a provider. After a failure, calling it again continues the work.
+    /// Deletes every imported user of a provider. After a failure, calling it again continues the work.
     ///
     /// # Errors
     /// As [`Core::unlink_users`].
@@ -130,8 +237,19 @@ impl Core {
         provider: &ComponentId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        self.remove_users_of(actor, realm, provider, Users::Imported).await
+    }
+
+    /// Deletes users of a provider as part of an operation that has checked its own permission.
+    pub(crate) async fn remove_users_of(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+        which: Users,
+    ) -> Result<(), Error> {
         let mut after = String::new();
-        while let Some(linked) = self.next_linked(realm, provider, &mut after).await? {
+        while let Some(linked) = self.next_linked(realm, provider, which, &mut after).await? {
             for id in &linked {
                 match self.remove_user(actor, &Audit::default(), realm, id).await {
                     Ok(()) | Err(Error::NotFound(_)) => {}
@@ -147,6 +265,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &ComponentId,
+        which: Users,
         after: &mut String,
     ) -> Result<Option<Vec<UserId>>, Error> {
         loop {
@@ -154,6 +273,7 @@ impl Core {
             let Some(last) = page.last() else { return Ok(None) };
             after.clone_from(&last.value.username);
             let linked = page.into_iter().filter(|found| link(&found.value) == Some(provider.as_str()));
+            let linked = linked.filter(|found| which == Users::All || found.value.external_name().is_none());
             let ids: Vec<_> = linked.map(|found| found.value.id).collect();
             if !ids.is_empty() {
                 return Ok(Some(ids));

@@ -8,6 +8,7 @@ mod changes;
 mod config;
 mod email;
 mod email_change;
+mod federated;
 pub mod input;
 mod metadata;
 mod read;

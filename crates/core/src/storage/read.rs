@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use keyraft_model::{
-    ClientUuid, Consent, Credential, CredentialSummary, RealmId, ScopeId, UnixMs, User, UserId, text,
-    user_attribute,
+    ClientUuid, Consent, Credential, CredentialSummary, RealmId, ScopeId, UnixMs, User, UserId,
+    credential_type, text, user_attribute,
 };
 use keyraft_store::{consents, credentials, users};
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
+    realm::federation,
     storage::{disk_cache::Key, load::ClientKey, unavailable::or_cached},
 };
 
@@ -153,11 +154,28 @@ impl Core {
     /// Finds a user by username, or by email address if the realm allows that, ignoring case.
     ///
     /// It never returns a service account: its roles belong to its client and must not be reachable by password or
-    /// email.
+    /// email. In a realm with user federation, the providers are asked too.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn find_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+        let named = self.find_stored_user(realm, name).await?;
+        let is_local = named.as_ref().is_some_and(|named| federation::link(&named.user).is_none());
+        if is_local || !federation::has_providers(realm) {
+            return Ok(named);
+        }
+        Box::pin(self.find_federated_user(realm, name, named)).await
+    }
+
+    /// As [`Core::find_user`], without asking any provider.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn find_stored_user(
+        &self,
+        realm: &RealmView,
+        name: &str,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
         let named = self.named_user(realm, name).await?;
         Ok(named.filter(|named| named.user.service_account_client.is_none()))
     }
@@ -241,11 +259,26 @@ impl Core {
         })
     }
 
-    /// As [`Core::credentials`], without secrets. Unlike those, summaries are in the disk cache.
+    /// As [`Core::credentials_with_federated`], without secrets. Unlike those, summaries are in the disk cache.
     ///
     /// # Errors
     /// [`Error::Unavailable`]. Unknown credentials are never an empty list, which would skip a second factor.
     pub fn credential_summaries<'a>(
+        &'a self,
+        realm: &'a RealmId,
+        user: &'a UserId,
+    ) -> BoxFuture<'a, Result<Vec<CredentialSummary>, Error>> {
+        Box::pin(async move {
+            let mut held = self.credential_summaries_stored(realm, user).await?;
+            if !held.iter().any(|held| held.kind == credential_type::PASSWORD) {
+                held.splice(..0, self.federated_password(realm, user).await?.map(CredentialSummary::from));
+            }
+            Ok(held)
+        })
+    }
+
+    /// As [`Core::credential_summaries`], without the password of a user federation provider.
+    pub(crate) fn credential_summaries_stored<'a>(
         &'a self,
         realm: &'a RealmId,
         user: &'a UserId,
@@ -378,6 +411,9 @@ impl Core {
         user: &UserId,
         change: impl Fn(&mut User) + Send + Sync,
     ) -> Result<(), Error> {
+        if federation::has_providers(realm) {
+            self.update_mapped_fields(realm, user, &change).await?;
+        }
         let (id, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
         self.write_audited(audit, async |tx| {
             if let Some(mut found) = users::find(&tx, id, user).await? {

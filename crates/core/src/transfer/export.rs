@@ -109,12 +109,16 @@ pub(crate) async fn read_without_users(store: &Db, name: &str) -> Result<Option<
     read_with(store, name, UserScope::ServiceAccounts).await
 }
 
-/// Reads a realm with no users but its service accounts, in a transaction from which [`Pages`] then reads the users.
+/// Reads a realm with no users but its service accounts and `federatedUsers`, in a transaction from which [`Pages`] then reads the users.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn read_in(tx: &Tx, name: &str) -> Result<Option<RealmData>, Error> {
-    Ok(read_realm(tx, name, UserScope::ServiceAccounts).await?)
+    let mut data = read_realm(tx, name, UserScope::ServiceAccounts).await?;
+    if let Some(data) = &mut data {
+        data.users.extend(pages::external_users(tx, &data.parts.realm.id).await?);
+    }
+    Ok(data)
 }
 
 /// The users to read.
@@ -195,6 +199,11 @@ pub fn representation(data: &RealmData, options: Options) -> Result<Representati
         // They are users too, and contain OTP secrets.
         members.shift_remove(Realm::FEDERATED_USERS);
     }
+    for external in data.users.iter().filter(|of| options.users && of.user.external_name().is_some()) {
+        if let Value::Array(listed) = members.entry(Realm::FEDERATED_USERS).or_insert_with(|| json!([])) {
+            listed.push(users::user(external, &labels)?);
+        }
+    }
     members.insert("requiredActions".into(), parts::values(&data.parts.required_actions)?);
     members.extend(parts::flows(data, &labels, options.secrets)?);
     members.insert("components".into(), parts::components(data, options.secrets)?);
@@ -241,7 +250,8 @@ pub fn outline(data: &RealmData) -> Result<Representation, Error> {
 
 /// Returns the representations of a realm's users, sorted by username.
 fn users(data: &RealmData, labels: &Labels) -> Result<Vec<Value>, Error> {
-    data.users.iter().map(|user| users::user(user, labels)).collect()
+    let stored = data.users.iter().filter(|of| of.user.external_name().is_none());
+    stored.map(|user| users::user(user, labels)).collect()
 }
 
 fn ordered(mut members: JsonObject) -> JsonObject {

@@ -33,6 +33,7 @@ pub mod complete;
 mod components;
 pub(crate) mod credentials;
 mod duplicates;
+mod federated_users;
 pub mod files;
 mod flows;
 mod groups;

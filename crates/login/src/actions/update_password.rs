@@ -1,7 +1,13 @@
 //! `UPDATE_PASSWORD`: sets a new password under the realm's policy.
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{Error, UserRecord};
+use keyraft_core::{
+    Error, UserRecord,
+    realm::{
+        federation::{self, EditMode},
+        policies::password::Violation,
+    },
+};
 use keyraft_crypto::{Secret, digest};
 use keyraft_model::{DurationMs, EventType, action_id, credential_type};
 use keyraft_web::Fields;
@@ -49,20 +55,37 @@ pub(super) async fn submit(
     };
     let password = Secret::new(new);
     if let Err(violation) = cx.core().validate_new_password(&realm, user, &password, &ip).await? {
-        let arguments = violation.argument.map(|number| number.to_string()).into_iter().collect();
-        cx.credential_event(EventType::UpdatePassword, Some("password_rejected"), &EVENT_DETAILS);
-        return Ok(ActionOutcome::Retry(Notice::Field("password-new", violation.key.into(), arguments)));
+        return Ok(rejected(cx, &violation));
     }
     if !cx.take_link().await? {
         return Ok(ActionOutcome::Stale);
     }
-    if !cx.core().sessions.take_once(key, REPLAY_WINDOW).await? {
+    // A directory may still refuse, and the next try must not pass as a replay. Its form is consumed afterwards.
+    let is_remote = federation::edit_mode(&realm, &user.user) == Some(EditMode::Writable);
+    let is_replay = if is_remote {
+        cx.core().sessions.view().await?.is_taken(&key)
+    } else {
+        !cx.core().sessions.take_once(key.clone(), REPLAY_WINDOW).await?
+    };
+    if is_replay {
         return Ok(ActionOutcome::Completed);
     }
-    cx.core().set_password(&realm, &user.user.id, password, false, &ip).await?;
+    match cx.core().set_password(&realm, &user.user.id, password, false, &ip).await {
+        Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
+        other => other?,
+    }
+    if is_remote {
+        cx.core().sessions.take_once(key, REPLAY_WINDOW).await?;
+    }
     cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
     if form.has("logout-sessions") {
         end_others(cx, user).await?;
     }
     Ok(ActionOutcome::Completed)
+}
+
+fn rejected(cx: &AuthContext, violation: &Violation) -> ActionOutcome {
+    let arguments = violation.argument.map(|number| number.to_string()).into_iter().collect();
+    cx.credential_event(EventType::UpdatePassword, Some("password_rejected"), &EVENT_DETAILS);
+    ActionOutcome::Retry(Notice::Field("password-new", violation.key.into(), arguments))
 }

@@ -68,7 +68,8 @@ async fn send(cx: &mut AuthContext, name: &str, execution: &FlowId) -> Result<()
     }
     let found = cx.find_user(name).await?;
     let found = found.filter(|user| eligibility::check_user(&cx.browser.realm, user).is_ok());
-    let Some(user) = found.filter(|user| federation::may_reset_password(&user.user)) else {
+    let Some(user) = found.filter(|user| federation::may_reset_password(&cx.browser.realm, &user.user))
+    else {
         cx.event(EventType::ResetPasswordError, Some("user_not_found"), &[("username", name)]);
         return Ok(());
     };

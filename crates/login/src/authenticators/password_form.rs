@@ -9,7 +9,7 @@ use keyraft_core::{
     auth::{credential_check::CredentialCheck, eligibility},
 };
 use keyraft_crypto::Secret;
-use keyraft_model::{EventType, credential_type};
+use keyraft_model::{EventType, action_id, credential_type};
 use keyraft_web::{Fields, Page};
 
 use crate::{
@@ -82,7 +82,11 @@ pub(super) async fn check(
         cx.event_about(Some(user), EventType::LoginError, Some("user_disabled"), &[]);
         return cx.page(prompt, Notice::Disabled).await.map(Some);
     }
+    let must_change = cx.attempt.must_change_password;
     cx.record_success(&prompt.execution, Some(user), credential_type::PASSWORD).await?;
+    if must_change {
+        cx.auth_session.pending_actions.push(action_id::UPDATE_PASSWORD.to_owned());
+    }
     offer::note_password(cx, form);
     Ok(None)
 }

@@ -107,6 +107,10 @@ pub(super) async fn verify(
             };
             return show_errors(cx, prompt, attributes, vec![taken]).await;
         }
+        // The directory's own policy refused the password.
+        Err(Error::Password(violation)) => {
+            return show_errors(cx, prompt, attributes, vec![fault("password", violation.key)]).await;
+        }
         Err(error) => return Err(error),
     };
     let user = core.user(&realm, &made.id).await?;

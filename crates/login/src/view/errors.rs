@@ -129,6 +129,7 @@ fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response 
     let (status, key) = match error {
         Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, "tooManyTries"),
         Error::RateLimited => (StatusCode::TOO_MANY_REQUESTS, "rateLimitedMessage"),
+        _ if error.is_of_directory() => (StatusCode::SERVICE_UNAVAILABLE, "directoryUnavailableMessage"),
         Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater"),
         Error::NotFound(_)
         | Error::Conflict { .. }

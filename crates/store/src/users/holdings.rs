@@ -1,4 +1,4 @@
-//! Reads the credentials, roles, groups and consents of many users with few statements, for an export.
+//! Reads the credentials, roles, groups and consents of many users with few statements, for an export or a sync.
 
 use std::collections::HashMap;
 
@@ -13,14 +13,28 @@ use crate::{
 /// The number of users that one statement queries.
 const USERS_PER_QUERY: usize = 64;
 
-macro_rules! of_users {
-    ($columns:literal, $table:literal, $order:literal) => {
+macro_rules! keys {
+    () => {
         concat!(
-            "SELECT ", $columns, " FROM ", $table, " WHERE realm_id = $1 AND usr_id IN (",
             "$2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, ",
             "$24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, $40, $41, $42, $43, ",
             "$44, $45, $46, $47, $48, $49, $50, $51, $52, $53, $54, $55, $56, $57, $58, $59, $60, $61, $62, $63, ",
-            "$64, $65) ORDER BY usr_id, ", $order
+            "$64, $65"
+        )
+    };
+}
+
+macro_rules! of_users {
+    ($columns:literal, $table:literal, $order:literal) => {
+        concat!(
+            "SELECT ",
+            $columns,
+            " FROM ",
+            $table,
+            " WHERE realm_id = $1 AND usr_id IN (",
+            keys!(),
+            ") ORDER BY usr_id, ",
+            $order
         )
     };
 }
@@ -30,6 +44,10 @@ statements! {
     ROLES = of_users!("role_id, usr_id", "usr_role", "role_id");
     GROUPS = of_users!("grp_id, usr_id", "usr_grp", "grp_id");
     CONSENTS = of_users!("doc, usr_id", "consent", "client_id");
+    OF_LDAP_IDS = concat!(
+        "SELECT usr_id FROM usr_attr WHERE realm_id = $1 AND name = 'LDAP_ID' AND value_key IN (", keys!(), ")"
+    );
+    USERS = concat!("SELECT doc FROM usr WHERE realm_id = $1 AND id IN (", keys!(), ")");
 }
 
 /// The rows that belong to one user.
@@ -52,7 +70,7 @@ pub struct Holdings {
 pub async fn all(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Holdings>, Error> {
     let credential = |user: &User, row: &Row| Ok(credentials::from_row(on, realm, &user.id, row)?.value);
     let credentials = by_user(on, (CREDENTIALS, 3), realm, users, credential).await?;
-    let roles = by_user(on, (ROLES, 1), realm, users, |_, row| row.id(ROLES, 0)).await?;
+    let roles = roles(on, realm, users).await?;
     let groups = groups(on, realm, users).await?;
     let consents = by_user(on, (CONSENTS, 1), realm, users, |_, row| doc::read(CONSENTS, row, 0)).await?;
     let zipped = credentials.into_iter().zip(roles).zip(groups).zip(consents);
@@ -67,6 +85,35 @@ pub async fn all(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Ve
 /// [`Error::Unavailable`].
 pub async fn groups(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<GroupId>>, Error> {
     by_user(on, (GROUPS, 1), realm, users, |_, row| row.id(GROUPS, 0)).await
+}
+
+/// Returns the direct roles of each user, in the order of `users`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn roles(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<RoleId>>, Error> {
+    by_user(on, (ROLES, 1), realm, users, |_, row| row.id(ROLES, 0)).await
+}
+
+/// Returns the users whose attribute `LDAP_ID` has one of these values, in any order.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn with_ldap_ids(on: &impl Source, realm: &RealmId, ids: &[&str]) -> Result<Vec<User>, Error> {
+    let keys: Vec<_> = ids.iter().map(|id| super::search::value_key(id)).collect();
+    let owners = with_keys(on, OF_LDAP_IDS, realm, &keys).await?;
+    let owners = owners.iter().map(|row| row.text(OF_LDAP_IDS, 0)).collect::<Result<Vec<_>, _>>()?;
+    with_keys(on, USERS, realm, &owners).await?.iter().map(|row| doc::read(USERS, row, 0)).collect()
+}
+
+async fn with_keys(on: &impl Source, sql: Sql, realm: &RealmId, keys: &[String]) -> Result<Vec<Row>, Error> {
+    let mut rows = Vec::new();
+    for some in keys.chunks(USERS_PER_QUERY) {
+        let mut args = vec![Arg::from(realm.as_str())];
+        args.extend(some.iter().cycle().take(USERS_PER_QUERY).map(|key| Arg::from(key.as_str())));
+        rows.extend(on.rows(sql, args).await?);
+    }
+    Ok(rows)
 }
 
 /// Runs a statement whose column `owner` is the user's id, and groups its rows by user.

@@ -1,6 +1,7 @@
 //! The user's credentials, grouped by the types that the realm offers.
 
 use keyraft_cluster::session::UserSession;
+use keyraft_core::realm::federation;
 use keyraft_core::{
     Error, RealmView,
     admin::credentials::is_removable_by_owner,
@@ -131,6 +132,9 @@ impl Account {
         let container = |kind: &'static Kind| {
             let held: Vec<_> = all.iter().filter(|held| held.kind == kind.name).cloned().collect();
             let action = kind.action.filter(|action| self.is_enabled(*action));
+            let is_of_directory =
+                held.iter().any(|held| held.extra.contains_key(federation::CREDENTIAL_LINK));
+            let action = action.filter(|_| !(is_of_directory && self.is_read_only()));
             let replaces = kind.name == credential_type::PASSWORD && !held.is_empty();
             let (create, update) = if replaces { (None, action) } else { (action, None) };
             Container { kind, create, update, removable: self.is_removable(kind.name), held }

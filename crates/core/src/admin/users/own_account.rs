@@ -41,6 +41,7 @@ impl Core {
         if !self.may_delete_own_account(realm, &record).await? {
             return Err(Error::Denied("the user may not delete their account"));
         }
+        Box::pin(self.delete_entry_as(actor, realm, user)).await?;
         self.remove_user(actor, &Audit::default(), realm, user).await
     }
 }

@@ -91,6 +91,13 @@ impl Core {
         actor.require_self(realm, user)?;
         let (EmailChange::Direct(new) | EmailChange::Confirmed { new, .. }) = change;
         let (of, new) = (&realm.id, &fold::lower(new));
+        if federation::has_providers(realm) {
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound("user"))?;
+            self.is_free(realm, &validate(realm, &record.user, scopes, new)?, Some(user)).await?;
+            let mut changed = record.user.clone();
+            apply(realm, &mut changed, change, new)?;
+            Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
+        }
         self.write(async |tx| {
             let mut found = users::find(&tx, of, user).await?.ok_or(Error::NotFound("user"))?;
             let values = validate(realm, &found.value, scopes, new)?;

@@ -1,7 +1,7 @@
 //! Applies a user's changes to their own profile, as stored when the transaction runs.
 
-use keyraft_model::{MultiAttributes, UserId};
-use keyraft_store::users;
+use keyraft_model::{MultiAttributes, User, UserId};
+use keyraft_store::{Source, users};
 
 use super::names;
 use crate::{
@@ -29,34 +29,54 @@ impl Core {
         update: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<(), Error> {
         actor.require_self(realm, user)?;
-        let (of, settings, update) = (&realm.id, &realm.settings, &update);
-        self.write(async |tx| {
-            let mut found = users::find(&tx, of, user).await?.ok_or(Error::NotFound("user"))?;
-            let stored = user_profile::values_of(&found.value);
-            let submitted = update(&stored);
-            names::are_free(&tx, realm, &submitted, Some(user)).await?;
-            let values = realm.profile().check(&Change {
-                editor: Editor::User,
-                stored: Some(&stored),
-                submitted: &submitted,
-                username_editable: settings.edit_username_allowed,
-                email_as_username: settings.registration_email_as_username,
-                scopes,
-            });
-            let values = values.map_err(Error::Profile)?;
-            if federation::is_read_only(realm, &found.value) {
-                return unchanged(&stored, &values);
+        let (of, update) = (&realm.id, &update);
+        if federation::has_providers(realm) {
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound("user"))?;
+            if let Some(changed) = updated(&self.store, realm, &record.user, scopes, update).await? {
+                Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
             }
-            user_profile::set_own_values(&mut found.value, values);
-            users::update(&tx, of, &found.value, found.ver, !settings.duplicate_emails_allowed).await?;
+        }
+        self.write(async |tx| {
+            let found = users::find(&tx, of, user).await?.ok_or(Error::NotFound("user"))?;
+            if let Some(changed) = updated(&tx, realm, &found.value, scopes, update).await? {
+                users::update(&tx, of, &changed, found.ver, !realm.duplicate_emails_allowed).await?;
+            }
             Ok::<_, Error>(())
         })
         .await
     }
 }
 
+/// Validates an update and returns the changed user; `None` for a read-only user whom it does not change.
+async fn updated(
+    on: &impl Source,
+    realm: &RealmView,
+    user: &User,
+    scopes: &[String],
+    update: &(dyn Fn(&MultiAttributes) -> MultiAttributes + Sync),
+) -> Result<Option<User>, Error> {
+    let stored = user_profile::values_of(user);
+    let submitted = update(&stored);
+    names::are_free(on, realm, &submitted, Some(&user.id)).await?;
+    let values = realm.profile().check(&Change {
+        editor: Editor::User,
+        stored: Some(&stored),
+        submitted: &submitted,
+        username_editable: realm.edit_username_allowed,
+        email_as_username: realm.registration_email_as_username,
+        scopes,
+    });
+    let values = values.map_err(Error::Profile)?;
+    if federation::is_read_only(realm, user) {
+        return unchanged(&stored, &values).map(|()| None);
+    }
+    let mut changed = user.clone();
+    user_profile::set_own_values(&mut changed, values);
+    Ok(Some(changed))
+}
+
 /// Reports every attribute that differs as read-only. An empty value is the same as none.
-fn unchanged(stored: &MultiAttributes, wanted: &MultiAttributes) -> Result<(), Error> {
+pub(super) fn unchanged(stored: &MultiAttributes, wanted: &MultiAttributes) -> Result<(), Error> {
     let filled = |of: &MultiAttributes, name: &str| -> Vec<String> {
         of.get(name).into_iter().flatten().filter(|value| !value.is_empty()).cloned().collect()
     };

@@ -190,9 +190,10 @@ impl PasswordPolicy {
         stored.is_some_and(|stored| self.is_too_old(UnixMs(stored.created_date), now))
     }
 
-    /// Whether a password that was set at `created` must be changed now.
+    /// Whether a password that was set at `created` must be changed now. A directory's password has the date -1, and does not.
     pub fn is_too_old(&self, created: UnixMs, now: UnixMs) -> bool {
         self.expires_after_days()
+            .filter(|_| created.0 != -1)
             .is_some_and(|days| now.since(created) > DurationMs::from_secs(days.saturating_mul(86_400)))
     }
 

@@ -147,7 +147,7 @@ pub const FIELDS: &[Settings] = &[
         Never,
         "nobody signs in through them",
     ),
-    Settings::refuses(&["federatedUsers"], IF_SET, "these users cannot sign in"),
+    Settings::refuses(&["federatedUsers"], IF_SET, "those of other providers than LDAP cannot sign in"),
     Settings::harmless(
         &["identityProviderMappers"],
         Never,
@@ -156,7 +156,7 @@ pub const FIELDS: &[Settings] = &[
     Settings::harmless(
         &["userFederationMappers"],
         Never,
-        "applies only to directories, which are never contacted",
+        "those of LDAP providers become components, and the others have no provider that runs",
     ),
     Settings::harmless(
         &["dockerAuthenticationFlow"],

@@ -1,6 +1,6 @@
 //! Reads a realm's users and organization members page by page, for an export of any size.
 
-use keyraft_model::{OrganizationId, RealmId};
+use keyraft_model::{OrganizationId, RealmId, User};
 use keyraft_store::{
     Error as StoreError, Tx, organizations,
     users::{self as user_rows, holdings},
@@ -49,8 +49,14 @@ impl<'a> Pages<'a> {
     /// [`Error::Unavailable`]; [`Error::Internal`] when a user does not serialise.
     pub async fn next(&mut self, tx: &Tx) -> Result<Vec<Value>, Error> {
         let Some(organization) = self.organization else {
-            let page = users_after(tx, self.realm, &mut self.after).await?;
-            return page.iter().map(|user| users::user(user, &self.labels)).collect();
+            loop {
+                let mut page = users_after(tx, self.realm, &mut self.after).await?;
+                let is_last = page.is_empty();
+                page.retain(|of| of.user.external_name().is_none());
+                if is_last || !page.is_empty() {
+                    return page.iter().map(|user| users::user(user, &self.labels)).collect();
+                }
+            }
         };
         let users = organizations::members_after(tx, self.realm, organization, &self.after, PAGE).await?;
         if let Some(last) = users.last() {
@@ -77,6 +83,17 @@ pub(super) async fn users_after(
     if let Some(last) = users.last() {
         after.clone_from(&last.username);
     }
+    with_holdings(tx, realm, users).await
+}
+
+/// Reads the directory users who are not imported, for `federatedUsers`.
+pub(super) async fn external_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {
+    let query = user_rows::external_only(user_rows::UserQuery::default());
+    let found = user_rows::search(tx, realm, &query, 0, i64::MAX).await?;
+    with_holdings(tx, realm, found.into_iter().map(|found| found.value).collect()).await
+}
+
+async fn with_holdings(tx: &Tx, realm: &RealmId, users: Vec<User>) -> Result<Vec<UserData>, StoreError> {
     let all = holdings::all(tx, realm, &users).await?;
     let data = |(user, holdings::Holdings { credentials, roles, groups, consents })| UserData {
         user,

@@ -70,6 +70,12 @@ pub(super) fn realm(
     data.clients = clients::build(&mut representation, &mut names, &realm_scopes, &mut mappings, now)?;
     data.clients.iter().try_for_each(|entry| clients::check(&entry.client))?;
     data.users = users::build(&mut representation, &mut names, now)?;
+    data.users.extend(super::federated_users::build(
+        &mut representation,
+        &data.parts.components,
+        &mut names,
+        now,
+    )?);
     let mut members = Members::default();
     data.parts.organizations =
         organizations::build(&mut representation, &mut members, &mut data.parts.groups, &mut names)?;

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
+use keyraft_core::directory::Purpose;
 use keyraft_core::{Error, UserRecord, auth::eligibility};
 use keyraft_crypto::{encoding, webauthn};
 use keyraft_model::{EventType, UserId};
@@ -112,7 +113,7 @@ async fn check(
     };
     let (realm, is_identified) = (&cx.browser.realm, is_user_identified(cx));
     let user = match &assertion.user_handle {
-        Some(id) if !is_identified => cx.core().user(realm, id).await?,
+        Some(id) if !is_identified => cx.core().current_user(realm, id, Purpose::SignIn).await?,
         Some(id) if cx.user.as_ref().is_some_and(|user| user.user.id != *id) => {
             return Ok(Err(Refusal::DifferentUser));
         }

@@ -81,7 +81,7 @@ async fn user_id(cx: &Context, realm: &RealmView, name: &str) -> Result<Option<S
     if name.is_empty() || !cx.actor_in(realm).await?.has(Permission::ViewUsers) {
         return Ok(None);
     }
-    Ok(cx.core.find_user(realm, name).await?.map(|record| record.user.id.to_string()))
+    Ok(cx.core.find_stored_user(realm, name).await?.map(|record| record.user.id.to_string()))
 }
 
 /// Like [`user_id`], for a client.

@@ -21,8 +21,10 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
     if !cx.has(Permission::ViewUsers) {
         return Ok(Vec::new());
     }
-    let exact =
-        [cx.core.user(&cx.realm, &query.text.into()).await?, cx.core.find_user(&cx.realm, query.text).await?];
+    let exact = [
+        cx.core.user(&cx.realm, &query.text.into()).await?,
+        cx.core.find_stored_user(&cx.realm, query.text).await?,
+    ];
     let mut users: Vec<User> = exact.into_iter().flatten().map(|record| record.user.clone()).collect();
     let words = query.text.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"'));
     let word = words.max_by_key(|word| word.len()).unwrap_or_default();

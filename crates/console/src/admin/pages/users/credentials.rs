@@ -1,5 +1,6 @@
 //! A user's credentials.
 
+use keyraft_core::realm::federation;
 use keyraft_core::{UserRecord, admin::users::NewPassword};
 use keyraft_crypto::Secret;
 use keyraft_model::{
@@ -56,6 +57,11 @@ fn kind(credential: &Credential) -> &str {
     }
 }
 
+/// Whether a credential only describes the password of a user federation provider.
+fn is_federated(credential: &Credential) -> bool {
+    credential.credential_data.is_empty() && credential.extra.contains_key(federation::CREDENTIAL_LINK)
+}
+
 fn name(credential: &Credential) -> String {
     match credential.user_label.as_deref().filter(|label| !label.is_empty()) {
         Some(label) => format!("{} ({label})", kind(credential)),
@@ -81,15 +87,25 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?;
     let is_manageable = cx.actor.has_all_permissions_of_user(&cx.realm, &record);
     let is_person = user.service_account_client.is_none();
+    let is_writable = federation::edit_mode(&cx.realm, user) != Some(federation::EditMode::ReadOnly);
     let (shown, pager) = Paging::of(&cx).slice(&cx, held.iter().enumerate().collect());
     let row = |(index, credential): (usize, &Credential)| {
         let link = |text: &str, action: &str| {
             cx.link(text, &format!("{}/{action}", credential_path(user, credential))).about(&name(credential))
         };
+        if is_federated(credential) {
+            return Row::new(Text::from(kind(credential)))
+                .cell(Text::from("Checked by the directory"))
+                .cell(Text::from(""));
+        }
         Row::new(Text::from(kind(credential)) + credential.user_label.as_ref().map(Text::meta))
             .cell(details(credential))
             .cell(Text::time(UnixMs(credential.created_date)))
-            .action(link("Move up", "move-up").post().only_if(index > 0))
+            .action(
+                link("Move up", "move-up")
+                    .post()
+                    .only_if(held[..index].iter().any(|other| !is_federated(other))),
+            )
             .action(link("Label…", "label"))
             .action(link("Delete…", "delete").dialog().only_if(is_manageable))
     };
@@ -104,7 +120,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let set_password = cx.link("Set password", &format!("{}/password", list_path(user)));
     Ok(frame(&cx, &record)
         .await?
-        .action(set_password.primary().only_if(is_manageable && is_person))
+        .action(set_password.primary().only_if(is_manageable && is_person && is_writable))
         .with(table.pager(pager))
         .with_all(lockout::failures(&cx, user).await?)
         .with_all((is_person && cx.has(Permission::ManageUsers)).then(|| emails::section(&cx, user))))

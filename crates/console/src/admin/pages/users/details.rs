@@ -64,10 +64,12 @@ fn move_password(mut body: Value) -> Value {
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (user, user_profile) = (&record.user, cx.realm.profile());
+    let (user, user_profile) = (&record.user, &*cx.realm.profile_of(&record.user));
     let notices = [
-        federation::link(user).map(|_| {
-            "This user is linked to a user federation provider. Keyraft does not write changes to its directory."
+        federation::link(user).map(|_| match federation::edit_mode(&cx.realm, user) {
+            Some(federation::EditMode::ReadOnly) => "This user's profile and password belong to a read-only directory.",
+            Some(federation::EditMode::Writable) => "Changes to this user are written to their directory, and deleting the user deletes the entry.",
+            Some(federation::EditMode::Unsynced) | None => "This user is linked to a user federation provider. Keyraft does not write changes to its directory.",
         }),
         user_profile.defect.as_ref().map(|_| "The realm's user profile cannot be read, so no user can be changed."),
         (cx.has(Permission::ManageUsers) && !cx.actor.has_all_permissions_of_user(&cx.realm, &record)).then_some(

@@ -1,5 +1,7 @@
 //! Builds the fields of a user's form from the realm's user profile.
 
+use std::borrow::Cow;
+
 use keyraft_core::{
     RealmView,
     realm::user_profile::{self, Editor, ROOT, Unmanaged, UserProfile},
@@ -35,7 +37,7 @@ pub(super) fn values(profile: &UserProfile, user: &User) -> Value {
 /// Appends the profile's fields under the headings of their attribute groups. `user` is `None` for a new user.
 pub(super) fn with_fields<'a>(form: Form<'a>, realm: &RealmView, user: Option<&User>) -> Form<'a> {
     let fields = ProfileFields::new(realm, user);
-    let (profile, attributes) = (realm.profile(), fields.attributes());
+    let (profile, attributes) = (&*fields.profile, fields.attributes());
     let in_group = |group: &str| -> Vec<Field> {
         let members = attributes.iter().filter(|attribute| text(&attribute["group"]) == group);
         members.filter_map(|attribute| fields.field(attribute)).collect()
@@ -54,6 +56,8 @@ fn text(value: &Value) -> &str {
 
 struct ProfileFields<'a> {
     realm: &'a RealmView,
+    profile: Cow<'a, UserProfile>,
+    is_linked: bool,
     t: Messages,
     /// The user's attributes; `None` for a new user.
     stored: Option<MultiAttributes>,
@@ -66,6 +70,8 @@ impl<'a> ProfileFields<'a> {
         let is_person = user.is_none_or(|user| user.service_account_client.is_none());
         Self {
             realm,
+            profile: user.map_or_else(|| Cow::Borrowed(realm.profile()), |user| realm.profile_of(user)),
+            is_linked: user.is_some_and(|user| user.federation_link.is_some()),
             t: Messages::for_locale(&realm.settings, &english),
             stored: user.map(user_profile::values_of),
             is_email_username: realm.registration_email_as_username && is_person,
@@ -78,7 +84,7 @@ impl<'a> ProfileFields<'a> {
 
     /// The `UserProfileAttributeMetadata` of each attribute, with the user's fields that the profile omits.
     fn attributes(&self) -> Vec<Value> {
-        let profile = self.realm.profile();
+        let profile = &*self.profile;
         let is_editable =
             !self.is_email_username && (self.stored.is_none() || self.realm.edit_username_allowed);
         let is_empty = profile.attributes().next().is_none();
@@ -105,6 +111,9 @@ impl<'a> ProfileFields<'a> {
             return None;
         }
         let hint = match name {
+            _ if is_read_only && self.is_linked => {
+                "The directory or the user profile does not allow changing this.".to_owned()
+            }
             USERNAME if self.is_email_username => "It follows the email address.".to_owned(),
             USERNAME if is_read_only => "The realm does not allow changing usernames.".to_owned(),
             _ if is_read_only => "The user profile does not let administrators change this.".to_owned(),

@@ -5,7 +5,10 @@ use keyraft_federation::upstream::{self, UpstreamError};
 use keyraft_model::{IdentityProvider, component::KEY_PROVIDER};
 
 use super::users::{Sample, Samples};
-use crate::{realm::federation, transfer::realm_data::RealmData};
+use crate::{
+    realm::federation::{self, Kind, Provider},
+    transfer::realm_data::RealmData,
+};
 
 /// The effect of a federation provider that is not built.
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
@@ -25,7 +28,8 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
         }));
     }
     for component in &data.parts.components {
-        if component.provider_type.ends_with(".UserStorageProvider") {
+        if component.provider_type == federation::USER_STORAGE && Provider::of(component).kind == Kind::Other
+        {
             let name = component.name.as_deref().unwrap_or_default();
             unbuilt.push(format!(
                 "user federation {name:?} ({}) is not built; {DIRECTORY}",
@@ -57,18 +61,24 @@ pub(super) fn linked_users(
     unbuilt: &mut Vec<String>,
     ignored: &mut Vec<String>,
 ) {
-    let (mut local, mut refused) = (Sample::default(), Sample::default());
+    let (mut local, mut checked, mut refused) = (Sample::default(), Sample::default(), Sample::default());
     for (link, users) in linked {
         let provider = federation::provider_in(&data.parts.realm, &data.parts.components, link);
         if !provider.is_some_and(|provider| provider.enabled) {
             refused.merge(users);
         } else if let Some(users) = with_password.get(link) {
-            local.merge(users);
+            let is_built = provider.is_some_and(|provider| provider.kind == Kind::Ldap);
+            if is_built { &mut checked } else { &mut local }.merge(users);
         }
     }
     if refused.count > 0 {
         unbuilt.push(format!(
             "user federation: {refused} cannot sign in; their provider is disabled or missing"
+        ));
+    }
+    if checked.count > 0 {
+        ignored.push(format!(
+            "user federation: {checked} sign in with the password stored here instead of the directory's, as in Keycloak"
         ));
     }
     if local.count > 0 {

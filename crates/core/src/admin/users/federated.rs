@@ -1,0 +1,79 @@
+//! The parts of operations on users that concern their directory.
+
+use std::borrow::Cow;
+
+use keyraft_crypto::Secret;
+use keyraft_model::{User, UserId, credential_type::PASSWORD};
+
+use super::{NewPassword, UserInput, own_profile::unchanged, unlinks};
+use crate::{
+    Core, Error, RealmView,
+    admin::{actor::Actor, input::List},
+    directory::writes::read_only,
+    realm::{
+        federation::{self, EditMode},
+        user_profile::values_of,
+    },
+};
+
+impl Core {
+    /// Writes a user's own change to their directory. A refusal is reported at the changed attributes.
+    pub(super) async fn update_own_entry(
+        &self,
+        realm: &RealmView,
+        before: &User,
+        after: &User,
+    ) -> Result<(), Error> {
+        match self.update_entry(realm, before, after).await {
+            Err(refusal @ Error::Invalid { .. }) => {
+                unchanged(&values_of(before), &values_of(after)).and(Err(refusal))
+            }
+            other => other,
+        }
+    }
+
+    /// Deletes the entry of a user whom the actor may delete, if the provider is `WRITABLE`.
+    pub(super) async fn delete_entry_as(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<(), Error> {
+        if federation::has_providers(realm)
+            && let Some(record) = self.user(realm, id).await?
+        {
+            actor.require_permissions_of_user(realm, &record)?;
+            self.delete_entry(realm, &record.user).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The last password in plain text among an input's credentials.
+pub(super) fn plain_password(input: &UserInput) -> Option<NewPassword> {
+    input.credentials().iter().rev().find_map(|new| {
+        let temporary = new.temporary == Some(true) && new.kind.as_deref() == Some(PASSWORD);
+        Some(NewPassword { password: Secret::new(new.value.as_deref()?), temporary })
+    })
+}
+
+/// Splits an update into the part whose credentials are stored here, and the password for a `WRITABLE` directory.
+pub(super) fn split_password<'a>(
+    realm: &RealmView,
+    user: &User,
+    input: &'a UserInput,
+) -> Result<(Cow<'a, UserInput>, Option<NewPassword>), Error> {
+    let has_password = input
+        .credentials()
+        .iter()
+        .any(|new| new.value.is_some() || new.kind.as_deref().is_none_or(|kind| kind == PASSWORD));
+    match federation::edit_mode(realm, user).filter(|_| has_password && !unlinks(input)) {
+        Some(EditMode::ReadOnly) => Err(read_only()),
+        Some(EditMode::Writable) => {
+            let hashed = input.credentials().iter().filter(|new| new.value.is_none()).cloned();
+            let local = UserInput { credentials: Some(List(hashed.collect())), ..input.clone() };
+            Ok((Cow::Owned(local), plain_password(input)))
+        }
+        Some(EditMode::Unsynced) | None => Ok((Cow::Borrowed(input), None)),
+    }
+}

@@ -1,0 +1,153 @@
+//! Computes the user that a directory entry stands for.
+
+use keyraft_crypto::{digest, encoding};
+use keyraft_federation::ldap::{
+    Dn,
+    users::{Read, UserEntry},
+};
+use keyraft_model::{UnixMs, User, UserId, text::lower, user_attribute::DISABLED_REASON};
+
+use super::{LdapProvider, groups::Memberships};
+use crate::{
+    RealmView, UserRecord,
+    realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID},
+};
+
+/// The internal field with a digest of the [`SEARCH_SETTINGS`] under which the user's entry was last seen.
+const SEEN_UNDER: &str = "_seenUnder";
+
+/// The settings that decide which entries a provider finds, and under which ids.
+const SEARCH_SETTINGS: [&str; 7] = [
+    "connectionUrl",
+    "bindDn",
+    "usersDn",
+    "searchScope",
+    "userObjectClasses",
+    "customUserSearchFilter",
+    "uuidLDAPAttribute",
+];
+
+/// The maximum length of a username or email address in characters.
+const MAX_NAME: usize = 255;
+
+/// An entry with everything that is needed to copy it to a user.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub(super) provider: &'a LdapProvider,
+    pub(super) entry: &'a UserEntry,
+    pub(super) memberships: &'a Memberships,
+    pub(super) read: Read,
+    /// Whether a known user keeps their username and email address, because the entry's are taken.
+    pub(super) keeps_names: bool,
+}
+
+impl Source<'_> {
+    /// The user of an entry that is not imported yet.
+    pub(super) fn new_user(&self, realm: &RealmView, now: UnixMs) -> UserRecord {
+        let mut user =
+            User { id: UserId::random(), enabled: true, created_timestamp: now.0, ..User::default() };
+        self.provider.link(self.entry, &mut user);
+        if user.external_name().is_some() {
+            // An earlier entry of this name had the same id, and its offline tokens must not come back.
+            user.not_before = now.secs();
+        } else {
+            let defaults =
+                realm.required_actions.iter().filter(|action| action.enabled && action.default_action);
+            user.required_actions = defaults.map(|action| action.alias.clone()).collect();
+        }
+        self.copy(realm, &UserRecord { user, ..UserRecord::default() }, true)
+    }
+
+    /// A known user after the entry was copied.
+    pub(super) fn known_user(&self, realm: &RealmView, stored: &UserRecord) -> UserRecord {
+        // A realm file can link a user without naming the entry.
+        self.copy(realm, stored, stored.user.attribute(LDAP_ID).is_none())
+    }
+
+    fn copy(&self, realm: &RealmView, stored: &UserRecord, is_new: bool) -> UserRecord {
+        let (mut record, before) = (stored.clone(), &stored.user);
+        let UserRecord { user, groups, roles, .. } = &mut record;
+        let trusts_email = self.provider.flag("trustEmail", false);
+        let is_renamed =
+            self.provider.edit_mode() != EditMode::Unsynced && lower(&self.entry.username) != before.username;
+        let is_whole = is_new || is_renamed || before.external_name().is_some();
+        let read = if is_whole { Read::All } else { self.read };
+        if is_new {
+            user.email_verified |= trusts_email;
+            roles.push(realm.default_role.clone());
+            groups.extend(realm.default_groups.iter().cloned());
+        }
+        self.provider.users.read(self.entry, read, user);
+        user.username = lower(&user.username);
+        user.email = user.email.as_deref().map(lower).filter(|email| !email.is_empty());
+        if self.keeps_names {
+            (user.username, user.email) = (before.username.clone(), before.email.clone());
+        }
+        // The proof of an earlier address says nothing about this one.
+        if user.email != before.email && before.email_verified {
+            user.email_verified &= trusts_email;
+        }
+        // A directory's account state does not lift a permanent lockout.
+        user.enabled &= before.enabled || before.attribute(DISABLED_REASON).is_none();
+        user.extra.shift_remove(ENTRY_MISSING);
+        user.extra.insert(SEEN_UNDER.into(), self.provider.search_digest().into());
+        self.memberships.apply(is_new, user, groups, roles);
+        sort(groups);
+        sort(roles);
+        record
+    }
+}
+
+impl LdapProvider {
+    /// Makes a user who is not stored yet the user of an entry.
+    pub(super) fn link(&self, entry: &UserEntry, user: &mut User) {
+        if !self.flag("importEnabled", true) {
+            user.id = format!("f:{}:{}", self.component.id, entry.username).into();
+        }
+        user.federation_link = Some(self.component.id.to_string());
+        user.attributes.insert(LDAP_ID.into(), vec![entry.id.clone()]);
+        user.attributes.insert(LDAP_ENTRY_DN.into(), vec![entry.entry.dn.to_string()]);
+    }
+
+    /// Whether the present settings would find a user's entry if it existed. Only then does its absence prove anything.
+    pub(super) fn would_find(&self, user: &User) -> bool {
+        if let Some(digest) = user.extra.get(SEEN_UNDER) {
+            return *digest == self.search_digest();
+        }
+        let parse = |text: Option<&str>| Dn::parse(text?).ok();
+        let names = parse(user.attribute(LDAP_ENTRY_DN)).zip(parse(self.component.config("usersDn")));
+        names.is_some_and(|(entry, base)| entry.is_within(&base))
+    }
+
+    fn search_digest(&self) -> String {
+        let settings = SEARCH_SETTINGS.map(|name| self.component.config(name).unwrap_or_default());
+        encoding::base64url(&digest::sha256(settings.join("\n").as_bytes())[..9])
+    }
+}
+
+/// Whether a user whose id contains the username has outlived that name. As in Keycloak, the entry is then a new user.
+pub(super) fn has_outlived_id(user: &User, entry: &UserEntry) -> bool {
+    user.external_name().is_some_and(|name| lower(name) != lower(&entry.username))
+}
+
+/// Whether a user's username and email address can be stored.
+pub(super) fn has_valid_names(user: &User) -> bool {
+    let fits = |name: &str| name.chars().count() <= MAX_NAME;
+    !user.username.trim().is_empty() && fits(&user.username) && user.email.as_deref().is_none_or(fits)
+}
+
+/// Whether two states of a user differ in anything that an entry decides.
+pub(super) fn differs(one: &UserRecord, other: &UserRecord) -> bool {
+    one.user != other.user
+        || !is_same_set(&one.groups, &other.groups)
+        || !is_same_set(&one.roles, &other.roles)
+}
+
+fn is_same_set<T: PartialEq>(one: &[T], other: &[T]) -> bool {
+    one.len() == other.len() && one.iter().all(|item| other.contains(item))
+}
+
+fn sort<T: Ord>(items: &mut Vec<T>) {
+    items.sort();
+    items.dedup();
+}

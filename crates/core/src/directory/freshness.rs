@@ -1,0 +1,102 @@
+//! Decides when a directory is asked about a user again.
+
+use std::{
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+
+use keyraft_model::Component;
+
+use super::LdapProvider;
+
+/// The longest time for which an answer is used without asking again. Keycloak's default is unlimited.
+const RECHECK: Duration = Duration::from_mins(5);
+
+/// The longest time for which an answer is used while the directory is unavailable.
+const MAX_AGE: Duration = Duration::from_hours(1);
+
+/// The time between attempts while the directory is unavailable.
+const RETRY: Duration = Duration::from_secs(30);
+
+/// The last time that a directory answered about a user.
+#[derive(Clone, Debug)]
+pub(super) struct Check {
+    /// The settings under which it answered. A provider is rebuilt when they change.
+    provider: Weak<LdapProvider>,
+    answered: Instant,
+    failed: Option<Instant>,
+}
+
+/// The use of an earlier answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Freshness {
+    /// It is used without asking.
+    Fresh,
+    /// It is used if the directory does not answer.
+    Stale,
+    /// It is not used.
+    Expired,
+}
+
+impl Check {
+    pub(super) fn now(provider: &Arc<LdapProvider>) -> Self {
+        Self { provider: Arc::downgrade(provider), answered: Instant::now(), failed: None }
+    }
+
+    pub(super) fn failed(self) -> Self {
+        Self { failed: Some(Instant::now()), ..self }
+    }
+
+    pub(super) fn freshness(&self, provider: &Arc<LdapProvider>) -> Freshness {
+        if !self.provider.ptr_eq(&Arc::downgrade(provider)) {
+            return Freshness::Expired;
+        }
+        freshness(&provider.component, self.answered.elapsed(), self.failed.map(|at| at.elapsed()))
+    }
+}
+
+fn freshness(provider: &Component, age: Duration, since_failure: Option<Duration>) -> Freshness {
+    let max_age = match provider.config("cachePolicy") {
+        Some("NO_CACHE") => Duration::ZERO,
+        Some("MAX_LIFESPAN") => {
+            let millis = provider.config("maxLifespan").and_then(|millis| millis.trim().parse().ok());
+            millis.map_or(MAX_AGE, Duration::from_millis).min(MAX_AGE)
+        }
+        _ => MAX_AGE,
+    };
+    if age >= max_age {
+        Freshness::Expired
+    } else if age < RECHECK || since_failure.is_some_and(|since| since < RETRY) {
+        Freshness::Fresh
+    } else {
+        Freshness::Stale
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Freshness::*, *};
+
+    #[test]
+    fn cache_policy_bounds_the_age_of_an_answer() {
+        for (policy, age, since_failure, expected) in [
+            ("DEFAULT", 299, None, Fresh),
+            ("DEFAULT", 300, None, Stale),
+            ("DEFAULT", 400, Some(29), Fresh),
+            ("DEFAULT", 400, Some(30), Stale),
+            ("EVICT_WEEKLY", 3600, Some(1), Expired),
+            ("MAX_LIFESPAN", 59, None, Fresh),
+            ("MAX_LIFESPAN", 60, Some(1), Expired),
+            ("NO_CACHE", 0, None, Expired),
+        ] {
+            let config = [("cachePolicy", policy), ("maxLifespan", "60000")];
+            let config = config.into_iter().map(|(name, value)| (name.into(), vec![value.into()])).collect();
+            let provider = Component { config, ..Component::default() };
+
+            let found =
+                freshness(&provider, Duration::from_secs(age), since_failure.map(Duration::from_secs));
+
+            assert_eq!(found, expected, "{policy} after {age} s");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Finds a user by username or email address in a realm that has user federation providers.
+
+use std::sync::Arc;
+
+use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
+use keyraft_model::{
+    Component, UserId,
+    text::lower,
+    user_attribute::{EMAIL, USERNAME},
+};
+
+use super::{LdapProvider, Purpose, freshness::Check, providers::log_failure};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::federation::{self, Kind, Provider},
+};
+
+/// The maximum length in characters of a name that is sent to a provider.
+const MAX_NAME: usize = 255;
+
+impl Core {
+    /// Revalidates the stored user of a name, or asks the providers by priority if there is none.
+    ///
+    /// As in Keycloak, a provider that fails is skipped. An error for unknown names alone would reveal which names are
+    /// local users.
+    pub(crate) async fn find_federated_user(
+        &self,
+        realm: &RealmView,
+        name: &str,
+        stored: Option<Arc<UserRecord>>,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let (typed, name) = (name.trim(), lower(name.trim()));
+        let may_be_email = realm.login_with_email_allowed && name.contains('@');
+        if let Some(stored) = stored
+            && let Some(found) = self.revalidate(realm, stored, Purpose::SignIn).await?
+            && (found.user.username == name || (may_be_email && found.user.email.as_ref() == Some(&name)))
+        {
+            return Ok(Some(found));
+        }
+        if name.is_empty() || name.chars().count() > MAX_NAME || name.chars().any(char::is_control) {
+            return Ok(None);
+        }
+        let providers = federation::enabled_providers(realm);
+        let mut failed = Vec::new();
+        for field in [EMAIL, USERNAME].into_iter().skip(usize::from(!may_be_email)) {
+            for provider in &providers {
+                if failed.contains(&&provider.id) {
+                    continue;
+                }
+                match self.ask_provider(realm, provider, field, typed).await {
+                    Ok(None) => {}
+                    Err(error) if error.is_of_directory() => {
+                        log_failure(realm, provider.id.as_str(), &error);
+                        failed.push(&provider.id);
+                    }
+                    found => return found,
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    async fn ask_provider(
+        &self,
+        realm: &RealmView,
+        component: &Component,
+        field: &str,
+        name: &str,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        if Provider::of(component).kind == Kind::Kerberos && field == USERNAME {
+            return self.kerberos_user(realm, component, name).await;
+        }
+        let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(None) };
+        let Some(entry) = provider.entry_with(field, name).await? else { return Ok(None) };
+        let found = self.import_entry(realm, &provider, &entry).await?;
+        if let Some(found) = &found {
+            self.directories.checks.insert((realm.id.clone(), found.user.id.clone()), Check::now(&provider));
+        }
+        Ok(found)
+    }
+
+    /// Finds the user with the id `f:<provider>:<username>` in a directory whose users are not imported.
+    pub(super) async fn user_of_external_id(
+        &self,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let Some((link, name)) = id.split_external() else { return Ok(None) };
+        let Some(component) = federation::component(realm, link) else { return Ok(None) };
+        if !Provider::of(&component).enabled || federation::flag(&component, "importEnabled", true) {
+            return Ok(None);
+        }
+        let found = self.ask_provider(realm, &component, USERNAME, name).await?;
+        Ok(found.filter(|found| found.user.external_name().is_some()))
+    }
+}
+
+impl LdapProvider {
+    /// Finds the entry with a username or email address. A value that several entries share identifies none.
+    pub(super) async fn entry_with(&self, field: &str, value: &str) -> Result<Option<UserEntry>, LdapError> {
+        let Some(attribute) = self.users.attribute_of(field) else { return Ok(None) };
+        let mut found = self.users.find(Some(Filter::equal(attribute, value)), 2).await?;
+        if found.len() > 1 {
+            tracing::warn!(provider = %self.component.id, attribute, "several LDAP entries have the same name");
+            return Ok(None);
+        }
+        Ok(found.pop())
+    }
+}

@@ -1,0 +1,161 @@
+//! Checks and sets the passwords that a directory or a KDC holds.
+//!
+//! As in Keycloak, a password that is stored here takes precedence in every edit mode.
+
+use keyraft_crypto::{Secret, random};
+use keyraft_federation::ldap::{
+    LdapError,
+    users::{Bind, UserEntry},
+};
+use keyraft_model::{
+    Credential, RealmId, User, UserId,
+    action_id::UPDATE_PASSWORD,
+    credential_type::{PASSWORD, PASSWORD_HISTORY},
+};
+use keyraft_store::{credentials, users};
+
+use super::LdapProvider;
+use crate::{
+    Core, Error, RealmView,
+    admin::{audit::Audit, users::NewPassword},
+    auth::trusted_devices,
+    realm::{
+        federation::{self, EditMode, Kind, PASSWORD_VERSION, Provider, flag},
+        policies::password::Violation,
+        required_actions::Action,
+        user_profile::Editor,
+    },
+};
+
+impl Core {
+    /// As [`Core::credentials`], with a description of the password that the user's provider checks.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn credentials_with_federated(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+    ) -> Result<Vec<Credential>, Error> {
+        let mut held = self.credentials(realm, user).await?;
+        if !held.iter().any(|held| held.kind == PASSWORD) {
+            held.splice(..0, self.federated_password(realm, user).await?);
+        }
+        Ok(held)
+    }
+
+    /// Describes the password that a user's provider checks, without asking the provider.
+    pub(crate) async fn federated_password(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+    ) -> Result<Option<Credential>, Error> {
+        let Some(realm) = self.realm_by_id(realm).await?.filter(|realm| federation::has_providers(realm))
+        else {
+            return Ok(None);
+        };
+        let record = self.user(&realm, user).await?;
+        Ok(record.and_then(|record| federation::password_credential(&realm, &record.user)))
+    }
+
+    /// Has a user's provider check a password.
+    pub(crate) async fn check_federated_password(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        password: &Secret,
+    ) -> Result<Bind, Error> {
+        let component = federation::link(user).and_then(|link| federation::component(realm, link));
+        let Some(component) = component.filter(|component| Provider::of(component).enabled) else {
+            return Ok(Bind::Invalid);
+        };
+        let uses_kdc = Provider::of(&component).kind == Kind::Kerberos
+            || (flag(&component, "allowKerberosAuthentication", false)
+                && flag(&component, "useKerberosForPasswordAuthentication", false));
+        if uses_kdc {
+            let is_valid = self.kerberos_password(realm, &component, user, password).await?;
+            return Ok(if is_valid { Bind::Valid } else { Bind::Invalid });
+        }
+        let Some(provider) = self.ldap_provider_of(realm, user)? else { return Ok(Bind::Invalid) };
+        let Some(entry) = provider.entry_of(user).await? else { return Ok(Bind::Invalid) };
+        let may_change = Action::UpdatePassword.enabled_in(&realm.required_actions).is_some();
+        Ok(match provider.users.authenticate(&entry, password).await? {
+            Bind::MustChange if !may_change => Bind::Invalid,
+            answer => answer,
+        })
+    }
+
+    /// Sets the password of a `WRITABLE` provider's user, and deletes a stored one, which would take precedence. Returns
+    /// `false` for any other user.
+    pub(crate) async fn set_directory_password(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        id: &UserId,
+        (new, editor): (&NewPassword, Editor),
+    ) -> Result<bool, Error> {
+        let record = if federation::has_providers(realm) { self.user(realm, id).await? } else { None };
+        let user = record.as_ref().map(|record| &record.user);
+        let Some(user) = user.filter(|user| federation::edit_mode(realm, user) == Some(EditMode::Writable))
+        else {
+            return Ok(false);
+        };
+        let (provider, entry) = self.writable_entry(realm, user).await?;
+        provider.set_password(&entry, &new.password, editor).await?;
+        let (of, version) = (&realm.id, &random::uuid());
+        self.write_audited(audit, async |tx| {
+            let Some(mut found) = users::find(&tx, of, id).await? else { return Ok(()) };
+            trusted_devices::revoke_all(&tx, of, id).await?;
+            for held in credentials::list(&tx, of, id).await? {
+                if matches!(held.value.kind.as_str(), PASSWORD | PASSWORD_HISTORY) {
+                    credentials::delete(&tx, of, id, &held.value.id).await?;
+                }
+            }
+            // Voids reset links and logins in progress, as a change of a stored password does.
+            found.value.extra.insert(PASSWORD_VERSION.into(), version.as_str().into());
+            found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
+            found.value.required_actions.extend(new.temporary.then(|| UPDATE_PASSWORD.to_owned()));
+            users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            Ok::<_, keyraft_store::Error>(())
+        })
+        .await?;
+        if new.temporary {
+            // Active Directory has a flag of its own, which also applies to Windows logins.
+            let (mut before, mut after) = (user.clone(), user.clone());
+            before.required_actions.clear();
+            after.required_actions = vec![UPDATE_PASSWORD.to_owned()];
+            self.update_entry(realm, &before, &after).await?;
+        }
+        self.forget_check(realm, id);
+        Ok(true)
+    }
+}
+
+impl LdapProvider {
+    /// Sets an entry's password. A refusal by the directory's own policy is an [`Error::Password`].
+    pub(super) async fn set_password(
+        &self,
+        entry: &UserEntry,
+        password: &Secret,
+        editor: Editor,
+    ) -> Result<(), Error> {
+        let result = match editor {
+            Editor::User => self.users.set_password(entry, password).await,
+            Editor::Admin => self.users.reset_password(entry, password).await,
+        };
+        result.map_err(|error| match error {
+            LdapError::PasswordRefused(reason) => {
+                tracing::info!(provider = %self.component.id, reason, "the directory refused a password");
+                Error::Password(Violation::generic())
+            }
+            other => other.into(),
+        })
+    }
+}
+
+/// Whether the realm's policy applies to a user's new password. A directory has its own, unless `validatePasswordPolicy` is on.
+pub(crate) fn is_policy_applied(realm: &RealmView, user: &User) -> bool {
+    let component = federation::link(user).and_then(|link| federation::component(realm, link));
+    federation::edit_mode(realm, user) != Some(EditMode::Writable)
+        || component.is_some_and(|component| flag(&component, "validatePasswordPolicy", false))
+}

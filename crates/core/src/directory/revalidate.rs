@@ -1,0 +1,184 @@
+//! Asks a directory whether a user still exists, and copies what has changed.
+
+use std::sync::Arc;
+
+use keyraft_federation::ldap::{
+    LdapError,
+    users::{Read, UserEntry},
+};
+use keyraft_model::{User, UserId, credential_type::PASSWORD, user_attribute::USERNAME};
+use keyraft_store::users;
+
+use super::{
+    LdapProvider,
+    copy::{Source, has_outlived_id},
+    freshness::{Check, Freshness},
+    providers::log_failure,
+};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::federation::{self, ENTRY_MISSING, LDAP_ID},
+};
+
+/// The occasion on which a user is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// The user authenticates. The directory is always asked.
+    SignIn,
+    /// A session is used. The directory is asked according to `cachePolicy`.
+    Session,
+    /// An administrator reads the user. As [`Self::Session`], but without an answer the stored user is shown.
+    Administration,
+}
+
+impl Core {
+    /// As [`Core::user`], after a check in the user's directory. For a local user it costs nothing more.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn current_user(
+        &self,
+        realm: &RealmView,
+        id: &UserId,
+        purpose: Purpose,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        match self.user(realm, id).await? {
+            Some(user) if federation::link(&user.user).is_some() => {
+                Box::pin(self.revalidate(realm, user, purpose)).await
+            }
+            None if purpose == Purpose::Administration && id.split_external().is_some() => {
+                Box::pin(self.user_of_external_id(realm, id)).await
+            }
+            found => Ok(found),
+        }
+    }
+
+    /// Returns a user as the directory now describes them; `None` if they were removed with their entry.
+    pub(crate) async fn revalidate(
+        &self,
+        realm: &RealmView,
+        record: Arc<UserRecord>,
+        purpose: Purpose,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        match self.check_entry(realm, &record, purpose).await {
+            Ok(true) => self.user(realm, &record.user.id).await,
+            Ok(false) => Ok(Some(record)),
+            Err(error) if error.is_of_directory() && purpose == Purpose::Administration => {
+                log_failure(realm, federation::link(&record.user).unwrap_or_default(), &error);
+                Ok(Some(record))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Asks the directory unless an earlier answer will do. Returns whether it has answered now.
+    pub(super) async fn check_entry(
+        &self,
+        realm: &RealmView,
+        record: &UserRecord,
+        purpose: Purpose,
+    ) -> Result<bool, Error> {
+        let link = federation::link(&record.user).unwrap_or_default();
+        let provider = match self.ldap_provider_of(realm, &record.user) {
+            Ok(Some(provider)) => provider,
+            Ok(None) => return Ok(false),
+            Err(error) => {
+                // Keycloak may run settings that this server refuses, and a stored password needs no directory.
+                let held = self.credential_summaries_stored(&realm.id, &record.user.id).await?;
+                return if held.iter().any(|held| held.kind == PASSWORD) { Ok(false) } else { Err(error) };
+            }
+        };
+        let (checks, key) = (&self.directories.checks, (realm.id.clone(), record.user.id.clone()));
+        let last = checks.get(&key).filter(|_| purpose != Purpose::SignIn);
+        let freshness = last.as_ref().map_or(Freshness::Expired, |last| last.freshness(&provider));
+        if freshness == Freshness::Fresh {
+            return Ok(false);
+        }
+        match (self.ask_about(realm, &provider, record).await, last) {
+            (Ok(()), _) => {
+                checks.insert(key, Check::now(&provider));
+                Ok(true)
+            }
+            (Err(error @ Error::Unavailable(_)), Some(last)) if freshness == Freshness::Stale => {
+                log_failure(realm, link, &error);
+                checks.insert(key, last.failed());
+                Ok(false)
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    /// Makes this node ask the directory at the next read of a user.
+    pub(crate) fn forget_check(&self, realm: &RealmView, user: &UserId) {
+        self.directories.checks.remove(&(realm.id.clone(), user.clone()));
+    }
+
+    /// Updates or removes a user according to their entry.
+    pub(super) async fn ask_about(
+        &self,
+        realm: &RealmView,
+        provider: &LdapProvider,
+        record: &UserRecord,
+    ) -> Result<(), Error> {
+        let Some(entry) = provider.entry_of(&record.user).await? else {
+            return self.handle_missing_entry(realm, provider, &record.user).await;
+        };
+        if has_outlived_id(&record.user, &entry) {
+            return self.remove_user_of_entry(realm, &record.user).await;
+        }
+        let all = self.directory_memberships(realm, provider, std::slice::from_ref(&entry)).await?;
+        let memberships = all.first().ok_or_else(|| Error::Internal("an entry has no memberships".into()))?;
+        let source = Source { provider, entry: &entry, memberships, read: Read::Always, keeps_names: false };
+        self.refresh_user(realm, source, record).await
+    }
+
+    /// Removes a user whose entry is gone. If the settings could be the cause, the user is only refused until it shows again.
+    async fn handle_missing_entry(
+        &self,
+        realm: &RealmView,
+        provider: &LdapProvider,
+        user: &User,
+    ) -> Result<(), Error> {
+        // An empty replica, a wrong filter or a lost read permission hides every entry without an error.
+        if provider.users.find(None, 1).await?.is_empty() {
+            return Err(LdapError::Misconfigured("the directory shows no user at all".into()).into());
+        }
+        if provider.flag("removeInvalidUsersEnabled", true) && provider.would_find(user) {
+            return self.remove_user_of_entry(realm, user).await;
+        }
+        if federation::is_entry_missing(user) {
+            return Ok(());
+        }
+        self.change_user(realm, &user.id, |user| drop(user.extra.insert(ENTRY_MISSING.into(), true.into())))
+            .await
+    }
+
+    /// Deletes a user, unless they were unlinked or given another entry in the meantime.
+    pub(super) async fn remove_user_of_entry(&self, realm: &RealmView, user: &User) -> Result<(), Error> {
+        let (of, id) = (&realm.id, &user.id);
+        let is_same = |now: &User| {
+            now.federation_link == user.federation_link && now.attribute(LDAP_ID) == user.attribute(LDAP_ID)
+        };
+        let removal = self.write(async |tx| match users::find(&tx, of, id).await? {
+            Some(found) if is_same(&found.value) => users::delete(&tx, of, id).await,
+            _ => Ok(false),
+        });
+        if removal.await? {
+            tracing::info!(realm = realm.name, user = %id, "removed a user whose LDAP entry is gone");
+            self.forget_check(realm, id);
+            self.sessions.end_of_user(of, id, None).await?;
+        }
+        Ok(())
+    }
+}
+
+impl LdapProvider {
+    /// Reads the entry of one of its users.
+    pub(super) async fn entry_of(&self, user: &User) -> Result<Option<UserEntry>, LdapError> {
+        match (user.attribute(LDAP_ID), user.external_name()) {
+            (Some(id), _) => self.users.by_id(id).await,
+            (None, Some(name)) => self.entry_with(USERNAME, name).await,
+            (None, None) => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Extends an administrator's user search to directories. As in Keycloak, a search imports what it finds.
+
+use std::time::{Duration, Instant};
+
+use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
+use keyraft_model::{
+    Component, User,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
+};
+use keyraft_store::{UserQuery, users};
+
+use super::{LdapProvider, Purpose, providers::log_failure};
+use crate::{
+    Core, Error, RealmView,
+    realm::federation::{self, LDAP_ID},
+};
+
+/// The most entries that one search reads from one directory. It is the default size limit of `slapd`.
+const MAX_FOUND: usize = 500;
+
+/// The longest that a search waits for one directory, and that it spends on revalidating a page.
+pub(super) const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The most words of a search that are sent to a directory.
+const MAX_WORDS: usize = 8;
+
+const FIELDS: [&str; 4] = [USERNAME, EMAIL, FIRST_NAME, LAST_NAME];
+
+impl Core {
+    /// Lists a page of users. Directories are searched if the stored users do not fill it; one that fails is left out.
+    pub(crate) async fn list_with_directories(
+        &self,
+        realm: &RealmView,
+        query: &UserQuery,
+        (first, max): (i64, i64),
+    ) -> Result<Vec<User>, Error> {
+        let stored = async || users::search(&self.store, &realm.id, query, first, max).await;
+        let (mut page, mut failed) = (stored().await?, Vec::new());
+        if i64::try_from(page.len()).is_ok_and(|found| found < max) {
+            for provider in federation::enabled_providers(realm) {
+                match self.import_matching(realm, &provider, query).await {
+                    Err(error) if error.is_of_directory() => {
+                        log_failure(realm, provider.id.as_str(), &error);
+                        failed.push(provider.id.to_string());
+                    }
+                    other => other?,
+                }
+            }
+            page = stored().await?;
+        }
+        let (began, mut listed) = (Instant::now(), Vec::with_capacity(page.len()));
+        for user in page.into_iter().map(|found| found.value) {
+            let link = federation::link(&user).filter(|link| !failed.iter().any(|other| other == link));
+            let Some((link, left)) = link.zip(PATIENCE.checked_sub(began.elapsed())) else {
+                listed.push(user);
+                continue;
+            };
+            let Some(record) = self.user(realm, &user.id).await? else { continue };
+            match tokio::time::timeout(left, self.check_entry(realm, &record, Purpose::Administration)).await
+            {
+                Ok(Ok(true)) => listed.extend(self.user(realm, &user.id).await?.map(|now| now.user.clone())),
+                Ok(Ok(false)) | Err(_) => listed.push(user),
+                Ok(Err(error)) => {
+                    log_failure(realm, link, &error);
+                    failed.push(link.to_owned());
+                    listed.push(user);
+                }
+            }
+        }
+        Ok(listed)
+    }
+
+    /// Imports the matching entries that are not imported yet.
+    async fn import_matching(
+        &self,
+        realm: &RealmView,
+        component: &Component,
+        query: &UserQuery,
+    ) -> Result<(), Error> {
+        let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(()) };
+        let mut entries = within_patience(provider.matching(query)).await?;
+        let known = self.imported_users(realm, &provider, &entries).await?;
+        entries.retain(|entry| !known.contains_key(&entry.id));
+        if !entries.is_empty() {
+            self.import_page(realm, &provider, &entries).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts the matching users whose rows only stand in for entries that are not imported.
+    pub(crate) async fn count_external_users(
+        &self,
+        realm: &RealmView,
+        query: &UserQuery,
+    ) -> Result<i64, Error> {
+        if !federation::has_providers(realm) {
+            return Ok(0);
+        }
+        Ok(users::count(&self.store, &realm.id, &users::external_only(query.clone())).await?)
+    }
+}
+
+/// Gives up on a directory that keeps a request about other users waiting.
+pub(super) async fn within_patience<T>(
+    request: impl Future<Output = Result<T, LdapError>>,
+) -> Result<T, LdapError> {
+    let answer = tokio::time::timeout(PATIENCE, request).await;
+    answer.unwrap_or_else(|_| Err(LdapError::Unreachable("no answer within two seconds".into())))
+}
+
+impl LdapProvider {
+    /// Reads at least the entries that match. The stored users are searched afterwards, which drops the others.
+    async fn matching(&self, query: &UserQuery) -> Result<Vec<UserEntry>, LdapError> {
+        if let Some((_, id)) = query.attributes.iter().find(|(name, _)| name == LDAP_ID) {
+            return Ok(self.users.by_id(id).await?.into_iter().collect());
+        }
+        let Some(conditions) = self.conditions(query) else { return Ok(Vec::new()) };
+        self.users.find((!conditions.is_empty()).then(|| Filter::all(conditions)), MAX_FOUND).await
+    }
+
+    /// The conditions of a query; `None` if it asks for something that only stored users have.
+    fn conditions(&self, query: &UserQuery) -> Option<Vec<Filter>> {
+        let is_dated = query.created_after.or(query.created_before).is_some();
+        if is_dated
+            || query.enabled == Some(false)
+            || query.email_verified.is_some()
+            || query.linked.is_some()
+        {
+            return None;
+        }
+        let mut conditions = Vec::new();
+        for word in query.search.as_deref().unwrap_or_default().split_whitespace().take(MAX_WORDS) {
+            let attributes = FIELDS.iter().filter_map(|field| self.users.attribute_of(field));
+            let any: Vec<_> = attributes.filter_map(|attribute| word_filter(attribute, word)).collect();
+            conditions.extend((!any.is_empty()).then(|| Filter::any(any)));
+        }
+        let fields = [&query.username, &query.email, &query.first_name, &query.last_name];
+        for (field, value) in FIELDS.into_iter().zip(fields) {
+            let Some(value) = value.as_deref().filter(|value| !value.is_empty()) else { continue };
+            let filter = if query.exact == Some(true) { Filter::equal } else { Filter::contains };
+            conditions.push(filter(self.users.attribute_of(field)?, value));
+        }
+        for (name, value) in &query.attributes {
+            conditions.push(Filter::equal(self.users.attribute_of(name)?, value));
+        }
+        Some(conditions)
+    }
+}
+
+/// The condition for one word of `search`, which may be quoted or contain `*`; `None` if every entry matches.
+fn word_filter(attribute: &str, word: &str) -> Option<Filter> {
+    if let Some(exact) = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        return Some(Filter::equal(attribute, exact));
+    }
+    let part = word.split(['*', '"']).find(|part| !part.is_empty())?;
+    Some(if word.starts_with(part) && !word.contains('"') {
+        Filter::starts_with(attribute, part)
+    } else {
+        Filter::contains(attribute, part)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_words_become_values_of_filters() {
+        for (word, expected) in [
+            ("ali", Some(Filter::starts_with("uid", "ali"))),
+            ("a*ce", Some(Filter::starts_with("uid", "a"))),
+            ("*lic*", Some(Filter::contains("uid", "lic"))),
+            ("\"alice\"", Some(Filter::equal("uid", "alice"))),
+            ("\"van", Some(Filter::contains("uid", "van"))),
+            (")(cn=x", Some(Filter::starts_with("uid", ")(cn=x"))),
+            ("**", None),
+        ] {
+            assert_eq!(word_filter("uid", word), expected, "{word}");
+        }
+    }
+}

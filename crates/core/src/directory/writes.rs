@@ -1,0 +1,239 @@
+//! Applies a provider's edit mode when a user is created, changed or deleted.
+//!
+//! The directory is written first, and outside the database transaction, which may run more than once.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use keyraft_crypto::Secret;
+use keyraft_federation::ldap::{LdapError, users::UserEntry};
+use keyraft_model::{
+    User, UserId,
+    text::lower,
+    user_attribute::{EMAIL, LOCALE, USERNAME},
+};
+
+use super::{LdapProvider, providers::log_failure, search::within_patience};
+use crate::{
+    Core, Error, RealmView,
+    admin::{merge::invalid, users::SERVICE_ACCOUNT},
+    realm::{
+        federation::{self, EditMode, LDAP_ID, Provider, flag},
+        user_profile::{self, Editor},
+    },
+};
+
+/// The result `entryAlreadyExists`.
+const ALREADY_EXISTS: u16 = 68;
+
+/// The results with which a directory refuses the contents of an entry or the permission to write it.
+const REFUSALS: [u16; 11] = [17, 19, 20, 21, 34, 50, 53, 64, 65, 67, 69];
+
+/// The entry of a user who is not stored yet.
+#[must_use = "the entry must be deleted if the user is not stored"]
+pub(crate) struct NewEntry {
+    provider: Arc<LdapProvider>,
+    entry: UserEntry,
+}
+
+impl NewEntry {
+    /// Deletes the entry again.
+    async fn undo(self, realm: &RealmView) {
+        if let Err(error) = self.provider.users.directory().delete(&self.entry.entry.dn).await {
+            log_failure(realm, self.provider.component.id.as_str(), &error.into());
+        }
+    }
+}
+
+/// The error for a change that a read-only provider refuses, with Keycloak's message.
+pub(crate) fn read_only() -> Error {
+    invalid("federationLink", "Federated storage is not writable")
+}
+
+impl Core {
+    /// Creates a new user's entry in the first provider with `syncRegistrations`, and links the user to it.
+    ///
+    /// Returns `None` if the user stays local. The user's id may change.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if a directory has the username or email address; [`Error::Password`]; [`Error::Invalid`].
+    pub(crate) async fn create_entry(
+        &self,
+        realm: &RealmView,
+        user: &mut User,
+        password: Option<&Secret>,
+    ) -> Result<Option<NewEntry>, Error> {
+        self.require_free_in_directories(realm, &User::default(), user).await?;
+        let registers = federation::enabled_providers(realm).into_iter().find(|provider| {
+            Provider::of(provider).edit_mode == EditMode::Writable
+                && flag(provider, "syncRegistrations", false)
+        });
+        let Some(component) = registers.filter(|_| !user.username.starts_with(SERVICE_ACCOUNT)) else {
+            return Ok(None);
+        };
+        let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(None) };
+        let entry = provider.users.create(user).await.map_err(|error| refused(error, user))?;
+        let new = NewEntry { provider, entry };
+        if let Some(password) = password
+            && let Err(error) = new.provider.set_password(&new.entry, password, Editor::Admin).await
+        {
+            new.undo(realm).await;
+            return Err(error);
+        }
+        new.provider.link(&new.entry, user);
+        Ok(Some(new))
+    }
+
+    /// Passes on the result of storing a new user, and deletes their entry if they were not stored.
+    pub(crate) async fn finish_entry(
+        &self,
+        realm: &RealmView,
+        entry: Option<NewEntry>,
+        stored: Result<(), Error>,
+    ) -> Result<(), Error> {
+        match (entry, stored) {
+            // After an outage of the database the user may be stored. If not, the entry is imported at its first use.
+            (Some(entry), Err(error)) if !matches!(error, Error::Unavailable(_)) => {
+                entry.undo(realm).await;
+                Err(error)
+            }
+            (_, stored) => stored,
+        }
+    }
+
+    /// Checks a change to a user against the edit mode, and writes it to a `WRITABLE` directory.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the provider is read-only or the directory refuses; [`Error::Conflict`].
+    pub(crate) async fn update_entry(
+        &self,
+        realm: &RealmView,
+        before: &User,
+        after: &User,
+    ) -> Result<(), Error> {
+        self.require_free_in_directories(realm, before, after).await?;
+        // A user who is being unlinked is local already.
+        let Some(mode) = federation::edit_mode(realm, after) else { return Ok(()) };
+        let [old, new] = [before, after].map(|user| {
+            let mut values = user_profile::values_of(user);
+            values.shift_remove(LOCALE);
+            values.shift_remove(keyraft_model::user_attribute::DISABLED_REASON);
+            values
+        });
+        match mode {
+            EditMode::ReadOnly if old != new => Err(read_only()),
+            EditMode::ReadOnly | EditMode::Unsynced => Ok(()),
+            EditMode::Writable => self.write_entry(realm, before, after).await,
+        }
+    }
+
+    /// Writes the mapped fields that a step of a login changes, such as a mapped locale, to a `WRITABLE` directory.
+    pub(crate) fn update_mapped_fields<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        id: &'a UserId,
+        change: &'a (dyn Fn(&mut User) + Sync),
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let record = self.user(realm, id).await?;
+            let is_writable = |user: &User| federation::edit_mode(realm, user) == Some(EditMode::Writable);
+            let Some(record) = record.filter(|record| is_writable(&record.user)) else { return Ok(()) };
+            let mut after = record.user.clone();
+            change(&mut after);
+            // A lockout or a logout is stored even while the directory is unavailable.
+            after.enabled = record.user.enabled;
+            after.required_actions.clone_from(&record.user.required_actions);
+            let provider = self.ldap_provider_of(realm, &after).ok().flatten();
+            if provider.is_some_and(|provider| provider.has_writable_changes(&record.user, &after)) {
+                self.write_entry(realm, &record.user, &after).await?;
+            }
+            Ok(())
+        })
+    }
+
+    async fn write_entry(&self, realm: &RealmView, before: &User, after: &User) -> Result<(), Error> {
+        let Some(provider) = self.ldap_provider_of(realm, before)? else { return Ok(()) };
+        if provider.has_writable_changes(before, after) {
+            let (provider, entry) = self.writable_entry(realm, before).await?;
+            provider.users.update(&entry, before, after).await.map_err(|error| refused(error, after))?;
+            self.forget_check(realm, &before.id);
+        }
+        Ok(())
+    }
+
+    /// Deletes the entry of a `WRITABLE` provider's user. In other modes the entry stays, and is imported again.
+    pub(crate) async fn delete_entry(&self, realm: &RealmView, user: &User) -> Result<(), Error> {
+        if federation::edit_mode(realm, user) == Some(EditMode::Writable)
+            && let Some(provider) = self.ldap_provider_of(realm, user)?
+            && let Some(entry) = provider.entry_of(user).await?
+        {
+            provider.users.directory().delete(&entry.entry.dn).await.map_err(|error| refused(error, user))?;
+        }
+        Ok(())
+    }
+
+    /// The provider and the entry of a user who is about to be changed.
+    pub(super) async fn writable_entry(
+        &self,
+        realm: &RealmView,
+        user: &User,
+    ) -> Result<(Arc<LdapProvider>, UserEntry), Error> {
+        let provider = self.ldap_provider_of(realm, user)?.ok_or_else(read_only)?;
+        let entry = provider.entry_of(user).await?.ok_or(Error::NotFound("user"))?;
+        Ok((provider, entry))
+    }
+
+    /// Refuses a new username or email address that an entry has, because the user would hide it. As in Keycloak, a
+    /// provider that fails is skipped.
+    async fn require_free_in_directories(
+        &self,
+        realm: &RealmView,
+        before: &User,
+        after: &User,
+    ) -> Result<(), Error> {
+        let email = after.email.as_deref().filter(|_| !realm.duplicate_emails_allowed);
+        let names = [
+            (EMAIL, email.map(lower), before.email.as_deref()),
+            (USERNAME, Some(lower(&after.username)), Some(before.username.as_str())),
+        ];
+        for (field, new, old) in names {
+            let Some(name) = new.filter(|new| !new.is_empty() && Some(new.as_str()) != old) else { continue };
+            for component in federation::enabled_providers(realm) {
+                let found = match self.ldap_provider(realm, &component.id) {
+                    Ok(Some(provider)) => {
+                        within_patience(provider.entry_with(field, &name)).await.map_err(Error::from)
+                    }
+                    other => other.map(|_| None),
+                };
+                match found {
+                    Ok(Some(entry)) if before.attribute(LDAP_ID) != Some(&entry.id) => {
+                        return Err(Error::Conflict { what: field, name });
+                    }
+                    Ok(_) => {}
+                    Err(error) => log_failure(realm, component.id.as_str(), &error),
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl LdapProvider {
+    fn has_writable_changes(&self, before: &User, after: &User) -> bool {
+        self.users.changed(before, after).iter().any(|(_, is_read_only)| !is_read_only)
+    }
+}
+
+/// Tells a directory's refusal of a write from an outage.
+fn refused(error: LdapError, user: &User) -> Error {
+    match error {
+        LdapError::Result { code: ALREADY_EXISTS, .. } => {
+            Error::Conflict { what: USERNAME, name: user.username.clone() }
+        }
+        LdapError::Result { code, .. } if REFUSALS.contains(&code) => {
+            tracing::warn!(%error, user = %user.id, "the directory refused to write an entry");
+            invalid("federationLink", format!("The directory refused the change (LDAP result {code})"))
+        }
+        other => other.into(),
+    }
+}

@@ -1,0 +1,71 @@
+//! Adapts a realm's profile to a user of a directory, as administrators see it.
+
+use std::borrow::Cow;
+
+use keyraft_model::{User, user_attribute::LOCALE};
+use serde_json::json;
+
+use super::{Attribute, Editor, Permissions, ROOT, UserProfile, is_internal, is_read_only};
+use crate::{
+    RealmView,
+    realm::federation::{self, EditMode, flag},
+};
+
+/// The maximum length in characters of a mapped attribute that the profile does not define, such as a photo.
+const MAX_MAPPED: usize = 1_000_000;
+
+impl RealmView {
+    /// Returns the profile that applies when an administrator views or edits a user.
+    ///
+    /// For a user of a directory it also has the mapped attributes, and those that the directory owns are read-only.
+    pub fn profile_of(&self, user: &User) -> Cow<'_, UserProfile> {
+        let Some((link, mode)) = federation::link(user).zip(federation::edit_mode(self, user)) else {
+            return Cow::Borrowed(self.profile());
+        };
+        let mut profile = self.profile().clone();
+        let mut locked = Vec::new();
+        for mapper in
+            federation::mappers(self, link).filter(|of| of.provider_id == "user-attribute-ldap-mapper")
+        {
+            let Some(name) = mapper.config("user.model.attribute") else { continue };
+            profile.declare(name);
+            // A change would be neither written to the directory nor kept here.
+            if flag(&mapper, "read.only", false) && flag(&mapper, "always.read.value.from.ldap", false) {
+                locked.push(name.to_owned());
+            }
+        }
+        for attribute in profile.attributes.iter_mut().flatten() {
+            if (mode == EditMode::ReadOnly && attribute.name != LOCALE) || locked.contains(&attribute.name) {
+                attribute.lock();
+            }
+        }
+        Cow::Owned(profile)
+    }
+}
+
+impl UserProfile {
+    /// Lets administrators view and edit an attribute that the profile would hide from them.
+    fn declare(&mut self, name: &str) {
+        let is_own = ROOT.contains(&name) || name == LOCALE || is_read_only(name) || is_internal(name);
+        if is_own || self.attribute(name).is_some() || self.may_view(name, Editor::Admin) {
+            return;
+        }
+        let admin = vec![Editor::Admin.role().to_owned()];
+        let length = [("max".to_owned(), json!(MAX_MAPPED))].into_iter().collect();
+        self.attributes.get_or_insert_default().push(Attribute {
+            name: name.to_owned(),
+            validations: [("length".to_owned(), length)].into_iter().collect(),
+            permissions: Some(Permissions { view: admin.clone(), edit: admin }),
+            multivalued: true,
+            ..Attribute::default()
+        });
+    }
+}
+
+impl Attribute {
+    fn lock(&mut self) {
+        let viewers = [Editor::Admin, Editor::User].into_iter().filter(|editor| self.may_view(*editor));
+        let view = viewers.map(|editor| editor.role().to_owned()).collect();
+        self.permissions = Some(Permissions { view, edit: Vec::new() });
+    }
+}
