@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_crypto::{
-    Error, encoding,
+    Error,
     jose::{self, Unverified},
     keys::{Algorithm, VerifyingKey},
 };
@@ -128,22 +128,27 @@ pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<Unverified<'t>, U
 ///
 /// The library refuses a token without `kid` if several keys fit, and a key without an id if the token names one.
 /// Keycloak accepts both, so `keyraft-crypto` chooses among the keys.
+///
+/// It verifies one ID token: the original of the reduced copy that the library reads.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct ProviderKey {
     id: Option<JsonWebKeyId>,
     key_type: CoreJsonWebKeyType,
     #[serde(skip)]
     keys: Arc<[VerifyingKey]>,
+    #[serde(skip)]
+    token: String,
 }
 
 impl ProviderKey {
     pub(super) fn new(
         keys: Arc<[VerifyingKey]>,
+        token: &str,
         kid: Option<&str>,
         algorithm: &CoreJwsSigningAlgorithm,
     ) -> Self {
         let key_type = algorithm.key_type().unwrap_or(CoreJsonWebKeyType::Symmetric);
-        Self { id: kid.map(|kid| JsonWebKeyId::new(kid.to_owned())), key_type, keys }
+        Self { id: kid.map(|kid| JsonWebKeyId::new(kid.to_owned())), key_type, keys, token: token.to_owned() }
     }
 }
 
@@ -169,17 +174,16 @@ impl JsonWebKey for ProviderKey {
 
     /// Returns a key that verifies nothing: as in Keycloak, the client secret does not sign ID tokens.
     fn new_symmetric(_: Vec<u8>) -> Self {
-        Self { id: None, key_type: CoreJsonWebKeyType::Symmetric, keys: Arc::default() }
+        Self { id: None, key_type: CoreJsonWebKeyType::Symmetric, keys: Arc::default(), token: String::new() }
     }
 
     fn verify_signature(
         &self,
         _: &CoreJwsSigningAlgorithm,
-        message: &[u8],
-        signature: &[u8],
+        _: &[u8],
+        _: &[u8],
     ) -> Result<(), SignatureVerificationError> {
-        let token = format!("{}.{}", String::from_utf8_lossy(message), encoding::base64url(signature));
-        let verified = jose::verify_inbound(self.keys.iter(), &Algorithm::ASYMMETRIC, &token);
+        let verified = jose::verify_inbound(self.keys.iter(), &Algorithm::ASYMMETRIC, &self.token);
         verified.map(drop).map_err(|error| SignatureVerificationError::CryptoError(error.to_string()))
     }
 

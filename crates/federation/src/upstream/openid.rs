@@ -2,10 +2,11 @@
 
 use std::time::{Duration, SystemTime};
 
-use keyraft_crypto::jose::numeric_date;
+use keyraft_crypto::{encoding, jose::numeric_date};
 use keyraft_model::JsonObject;
 use openidconnect::{
     ClaimsVerificationError, ClientId, IdTokenVerifier, IssuerUrl, JsonWebKeySet, Nonce, TokenResponse as _,
+    core::CoreIdToken,
 };
 use serde_json::Value;
 
@@ -77,17 +78,14 @@ impl Upstream<'_> {
         let mut keys = Vec::new();
         if self.validates_signatures() {
             let algorithm = token.signing_alg().map_err(|_| invalid("the ID token is not signed"))?;
-            keys.push(ProviderKey::new(
-                self.keys_for(endpoints, encoded).await?,
-                decoded.header.kid(),
-                algorithm,
-            ));
+            let own = self.keys_for(endpoints, encoded).await?;
+            keys.push(ProviderKey::new(own, encoded, decoded.header.kid(), algorithm));
         }
         let claims = decoded.claims;
         // The library compares with one issuer, and the settings may list several.
         endpoints.check_issuer(issuer(&claims), ID_TOKEN)?;
         let expected = parameter(callback.response, "iss").or(issuer(&claims)).unwrap_or_default();
-        let expected = IssuerUrl::new(expected.to_owned()).map_err(|_| invalid("the issuer is no URL"))?;
+        let expected = IssuerUrl::new(issuer_urn(expected)).map_err(|error| invalid(error.to_string()))?;
         let client_id = ClientId::new(self.settings.client_id()?.to_owned());
         let earliest = u64::try_from(self.host.now() - self.settings.skew()).unwrap_or_default();
         let mut verifier = IdTokenVerifier::new_public_client(client_id, expected, JsonWebKeySet::new(keys))
@@ -199,6 +197,25 @@ impl Upstream<'_> {
             None => Err(misconfigured("claimFilterValue is not a supported regular expression")),
         }
     }
+}
+
+/// Returns an ID token with only the claims that the library verifies. [`ProviderKey`] verifies the original's signature.
+///
+/// The library refuses a whole token for one claim of a nonstandard type, such as a text in `amr`. Keycloak does not.
+pub(super) fn reduced_id_token(encoded: &str) -> Result<CoreIdToken, String> {
+    let mut claims = decode(encoded, ID_TOKEN).map_err(|error| error.to_string())?.claims;
+    claims.retain(|name, _| ["iss", "sub", "aud", "exp", "iat", "nonce"].contains(&name.as_str()));
+    let (urn, subject) = (issuer(&claims).map(issuer_urn), text(&claims, "sub"));
+    claims.extend(urn.map(|urn| ("iss".to_owned(), Value::String(urn))));
+    claims.extend(subject.map(|subject| ("sub".to_owned(), Value::String(subject))));
+    let payload = encoding::base64url(Value::Object(claims).to_string().as_bytes());
+    let header = encoded.split('.').next().unwrap_or_default();
+    format!("{header}.{payload}.").parse::<CoreIdToken>().map_err(|error| error.to_string())
+}
+
+/// Returns an issuer as the URL that the library requires. Some providers use a bare host name.
+fn issuer_urn(issuer: &str) -> String {
+    format!("urn:issuer:{}", encoding::base64url(issuer.as_bytes()))
 }
 
 pub(super) fn issuer(claims: &JsonObject) -> Option<&str> {

@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 use super::{
     Exchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, client_auth::Credentials,
-    endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured,
+    endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured, openid::reduced_id_token,
 };
 use crate::identity::Tokens;
 
@@ -73,7 +73,7 @@ type OAuthClient = oauth2::Client<
 #[serde(try_from = "Tokens", into = "Tokens")]
 pub(super) struct TokenReply {
     access_token: AccessToken,
-    /// The parsed ID token, or the reason why there is none.
+    /// The ID token as the library reads it, or the reason why there is none.
     pub(super) id_token: Result<CoreIdToken, String>,
     pub(super) tokens: Tokens,
 }
@@ -233,10 +233,10 @@ impl TryFrom<Tokens> for TokenReply {
     fn try_from(tokens: Tokens) -> Result<Self, Self::Error> {
         let access_token =
             tokens.get("access_token").filter(|token| !token.is_empty()).ok_or("no access token")?;
-        let id_token = tokens.get("id_token").unwrap_or_default().parse::<CoreIdToken>();
+        let id_token = reduced_id_token(tokens.get("id_token").unwrap_or_default());
         Ok(Self {
             access_token: AccessToken::new(access_token.to_owned()),
-            id_token: id_token.map_err(|error| error.to_string().chars().take(200).collect()),
+            id_token: id_token.map_err(|error| error.chars().take(200).collect()),
             tokens,
         })
     }

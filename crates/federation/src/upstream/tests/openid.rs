@@ -39,6 +39,20 @@ async fn id_token_identifies_the_user() {
 }
 
 #[tokio::test]
+async fn id_token_may_have_nonstandard_claim_types_and_an_issuer_that_is_no_url() {
+    let claims = json!({
+        "iss": "acme.test", "sub": 7, "amr": "pwd", "acr": 1, "address": "", "locale": {"country": "US"},
+        "updated_at": "1700000000", "phone_number_verified": "",
+    });
+
+    for config in [json!({"issuer": "acme.test"}), json!({"issuer": null})] {
+        let user = redeem_claims(&config, &claims).await.unwrap();
+        assert_eq!((user.subject.as_str(), json!(user.claims.id_token)), ("7", id_claims(&claims)));
+    }
+    assert_refused(redeem_claims(&json!({}), &claims).await, "Invalid", "another issuer");
+}
+
+#[tokio::test]
 async fn username_falls_back_to_the_email_address_and_the_subject() {
     let exact = json!({"caseSensitiveOriginalUsername": "true"});
 
@@ -78,6 +92,7 @@ async fn id_token_with_a_bad_signature_or_form_is_refused() {
     let (signed, signature) = good.rsplit_once('.').unwrap();
     let (header, payload) = signed.split_once('.').unwrap();
     let changed = base64url(id_claims(&json!({"sub": "admin"})).to_string().as_bytes());
+    let added = base64url(id_claims(&json!({"email": "admin@op.test"})).to_string().as_bytes());
     let hmac = |secret: &[u8]| sign(&SigningKey::hmac(secret, KEY.kid(), Algorithm::HS256).unwrap(), &claims);
     let critical = HeaderFields { extra: &[("crit", json!(["x"]))], ..HeaderFields::default() };
     let repeated =
@@ -85,6 +100,7 @@ async fn id_token_with_a_bad_signature_or_form_is_refused() {
 
     for (token, variant, reason) in [
         (format!("{header}.{changed}.{signature}"), "Invalid", "signature is invalid"),
+        (format!("{header}.{added}.{signature}"), "Invalid", "signature is invalid"),
         (format!("{signed}."), "Invalid", "signature is invalid"),
         (format!("{}.{payload}.", base64url(br#"{"alg":"none"}"#)), "Invalid", "not signed"),
         (sign(&other_key(), &claims), "Invalid", "no key fits"),
