@@ -47,7 +47,8 @@ static KINDS: [Kind; 15] = [
             token: "https://appleid.apple.com/auth/token",
             profile: None,
             jwks: Some("https://appleid.apple.com/auth/keys"),
-            issuers: &[APPLE],
+            // Apple has published both.
+            issuers: &[APPLE, "https://account.apple.com"],
         }),
         ..OIDC
     },

@@ -1,4 +1,4 @@
-//! Tests against an in-memory provider. The social providers' answers follow their documentation.
+//! Tests against an in-memory provider. The social providers' answers are written by hand, not recorded.
 
 mod diagnosis;
 mod keys;

@@ -153,12 +153,12 @@ async fn apple_signs_its_client_secret_and_takes_only_the_name_from_the_browser(
     let posted = r#"{"name": {"firstName": "Jo", "lastName": "Apple"}, "email": "victim@x"}"#;
     let der = base64(material.private_der().unwrap());
 
-    for line_break in ["\n", "", " ", "\\n"] {
+    for (line_break, host) in [("\n", "appleid"), ("", "appleid"), (" ", "appleid"), ("\\n", "account")] {
         let p8 = ["-----BEGIN PRIVATE KEY-----", &der[..64], &der[64..], "-----END PRIVATE KEY-----"];
         let config = json!({"clientSecret": p8.join(line_break), "teamId": "TEAM", "keyId": key.kid()});
         let mock = Mock::of("apple", &config);
-        let claims =
-            json!({"iss": "https://appleid.apple.com", "email": "r@relay", "email_verified": "true"});
+        let issuer = format!("https://{host}.apple.com");
+        let claims = json!({"iss": issuer, "email": "r@relay", "email_verified": "true"});
         issue(&mock, urls, &KEY, &claims);
 
         let user = mock.redeem_with(&[], &[("user", posted)]).await.unwrap();
