@@ -60,6 +60,10 @@ async fn post_broker_login_flow_asks_for_an_otp_and_its_cookie_cannot_be_replaye
     let link = realm.path(&format!("/users/{}/federated-identity/{ALIAS}", alice.id));
     keyraft.admin(Method::DELETE, &link, None).await?;
     assert_page(&submit(&mut agent, &page, &[("otp", &otp)]).await?, 400, "Login timeout");
+    // A link to another account of the provider does not revive it.
+    let other = json!({ "identityProvider": ALIAS, "userId": "another", "userName": "another" });
+    keyraft.admin(Method::POST, &link, Some(other)).await?;
+    assert_page(&submit(&mut agent, &page, &[("otp", &otp)]).await?, 400, "Login timeout");
     Ok(())
 }
 

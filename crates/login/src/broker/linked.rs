@@ -124,7 +124,10 @@ impl AuthContext {
         let (Some(login), Some(user)) = (&self.brokered, &self.user) else { return false };
         login.user.as_ref() == Some(&user.user.id)
             && self.auth_session.passed.contains_key(&FlowId::from(ANSWER))
-            && user.user.federated_identities().any(|link| link.identity_provider == login.alias)
+            && user.user.federated_identities().any(|link| {
+                link.identity_provider == login.alias
+                    && link.user_id.as_ref() == Some(&login.identity.subject)
+            })
             && self.broker_provider().is_some()
     }
 
