@@ -130,6 +130,25 @@ async fn default_provider_gets_forwarded_parameters_and_stands_aside_after_an_er
 }
 
 #[tokio::test]
+async fn brokered_login_has_the_auth_time_of_the_provider_only_with_pass_max_age() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("auth-time", json!({})).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    broker.linked_person("alice").await?;
+
+    for (is_passed, upstream, is_kept) in
+        [("false", 1_000_i64, false), ("true", 1_000, true), ("true", i64::MAX, false)]
+    {
+        broker.configure(json!({ "config": { "passMaxAge": is_passed } })).await?;
+        broker.provider.script(|script| script.id_token = json!({ "auth_time": upstream }));
+        let claims = broker.id_claims(&broker.sign_in(&mut broker.agent(), &[]).await?).await?;
+        assert_eq!(claims["auth_time"] == upstream, is_kept, "{claims}");
+        assert!(claims["auth_time"].as_i64() <= claims["iat"].as_i64(), "{claims}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn prompt_none_is_forwarded_only_to_a_provider_that_accepts_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("silent", json!({})).await?;

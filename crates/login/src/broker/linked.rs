@@ -6,11 +6,12 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, UserRecord, auth::eligibility, broker::mappers};
+use keyraft_crypto::jose::numeric_date;
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{EventType, FlowId, IdentityProvider, credential_type};
+use keyraft_model::{EventType, FlowId, IdentityProvider, UnixMs, credential_type};
 use keyraft_web::page::redirect;
 
-use super::{ANSWER, BrokerLogin, failure};
+use super::{ANSWER, BrokerLogin, failure, providers};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -144,6 +145,16 @@ impl AuthContext {
         let guessable = [credential_type::PASSWORD, credential_type::OTP, credential_type::RECOVERY_CODES];
         self.brokered.is_some()
             && !self.auth_session.passed.values().any(|kind| guessable.contains(&kind.as_str()))
+    }
+
+    /// Returns the time of this login's authentication. With `passMaxAge` it is the provider's, as in Keycloak.
+    pub(crate) fn fresh_auth_time(&self) -> UnixMs {
+        let is_passed =
+            self.broker_provider().is_some_and(|provider| providers::is_on(&provider, "passMaxAge"));
+        let login = self.brokered.as_ref().filter(|_| is_passed);
+        let secs =
+            login.and_then(|login| login.identity.claims.id_token.get("auth_time")).and_then(numeric_date);
+        secs.map_or(self.now, |secs| UnixMs::from_secs(secs.clamp(0, self.now.secs())))
     }
 
     /// Returns the notes that a brokered login adds to its session.

@@ -31,7 +31,7 @@ impl AuthContext {
     pub(super) async fn finish(&mut self, user: Arc<UserRecord>) -> Result<Response, Error> {
         let is_fresh = self.is_fresh();
         let finished = Finished {
-            auth_time: if is_fresh { self.now } else { facts::auth_time(self) },
+            auth_time: if is_fresh { self.fresh_auth_time() } else { facts::auth_time(self) },
             is_fresh,
             level: self.completion.level,
             action_status: self.action_status(),
