@@ -13,6 +13,7 @@ use openidconnect::{
     core::{CoreJsonWebKeyType, CoreJsonWebKeyUse, CoreJwsSigningAlgorithm},
 };
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use url::Url;
 
 use super::{
@@ -38,12 +39,12 @@ impl<'a> KeySource<'a> {
         let text = settings.required(STORED)?;
         let kid = || settings.text("publicKeySignatureVerifierKeyId").map(str::to_owned);
         let keys = if text.starts_with('{') {
-            jose::parse_jwks(text)
+            parse_key_set(text.as_bytes())
         } else {
             let key = VerifyingKey::from_public_key(text, kid());
-            key.or_else(|_| VerifyingKey::from_certificate(text, kid())).map(|key| vec![key])
+            key.or_else(|_| VerifyingKey::from_certificate(text, kid())).ok().map(|key| vec![key])
         };
-        let keys = keys.ok().filter(|keys| !keys.is_empty());
+        let keys = keys.filter(|keys| !keys.is_empty());
         keys.map(Self::Stored).ok_or_else(|| misconfigured(format!("{STORED} has no usable signature key")))
     }
 }
@@ -85,8 +86,7 @@ impl Upstream<'_> {
 
     pub(super) async fn fetch_keys(&self, url: &Url) -> Result<Arc<[VerifyingKey]>, UpstreamError> {
         let body = self.get(url, None, "the JWKS URL").await?.into_body();
-        let keys = std::str::from_utf8(&body).ok().and_then(|text| jose::parse_jwks(text).ok());
-        keys.map(Arc::from).ok_or_else(|| invalid("the JWKS URL did not send a JWK Set"))
+        parse_key_set(&body).map(Arc::from).ok_or_else(|| invalid("the JWKS URL did not send a JWK Set"))
     }
 
     pub(super) async fn check_signature(
@@ -114,6 +114,19 @@ impl Upstream<'_> {
         }
         Ok(claims)
     }
+}
+
+/// Reads a JWK Set. As in Keycloak, its numbers may be padded or in standard base64.
+fn parse_key_set(json: &[u8]) -> Option<Vec<VerifyingKey>> {
+    let mut set = jose::parse_object(json)?;
+    for key in set.get_mut("keys")?.as_array_mut()? {
+        for name in ["n", "e", "x", "y"] {
+            if let Some(Value::String(number)) = key.get_mut(name) {
+                *number = number.trim_end_matches('=').replace('+', "-").replace('/', "_");
+            }
+        }
+    }
+    jose::parse_jwks(&Value::Object(set).to_string()).ok()
 }
 
 /// Decodes a JWT without verifying it.

@@ -1,7 +1,7 @@
 //! Stored keys, key rotation, and the bounds on requests.
 
 use futures::future::join_all;
-use keyraft_crypto::encoding::base64;
+use keyraft_crypto::encoding::{base64, from_base64url};
 use tokio::time::advance;
 
 use super::*;
@@ -28,6 +28,15 @@ async fn stored_key_is_a_public_key_a_certificate_or_a_key_set() {
     assert_refused(stored(&spki, Some("other")).redeem().await, "Invalid", "no key fits");
     assert_refused(stored("junk", None).redeem().await, "Misconfigured", "no usable signature key");
     assert_refused(stored("", None).redeem().await, "Misconfigured", "is not set");
+}
+
+#[tokio::test]
+async fn key_set_may_have_its_numbers_in_padded_standard_base64() {
+    let (mock, mut set) = (Mock::oidc(&json!({})), key_set(&[&KEY]));
+    let modulus = from_base64url(set["keys"][0]["n"].as_str().unwrap()).unwrap();
+    set["keys"][0]["n"] = json!(base64(&modulus));
+
+    assert!(mock.json(JWKS, &set).redeem().await.is_ok());
 }
 
 #[tokio::test]
