@@ -60,11 +60,8 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     let moved = console.try_submit(page, &[("config/tokenUrl", "https://other.example/token")]).await?;
     assert!(moved.has("[name='config/clientSecret'][aria-invalid]"), "{}", moved.text());
 
-    for name in ["a", "b"] {
-        realm.create("/groups", json!({"name": name})).await?;
-    }
-    let defaults = console.open(&format!("{page}/mappers")).await?;
-    let types = console.follow(&defaults, "Add mapper").await?;
+    let none = console.open(&format!("{page}/mappers")).await?;
+    let types = console.follow(&none, "Add mapper").await?;
     let form = console.follow(&types, "Hardcoded Role").await?;
     let id = console
         .post(&form, &[("name", MARKUP), ("config/role", "offline_access")])
@@ -119,8 +116,11 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let moved = console.try_submit(&page, &[("config/connectionUrl", "ldaps://other.example")]).await?;
     assert!(moved.has("[name='config/bindCredential'][aria-invalid]"), "{}", moved.text());
 
-    let none = console.open(&format!("{page}/mappers")).await?;
-    let types = console.follow(&none, "Add mapper").await?;
+    for name in ["a", "b"] {
+        realm.create("/groups", json!({"name": name})).await?;
+    }
+    let defaults = console.open(&format!("{page}/mappers")).await?;
+    let types = console.follow(&defaults, "Add mapper").await?;
     let form = console.follow(&types, "hardcoded-ldap-group-mapper").await?;
     let mapper_id =
         console.post(&form, &[("name", MARKUP), ("config/group", "/a")]).await?.ok()?.last_segment();
@@ -152,6 +152,7 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
         json!([users[0]["username"], users[0]["federationLink"], users[1]]),
         json!(["linked-kept", null, null])
     );
+    assert!(console.open(&format!("{page}/delete")).await?.text().contains("linked to it is deleted"));
     console.submit(&format!("{page}/delete"), &[]).await?;
     assert!(keyraft.read(&api).await.is_err());
     Ok(())

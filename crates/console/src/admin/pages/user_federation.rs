@@ -177,7 +177,8 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     let storage = storage(&cx, "id")?;
     let form = Form::destructive(format!("Delete {}", name(storage)))
         .consequence(count(mappers::of(&cx, storage).len(), "mapper is", "mappers are") + " deleted with it.")
-        .consequence("Its linked users stay, but can no longer sign in. To prevent that, unlink them first.")
+        .consequence("Every user who is linked to it is deleted, with their credentials, roles and groups.")
+        .consequence("To keep them, unlink them first. The directory is not changed.")
         .cancel(cx.link("Keep it", &storage_path(storage)));
     form.serve(
         &cx,
