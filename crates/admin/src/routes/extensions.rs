@@ -23,9 +23,9 @@ routes! {
     GET "~/ui-ext/sessions/client" ViewRealm => ui_ext::client_sessions;
     GET "~/user-storage/{id}/name" ViewRealm => user_storage::name;
     POST "~/user-storage/{id}/remove-imported-users" ManageRealm => user_storage::remove_imported;
-    POST "~/user-storage/{id}/sync" ManageRealm => user_storage::sync;
+    POST "~/user-storage/{id}/sync" SyncUsers => user_storage::sync;
     POST "~/user-storage/{id}/unlink-users" ManageRealm => user_storage::unlink;
-    POST "~/user-storage/{parentId}/mappers/{id}/sync" ManageRealm => user_storage::sync_mapper;
+    POST "~/user-storage/{parentId}/mappers/{id}/sync" SyncUsers => user_storage::sync_mapper;
     GET "~/workflows" RealmAdmin;
     POST "~/workflows" RealmAdmin;
     POST "~/workflows/migrate" RealmAdmin;

@@ -17,7 +17,7 @@ pub use self::state::{SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus};
 use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Permission, Resource},
-    realm::federation::USER_STORAGE,
+    realm::federation::{USER_STORAGE, flag},
     services::spans,
 };
 
@@ -42,7 +42,8 @@ impl StartedSync {
 impl Core {
     /// Starts a sync of a provider or of one of its mappers. Its admin event is written when it ends.
     ///
-    /// It requires `manage-realm`, because it can grant any role and delete groups here and in the directory.
+    /// `manage-users` is enough for what a periodic sync does. A disabled provider requires `manage-realm`, and so does a
+    /// sync to the directory, which would nest the directory's groups as the caller has arranged the local ones.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`], [`Error::Unavailable`].
@@ -53,9 +54,13 @@ impl Core {
         provider: &ComponentId,
         kind: SyncKind,
     ) -> Result<StartedSync, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::SyncUsers, Resource::Realm)?;
         let found = realm.components.iter().find(|of| of.id == *provider && of.provider_type == USER_STORAGE);
-        let is_ldap = found.ok_or(Error::NotFound("component"))?.provider_id == "ldap";
+        let found = found.ok_or(Error::NotFound("component"))?;
+        if matches!(kind, SyncKind::ToDirectory(_)) || !flag(found, "enabled", true) {
+            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        }
+        let is_ldap = found.provider_id == "ldap";
         let path = match kind.mapper() {
             None => format!("user-storage/{provider}/sync"),
             Some(id)

@@ -73,7 +73,8 @@ async fn ldap_mappers_give_a_user_manager_no_further_permissions() -> Result<()>
     grant(&admins, "realm-admin").await?;
     let namesake = lab.realm.create("/groups", json!({"name": "realm-admin"})).await?;
     let plain = lab.realm.create("/groups", json!({"name": "plain"})).await?;
-    lab.mapper("group-ldap-mapper", json!({"groups.dn": OpenLdap::GROUPS, "mode": "LDAP_ONLY"})).await?;
+    let groups =
+        lab.mapper("group-ldap-mapper", json!({"groups.dn": OpenLdap::GROUPS, "mode": "LDAP_ONLY"})).await?;
     let roles = json!({
         "roles.dn": OpenLdap::GROUPS, "mode": "READ_ONLY", "use.realm.roles.mapping": "false", "client.id": "realm-management",
     });
@@ -86,14 +87,16 @@ async fn ldap_mappers_give_a_user_manager_no_further_permissions() -> Result<()>
         ("password", &mallory.password),
     ];
     let tokens = reply(keyraft.http().post(lab.realm.endpoint("token")).form(&form)).await?;
-    let user = lab.user("u0").await?;
+    let (user, storage) = (lab.user("u0").await?, format!("/user-storage/{}", lab.provider));
 
     for (method, path, body, status) in [
         (Method::PUT, format!("/users/{user}/groups/{plain}"), Value::Null, 204),
         (Method::PUT, format!("/users/{user}/groups/{namesake}"), Value::Null, 403),
         (Method::PUT, admins.clone(), json!({"name": "a group of hers"}), 403),
         (Method::POST, format!("{admins}/children"), json!({"name": "a group of hers"}), 403),
-        (Method::POST, format!("/user-storage/{}/{FULL}", lab.provider), Value::Null, 403),
+        (Method::POST, format!("{storage}/{FULL}"), Value::Null, 200),
+        (Method::POST, format!("{storage}/mappers/{groups}/sync?direction=fedToKeycloak"), Value::Null, 200),
+        (Method::POST, format!("{storage}/mappers/{groups}/sync?direction=keycloakToFed"), Value::Null, 403),
     ] {
         assert_eq!(
             lab.call_with(tokens.text("access_token")?, method, &path, body).await?.status,
@@ -102,5 +105,11 @@ async fn ldap_mappers_give_a_user_manager_no_further_permissions() -> Result<()>
         );
     }
     assert!(ldap.search(OpenLdap::GROUPS, "(cn=realm-admin)")?.is_empty());
+    lab.set(&lab.provider, "enabled", "false").await?;
+    let path = format!("{storage}/{FULL}");
+    assert_eq!(
+        lab.call_with(tokens.text("access_token")?, Method::POST, &path, Value::Null).await?.status,
+        403
+    );
     Ok(())
 }

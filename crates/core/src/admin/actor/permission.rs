@@ -149,6 +149,8 @@ pub enum Permission {
     QueryUsers,
     /// Changing users and groups.
     ManageUsers,
+    /// Copying users, groups and roles from a directory.
+    SyncUsers,
     /// Acting as a user.
     Impersonate,
     /// Reading groups.
@@ -221,6 +223,7 @@ impl Permission {
             Self::ViewUsers | Self::ViewGroups => any(&[R::ViewUsers, R::ManageUsers]),
             Self::QueryUsers => any(&[R::ViewUsers, R::ManageUsers, R::QueryUsers]),
             Self::ManageUsers => any(&[R::ManageUsers]),
+            Self::SyncUsers => any(&[R::ManageUsers, R::ManageRealm]),
             Self::Impersonate => any(&[R::Impersonation]),
             Self::QueryGroups => any(&[R::ViewUsers, R::ManageUsers, R::QueryGroups]),
             Self::ViewClients => any(&[R::ViewClients, R::ManageClients]),
