@@ -108,6 +108,7 @@ impl Core {
             actor.audit(realm, Operation::Create, ResourceType::User, "users").created(&user.id).input(input);
         let inserted = self.insert_user(&audit, realm, &user, (&groups, &credentials), None).await;
         Box::pin(self.finish_entry(realm, entry, inserted)).await?;
+        self.write_initial_memberships(actor, realm, &user, &groups).await?;
         Ok(user)
     }
 

@@ -5,6 +5,7 @@ use keyraft_model::{Invitation, Membership, MultiAttributes, User, UserId, text,
 
 use crate::{
     Core, Error, RealmView,
+    admin::actor::Actor,
     auth::passwords::check_new,
     realm::{
         policies::password::{PasswordPolicy, Violation},
@@ -157,6 +158,8 @@ impl Core {
             )
             .await;
         Box::pin(self.finish_entry(realm, entry, inserted)).await?;
+        let actor = Actor::user(&realm.id, &user.id);
+        self.write_initial_memberships(&actor, realm, &user, &realm.default_groups).await?;
         Ok(user)
     }
 }

@@ -10,6 +10,7 @@ use super::mappers::{Granted, Mappers, SyncMode};
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord,
     admin::{
+        actor::Actor,
         merge::{fits, invalid},
         organizations,
     },
@@ -138,6 +139,8 @@ impl Core {
             })
             .await;
         Box::pin(self.finish_entry(realm, entry, inserted)).await?;
+        let actor = Actor::user(&realm.id, &user.id);
+        self.write_initial_memberships(&actor, realm, user, &realm.default_groups).await?;
         self.reload_user(realm, &user.id).await
     }
 

@@ -144,7 +144,9 @@ async fn ldap_groups_are_found_by_member_of_and_by_uid_and_imported_once() -> Re
 async fn ldap_only_groups_are_written_to_the_directory() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let dns = people(&ldap, 1)?;
-    let lab = Lab::new(&keyraft, &ldap, "sync-write", json!({"editMode": "WRITABLE"})).await?;
+    let lab =
+        Lab::new(&keyraft, &ldap, "sync-write", json!({"editMode": "WRITABLE", "syncRegistrations": "true"}))
+            .await?;
     let settings =
         json!({"groups.dn": OpenLdap::GROUPS, "mode": "LDAP_ONLY", "preserve.group.inheritance": "true"});
     let mapper = lab.mapper(MAPPER, settings).await?;
@@ -165,6 +167,14 @@ async fn ldap_only_groups_are_written_to_the_directory() -> Result<()> {
     assert_eq!(lab.call(Method::DELETE, &membership, Value::Null).await?.status, 204);
     assert_eq!(ldap.values(&leaf, "member")?, ["cn=empty-membership-placeholder"]);
     assert_eq!(lab.members("top/leaf").await?, NONE);
+
+    lab.call(Method::PUT, &format!("/default-groups/{top}"), Value::Null).await?;
+    lab.realm.create("/users", json!({"username": "new", "groups": ["/top/leaf"]})).await?;
+    lab.sync(FULL).await?;
+    for (dn, path) in [(&top_dn, "top"), (&leaf, "top/leaf")] {
+        assert!(ldap.values(dn, "member")?.contains(&OpenLdap::person_dn("new")), "{path}");
+        assert_eq!(lab.members(path).await?, ["new"]);
+    }
 
     let stale = ldap.group("stale", &[])?;
     lab.realm.create(&children, json!({"name": "second"})).await?;

@@ -4,8 +4,9 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use keyraft_federation::ldap::users::UserEntry;
-use keyraft_model::{Group, MultiAttributes, Role, RoleId, User};
+use keyraft_model::{Group, GroupId, MultiAttributes, Role, RoleId, User};
 
 use super::{
     hardcoded_groups,
@@ -18,7 +19,7 @@ use super::{
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord,
     admin::{actor::Actor, groups::may_join, merge::invalid},
-    directory::{LdapProvider, MEMBERSHIP_FIELD},
+    directory::{LdapProvider, MEMBERSHIP_FIELD, providers::log_failure},
     realm::federation::link,
 };
 
@@ -174,6 +175,37 @@ impl Core {
             return linked.remove(&mappers, &group.name).await;
         }
         self.join_in_directory(actor, realm, (&linked, &mappers), &line[..depth]).await
+    }
+
+    /// Writes the groups and the default role of a user who was just created in a directory.
+    ///
+    /// A failure at one of the realm's defaults is only logged, because the user exists and has not asked for it.
+    ///
+    /// # Errors
+    /// As [`Core::change_directory_group`].
+    pub(crate) fn write_initial_memberships<'a>(
+        &'a self,
+        actor: &'a Actor,
+        realm: &'a RealmView,
+        user: &'a User,
+        groups: &'a [GroupId],
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let Some(provider) = link(user) else { return Ok(()) };
+            let default_role = (RolesOf::User(&user.id), std::slice::from_ref(&realm.default_role));
+            if let Err(error) = self.change_directory_roles(actor, realm, default_role, Edit::Add).await {
+                log_failure(realm, provider, &error);
+            }
+            let record = UserRecord { user: user.clone(), ..UserRecord::default() };
+            for id in groups {
+                let Some(group) = realm.groups.find(id) else { continue };
+                match self.change_directory_group(actor, realm, (&record, group), Edit::Add).await {
+                    Err(error) if realm.default_groups.contains(id) => log_failure(realm, provider, &error),
+                    other => other?,
+                }
+            }
+            Ok(())
+        })
     }
 
     /// Adds a user to the entry of `line[0]`, a group that is followed by its mapped ancestors.
