@@ -6,7 +6,7 @@ use std::sync::Arc;
 use keyraft_cluster::session::Notes;
 use keyraft_core::realm::user_profile::{Change, Editor};
 use keyraft_core::{
-    Error, UserRecord,
+    Error, RealmView, UserRecord,
     admin::flows::providers::Authenticator,
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, credential_check::CredentialCheck},
     realm::{federation, policies::password::PasswordPolicy, required_actions::Action, user_profile},
@@ -157,6 +157,8 @@ fn unchecked(error: Error) -> GrantError {
 struct UserState {
     name: String,
     user: Option<Arc<UserRecord>>,
+    /// The realm, if it has gained groups or roles of the user since the request began.
+    realm: Option<Arc<RealmView>>,
     credentials: Vec<Credential>,
     must_change_password: bool,
 }
@@ -180,7 +182,8 @@ impl FlowRun<'_> {
             requested.iter().flat_map(GrantedScopes::iter).map(|scope| scope.name.as_str()).collect();
         let credentials: Vec<&str> =
             self.identified.credentials.iter().map(|held| held.kind.as_str()).collect();
-        let (realm, user) = (&*self.cx.req.realm, self.identified.user.as_deref());
+        let realm = &**self.identified.realm.as_ref().unwrap_or(&self.cx.req.realm);
+        let user = self.identified.user.as_deref();
         let facts = Facts {
             user,
             credentials: &credentials,
@@ -220,6 +223,7 @@ impl FlowRun<'_> {
         if let Some(user) = &self.identified.user {
             // It is set only once, because a flow asks for the username once.
             let _ = about.set(user.user.id.clone());
+            self.identified.realm = oidc.core.realm_with_memberships(&req.realm, user).await?;
             self.identified.credentials =
                 oidc.core.credentials_with_federated(&req.realm.id, &user.user.id).await?;
         }

@@ -237,6 +237,15 @@ impl<'a> GrantContext<'a> {
         GrantedScopes::request(&self.req.realm, self.client, self.params.standard("scope"))
     }
 
+    /// Returns the request with a newer realm, if reading this user from a directory has created groups or roles.
+    pub(crate) async fn request_for(
+        &self,
+        user: &UserRecord,
+    ) -> Result<Option<Box<RealmRequest>>, keyraft_core::Error> {
+        let realm = self.oidc.core.realm_with_memberships(&self.req.realm, user).await?;
+        Ok(realm.map(|realm| Box::new(RealmRequest { realm, ..self.req.clone() })))
+    }
+
     /// Returns the user with this id, if they may get tokens.
     async fn enabled_user(&self, id: &keyraft_model::UserId) -> Result<Arc<UserRecord>, GrantError> {
         let user = self.oidc.core.current_user(&self.req.realm, id, Purpose::Session).await?;

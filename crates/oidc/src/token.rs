@@ -12,7 +12,6 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_core::realm::client_policies::Violation;
-use keyraft_core::realm::federation;
 use keyraft_core::realm::token_protection::Protected;
 use keyraft_model::client_attribute;
 use keyraft_web::Form;
@@ -181,10 +180,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         protection::check_setting(client, Protected::IdToken)?;
     }
     protection::check_mappers(&req.realm, client, Some(&authorization.scope))?;
-    let reloaded = match federation::link(&authorization.user.user) {
-        Some(_) => Box::pin(with_current_realm(oidc, req)).await?,
-        None => None,
-    };
+    let reloaded = cx.request_for(&authorization.user).await?;
     match issue::issue(oidc, reloaded.as_deref().unwrap_or(req), client, authorization, &check.effects).await
     {
         Ok(tokens) => Ok(tokens),
@@ -193,16 +189,6 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         }
         Err(IssueError::Failure(error)) => Err(error.into()),
     }
-}
-
-/// Returns the request with its realm as it is now, if that has changed: reading a directory user can create the groups
-/// and roles that their tokens must name.
-async fn with_current_realm(
-    oidc: &Oidc,
-    req: &RealmRequest,
-) -> Result<Option<Box<RealmRequest>>, keyraft_core::Error> {
-    let changed = oidc.core.realm_by_id(&req.realm.id).await?.filter(|realm| realm.ver != req.realm.ver);
-    Ok(changed.map(|realm| Box::new(RealmRequest { realm, ..req.clone() })))
 }
 
 fn token_response(tokens: &TokenSet) -> Result<Response, TokenError> {

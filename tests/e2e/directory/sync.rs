@@ -2,6 +2,7 @@
 
 mod components;
 mod console;
+mod first_sign_in;
 mod groups;
 mod roles;
 

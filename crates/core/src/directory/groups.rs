@@ -27,7 +27,7 @@ use self::{
     origins::{Decided, Origins},
 };
 use super::LdapProvider;
-use crate::{Core, Error, RealmView};
+use crate::{Core, Error, RealmView, UserRecord, realm::federation::link};
 
 /// The groups and roles that a directory decides for one user.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,6 +55,23 @@ impl Memberships {
 }
 
 impl Core {
+    /// Returns the current realm if `realm` lacks a group or role of a directory user, because reading the user created it.
+    ///
+    /// In the older view, the user would lack the roles that the group inherits, and skip the steps that depend on them.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn realm_with_memberships(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+    ) -> Result<Option<Arc<RealmView>>, Error> {
+        let is_complete = link(&user.user).is_none()
+            || (user.groups.iter().all(|id| realm.groups.find(id).is_some())
+                && user.roles.iter().all(|id| realm.roles.find(id).is_some()));
+        if is_complete { Ok(None) } else { Box::pin(self.realm_by_id(&realm.id)).await }
+    }
+
     /// Reads the memberships of users, in the order of `entries`, and creates the groups and roles that are missing.
     ///
     /// # Errors

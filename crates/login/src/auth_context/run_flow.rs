@@ -32,6 +32,12 @@ impl AuthContext {
         {
             return Ok(Err(failure));
         }
+        if let Some(user) = self.user.clone() {
+            let newer = self.core().realm_with_memberships(&self.browser.realm, &user).await?;
+            if let Some(realm) = newer {
+                self.browser.realm = realm;
+            }
+        }
         self.load_credentials().await?;
         self.device = authenticators::trust_device::device(self).await?;
         let has_no_flow = match self.auth_session.binding {

@@ -41,6 +41,8 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
 async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Result<Authorization, GrantError> {
     let scopes = cx.requested_scopes()?;
     let authenticated = direct_grant::authenticate(cx, attempt).await?;
+    let reloaded = cx.request_for(&authenticated.user).await?;
+    let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
     if !cx.is_eligible(&authenticated.user) {
         return Err(GrantError::AccountDisabled);
     }
