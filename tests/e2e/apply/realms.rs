@@ -203,7 +203,10 @@ fn components(rng: &mut Rng) -> Value {
         }],
         "org.keycloak.storage.UserStorageProvider": [{
             "name": "directory", "providerId": "ldap",
-            "config": { "enabled": ["false"], "editMode": ["READ_ONLY"], "usersDn": [format!("ou={}", rng.word())] },
+            "config": {
+                "enabled": ["false"], "editMode": ["READ_ONLY"], "usersDn": [format!("ou={}", rng.word())],
+                "krbPrincipalAttribute": ["krb5PrincipalName"],
+            },
             "subComponents": { "org.keycloak.storage.ldap.mappers.LDAPStorageMapper": mappers },
         }],
     })

@@ -1,7 +1,10 @@
 //! Components: keys, client registration policies, the user profile, and user federation with its mappers.
 
 use anyhow::ensure;
-use keyraft_core::admin::components::{provider, takes};
+use keyraft_core::{
+    admin::components::{provider, takes},
+    realm::federation::USER_STORAGE,
+};
 use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
 use serde_json::{Value, json};
 
@@ -24,17 +27,39 @@ struct Family<'a> {
     wanted: &'a [Value],
     /// The same list in the file; `null` if a migration created it.
     in_file: &'a Value,
+    /// Whether this pass has created the parent, so that its only children are the server's defaults.
+    has_new_parent: bool,
 }
 
+/// Reconciles all components but those of user federation.
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    families(pass, false).await
+}
+
+/// Reconciles the user federation providers. The groups and roles that their mappers name must exist.
+pub(super) async fn federation(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    if pass.realm.full["components"][USER_STORAGE].is_null() {
+        return Ok(());
+    }
+    families(pass, true).await
+}
+
+async fn families(pass: &mut Pass<'_>, is_federation: bool) -> anyhow::Result<()> {
     let section = pass.realm.at("components");
     let realm = pass.read("").await?;
     let parent = realm["id"].as_str().unwrap_or(PLANNED);
     for (kind, wanted) in fields(section.full) {
+        if (kind == USER_STORAGE) != is_federation {
+            continue;
+        }
         let node = section.at(kind);
         let is_default = kind == REGISTRATION_POLICY || kind == KEY_PROVIDER || wanted == node.stock;
         if node.is_mentioned() || !is_default {
-            family(pass, &Family { kind, parent, wanted: list(wanted), in_file: node.file }).await?;
+            family(
+                pass,
+                &Family { kind, parent, wanted: list(wanted), in_file: node.file, has_new_parent: false },
+            )
+            .await?;
         }
     }
     Ok(())
@@ -56,6 +81,7 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
         }
     }
     for (wanted, has) in pairs {
+        let has_new_parent = has.is_none();
         let id = match has {
             Some(has) => {
                 // The profile that a migration supplies is a default, which must not replace the realm's own.
@@ -72,15 +98,19 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
         let Some(id) = id else { continue };
         for (kind, children) in fields(&wanted["subComponents"]) {
             let in_file = if family.in_file.is_null() { &Value::Null } else { children };
-            Box::pin(self::family(pass, &Family { kind, parent: &id, wanted: list(children), in_file }))
-                .await?;
+            Box::pin(self::family(
+                pass,
+                &Family { kind, parent: &id, wanted: list(children), in_file, has_new_parent },
+            ))
+            .await?;
         }
     }
     // An import generates keys for an empty list, so that list is no reason to delete them.
     let asks_for_default_keys = kind == KEY_PROVIDER && list(family.in_file).is_empty();
-    if pass.prunes && family.in_file.is_array() && !asks_for_default_keys {
+    if (pass.prunes || family.has_new_parent) && family.in_file.is_array() && !asks_for_default_keys {
         for other in &unmatched {
-            pass.delete_last(title(kind, other), path_of("components", other));
+            let users = if kind == USER_STORAGE { ", with its users" } else { "" };
+            pass.delete_last(title(kind, other) + users, path_of("components", other));
         }
     }
     Ok(())

@@ -100,6 +100,7 @@ impl<'a> Pass<'a> {
         roles::composites(self).await?;
         scopes::mappings(self).await?;
         groups::reconcile(self).await?;
+        Box::pin(components::federation(self)).await?;
         providers::reconcile(self).await?;
         Box::pin(users::reconcile(self)).await?;
         Box::pin(organizations::reconcile(self)).await

@@ -125,7 +125,10 @@ async fn current(
 async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> {
     for user in pass.list("users?briefRepresentation=true").await? {
         let name = text(&user, "username");
-        let is_spared = name.starts_with("service-account-") || pass.server.signs_in_as(name, false);
+        // The list includes a directory's users, and deleting one deletes their entry in a `WRITABLE` directory.
+        let is_spared = !text(&user, "federationLink").is_empty()
+            || name.starts_with("service-account-")
+            || pass.server.signs_in_as(name, false);
         if !is_spared && !kept.contains(text(&user, "id")) {
             pass.delete(&title(&user), &path_of("users", &user)).await?;
         }
@@ -251,7 +254,8 @@ async fn check_new(pass: &mut Pass<'_>, new: &[&Value], kept: &HashSet<&str>) ->
         let email = text(user, "email").to_lowercase();
         if needs_unique_email && !email.is_empty() {
             let owner = search(pass, "email", &email).await?;
-            let is_free = owner.is_none_or(|owner| pass.prunes || kept.contains(text(&owner, "id")));
+            let is_pruned = |owner: &Value| pass.prunes && text(owner, "federationLink").is_empty();
+            let is_free = owner.is_none_or(|owner| is_pruned(&owner) || kept.contains(text(&owner, "id")));
             ensure!(
                 is_free && emails.insert(email),
                 "{}: another user has the same email address",
