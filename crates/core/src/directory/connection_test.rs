@@ -10,10 +10,11 @@ use crate::{
     Core, Error, RealmView,
     admin::{
         actor::{Actor, Permission, Resource},
-        components::ldap::{is_ldap, is_on, setting},
+        components::ldap::{is_ldap, setting},
         input::Input,
         merge::invalid,
     },
+    realm::federation::flag,
 };
 
 /// The settings of a connection test.
@@ -72,7 +73,7 @@ fn is_same_destination(stored: &Component, tested: &Component) -> bool {
     let [stored_dn, tested_dn] = [stored, tested].map(|of| setting(of, "bindDn").map(str::to_lowercase));
     setting(stored, "connectionUrl") == setting(tested, "connectionUrl")
         && stored_dn == tested_dn
-        && is_on(stored, "startTls", false) == is_on(tested, "startTls", false)
+        && flag(stored, "startTls", false) == flag(tested, "startTls", false)
 }
 
 impl Core {

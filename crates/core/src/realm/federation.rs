@@ -88,7 +88,7 @@ impl Provider {
 
 /// A boolean setting of a provider or mapper.
 pub(crate) fn flag(component: &Component, name: &str, default: bool) -> bool {
-    component.config(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
+    component.config(name).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 /// The id of the provider that a user is linked to. A blank link is none.

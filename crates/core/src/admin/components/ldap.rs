@@ -12,7 +12,7 @@ use crate::{
     Core, Error, RealmView,
     admin::merge::invalid,
     directory::groups::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER},
-    realm::federation::USER_STORAGE,
+    realm::federation::{USER_STORAGE, flag},
 };
 
 /// `providerType` of the mappers of an LDAP provider.
@@ -26,11 +26,6 @@ pub fn is_ldap(component: &Component) -> bool {
 /// A setting without surrounding white space; `None` if it is blank.
 pub(crate) fn setting<'a>(component: &'a Component, key: &str) -> Option<&'a str> {
     component.config(key).map(str::trim).filter(|value| !value.is_empty())
-}
-
-/// A boolean setting.
-pub(crate) fn is_on(component: &Component, key: &str, default: bool) -> bool {
-    setting(component, key).map_or(default, |value| value.eq_ignore_ascii_case("true"))
 }
 
 pub(crate) fn is_active_directory(provider: &Component) -> bool {
@@ -83,20 +78,19 @@ pub(super) fn prepare_provider(provider: &mut Component, is_new: bool) -> Result
     refuse(is_not_a_number("connectionTimeout"), "connectionTimeout", "Connection Timeout must be a number")?;
     refuse(is_not_a_number("readTimeout"), "readTimeout", "Read Timeout must be a number")?;
     check_urls(setting(provider, "connectionUrl").unwrap_or_default())?;
-    let is_pooled_start_tls =
-        is_on(provider, "startTls", false) && is_on(provider, "connectionPooling", false);
+    let is_pooled_start_tls = flag(provider, "startTls", false) && flag(provider, "connectionPooling", false);
     refuse(is_pooled_start_tls, "connectionPooling", "Can not enable both StartTLS and connection pooling.")?;
     let mode = setting(provider, "editMode").ok_or_else(|| invalid("editMode", "Edit Mode is mandatory"))?;
     let is_known = matches!(mode, "READ_ONLY" | "WRITABLE" | "UNSYNCED");
     refuse(!is_known, "editMode", "Edit Mode must be READ_ONLY, WRITABLE or UNSYNCED")?;
     let rule = "Validate Password Policy is applicable only with WRITABLE edit mode";
     refuse(
-        mode != "WRITABLE" && is_on(provider, "validatePasswordPolicy", false),
+        mode != "WRITABLE" && flag(provider, "validatePasswordPolicy", false),
         "validatePasswordPolicy",
         rule,
     )?;
     let rule = "Can not disable Importing users when LDAP provider mode is UNSYNCED";
-    refuse(mode == "UNSYNCED" && !is_on(provider, "importEnabled", true), "importEnabled", rule)?;
+    refuse(mode == "UNSYNCED" && !flag(provider, "importEnabled", true), "importEnabled", rule)?;
     for key in ["fullSyncPeriod", "changedSyncPeriod", "batchSizeForSync"] {
         refuse(is_not_a_number(key), key, &format!("{key} must be a number"))?;
     }
@@ -140,7 +134,7 @@ fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
         refuse(setting(mapper, key).is_none(), key, rule)?;
     }
     let parent = realm.components.iter().find(|parent| parent.id.as_str() == mapper.parent_id);
-    let (is, text) = (|key| is_on(mapper, key, false), |key| setting(mapper, key).unwrap_or_default());
+    let (is, text) = (|key| flag(mapper, key, false), |key| setting(mapper, key).unwrap_or_default());
     match mapper.provider_id.as_str() {
         "user-attribute-ldap-mapper" | "certificate-ldap-mapper" => {
             let rule = "With Binary attribute enabled, the 'Always read value from LDAP' must be enabled too";
@@ -182,7 +176,7 @@ fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
         ROLE_MAPPER => {
             let rule = "Client ID needs to be provided in config when Realm Roles Mapping is not used.";
             refuse(
-                !is_on(mapper, "use.realm.roles.mapping", true) && text("client.id").is_empty(),
+                !flag(mapper, "use.realm.roles.mapping", true) && text("client.id").is_empty(),
                 "client.id",
                 rule,
             )?;
@@ -255,6 +249,6 @@ fn mapper_change<'a>(
         Some(("ldap.attribute", username))
     } else {
         let imports = Mapper::runs(mapper) && setting(mapper, "mode") == Some("IMPORT");
-        (imports && !is_on(provider, "importEnabled", true)).then_some(("mode", "READ_ONLY"))
+        (imports && !flag(provider, "importEnabled", true)).then_some(("mode", "READ_ONLY"))
     }
 }

@@ -5,8 +5,9 @@ use keyraft_model::Component;
 
 use super::tree::DirectoryGroup;
 use crate::{
-    admin::components::ldap::{is_active_directory, is_on, setting, username_attribute},
+    admin::components::ldap::{is_active_directory, setting, username_attribute},
     directory::LdapProvider,
+    realm::federation::flag,
     storage::read::is_unstorable,
 };
 
@@ -126,12 +127,12 @@ fn target(mapper: &Component) -> Result<Target, LdapError> {
         let path = setting(mapper, "groups.path").map(|path| path.trim_end_matches('/'));
         return Ok(Target::Groups(GroupSettings {
             path: path.filter(|path| !path.is_empty()).map(str::to_owned),
-            is_tree: is_on(mapper, "preserve.group.inheritance", false),
-            ignores_missing: is_on(mapper, "ignore.missing.groups", false),
-            drops: is_on(mapper, "drop.non.existing.groups.during.sync", false),
+            is_tree: flag(mapper, "preserve.group.inheritance", false),
+            ignores_missing: flag(mapper, "ignore.missing.groups", false),
+            drops: flag(mapper, "drop.non.existing.groups.during.sync", false),
         }));
     }
-    if is_on(mapper, "use.realm.roles.mapping", true) {
+    if flag(mapper, "use.realm.roles.mapping", true) {
         return Ok(Target::Roles(None));
     }
     let client = setting(mapper, "client.id").ok_or_else(|| misconfigured("client.id", "it is missing"))?;
@@ -156,7 +157,7 @@ impl Mapper {
 
     /// Returns one mapper of a provider.
     pub(crate) fn of(provider: &LdapProvider, mapper: &Component) -> Result<Self, LdapError> {
-        let uuids = is_on(mapper, "decode.group.uuid.attribute", false).then(|| provider.users.clone());
+        let uuids = flag(mapper, "decode.group.uuid.attribute", false).then(|| provider.users.clone());
         Ok(Self { uuids, ..Self::new(&provider.component, mapper)? })
     }
 

@@ -10,7 +10,7 @@ use tokio::{sync::watch, time::Instant};
 use super::state::{State, SyncFailure, SyncKind, SyncResult, SyncRun};
 use crate::{
     Core, Error, RealmView,
-    admin::{components::ldap::is_on, merge::invalid},
+    admin::merge::invalid,
     directory::{LdapProvider, groups::Mapper},
     error::chain,
 };
@@ -137,7 +137,7 @@ impl LeasedSync {
                 progress.send_replace(result);
             }
         }
-        if only.is_none() && is_on(&provider.component, "importEnabled", true) {
+        if only.is_none() && provider.flag("importEnabled", true) {
             self.import_users(&provider, progress).await?;
         }
         Ok(())

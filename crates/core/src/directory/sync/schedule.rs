@@ -9,8 +9,8 @@ use tokio::sync::Semaphore;
 use super::state::{Attempt, State, SyncKind};
 use crate::{
     Core, Error,
-    admin::components::ldap::{is_on, setting},
-    realm::federation::USER_STORAGE,
+    admin::components::ldap::setting,
+    realm::federation::{USER_STORAGE, flag},
     services::jobs::Job,
 };
 
@@ -33,8 +33,8 @@ pub(crate) fn job() -> Job {
 /// The periods of a provider's full and changed syncs.
 fn periods(provider: &Component) -> [Option<DurationMs>; 2] {
     let runs = provider.provider_id == "ldap"
-        && is_on(provider, "enabled", true)
-        && is_on(provider, "importEnabled", true);
+        && flag(provider, "enabled", true)
+        && flag(provider, "importEnabled", true);
     ["fullSyncPeriod", "changedSyncPeriod"].map(|key| {
         let seconds = setting(provider, key)?.parse::<i64>().ok()?;
         (runs && seconds > 0).then(|| DurationMs::from_secs(seconds))

@@ -3,11 +3,14 @@
 use keyraft_model::{Component, ComponentId};
 use serde_json::{Value, json};
 
-use super::{LDAP_MAPPER, is_active_directory, is_on, is_writable, setting, username_attribute};
-use crate::admin::components::{Provider, of_type};
+use super::{LDAP_MAPPER, is_active_directory, is_writable, setting, username_attribute};
+use crate::{
+    admin::components::{Provider, of_type},
+    realm::federation::flag,
+};
 
-fn text(flag: bool) -> &'static str {
-    if flag { "true" } else { "false" }
+fn text(is_set: bool) -> &'static str {
+    if is_set { "true" } else { "false" }
 }
 
 /// Returns the mappers that Keycloak creates with a provider.
@@ -63,8 +66,8 @@ pub(super) fn mappers(provider: &Component) -> Vec<Component> {
     if is_ad {
         let config = [("always.read.enabled.value.from.ldap", text(always))];
         all.push(mapper("MSAD account controls", "msad-user-account-control-mapper", &config));
-    } else if is_on(provider, "syncRegistrations", false)
-        && is_on(provider, "usePasswordModifyExtendedOp", false)
+    } else if flag(provider, "syncRegistrations", false)
+        && flag(provider, "usePasswordModifyExtendedOp", false)
     {
         let config = [("ldap.attribute.name", "userpassword"), ("ldap.attribute.value", "${RANDOM}")];
         all.push(mapper("random initial password", "hardcoded-ldap-attribute-mapper", &config));
@@ -74,7 +77,7 @@ pub(super) fn mappers(provider: &Component) -> Vec<Component> {
 
 /// Returns the types of mapper with the defaults and options that they have below a provider.
 pub fn mapper_types(provider: &Component) -> Vec<Provider> {
-    let (imports, is_ad) = (is_on(provider, "importEnabled", true), is_active_directory(provider));
+    let (imports, is_ad) = (flag(provider, "importEnabled", true), is_active_directory(provider));
     let mut kinds = of_type(LDAP_MAPPER).unwrap_or_default().to_vec();
     for kind in &mut kinds {
         // Keycloak describes this one without regard to the provider.
