@@ -110,9 +110,13 @@ async fn import_reports_the_identity_providers_that_sign_nobody_in() {
         {"alias": "b", "providerId": "saml"},
         {"alias": "c", "providerId": "github", "config": {"clientId": "c", "clientAuthMethod": "other"}},
         {"alias": "d", "providerId": "google", "config": {"clientId": "c", "jwtAuthorizationGrantEnabled": "true"}},
+        {"alias": "e", "providerId": "github", "config": {"clientId": "c", "doNotStoreUsers": "true", "storeTokenInSession": "true"}},
     ]);
+    let mappers =
+        json!([{"name": "m", "identityProviderAlias": "e", "identityProviderMapper": "acme", "config": {}}]);
+    let realm = json!({"realm": "idps", "identityProviders": providers, "identityProviderMappers": mappers});
 
-    let report = Fixture::open().await.import(json!({"realm": "idps", "identityProviders": providers})).await;
+    let report = Fixture::open().await.import(realm).await;
 
     assert_eq!(
         report.unbuilt,
@@ -120,6 +124,9 @@ async fn import_reports_the_identity_providers_that_sign_nobody_in() {
             r#"identity provider "b" (saml) is not built; it signs nobody in"#,
             r#"identity provider "c" (github) signs nobody in: clientAuthMethod "other" is not supported"#,
             r#"identity provider "d" (google): jwtAuthorizationGrantEnabled is not built; its assertions are refused"#,
+            r#"identity provider "e" (github) signs nobody in: mapper "m" cannot run: the type "acme" is not available in this release"#,
+            r#"identity provider "e" (github): doNotStoreUsers is not built; its users are stored"#,
+            r#"identity provider "e" (github): storeTokenInSession is not built; its tokens can be read only with storeToken"#,
         ]
     );
 }

@@ -2,10 +2,11 @@
 
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_federation::upstream::{self, UpstreamError};
-use keyraft_model::{IdentityProvider, component::KEY_PROVIDER};
+use keyraft_model::{IdentityProvider, Realm, component::KEY_PROVIDER};
 
 use super::users::{Sample, Samples};
 use crate::{
+    broker::mappers,
     realm::federation::{self, Kind, Provider},
     transfer::realm_data::RealmData,
 };
@@ -13,12 +14,20 @@ use crate::{
 /// The effect of a federation provider that is not built.
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
 
+/// The options of an identity provider that are not built, with their effects.
+const PROVIDER_OPTIONS: [(&str, &str); 4] = [
+    ("jwtAuthorizationGrantEnabled", "its assertions are refused"),
+    ("supportsClientAssertions", "its assertions are refused"),
+    ("doNotStoreUsers", "its users are stored"),
+    ("storeTokenInSession", "its tokens can be read only with storeToken"),
+];
+
 /// The one listener that is built: it writes events to the log.
 const LISTENER: &str = "jboss-logging";
 
 pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
     for idp in data.parts.realm.identity_providers() {
-        identity_provider(&idp, unbuilt);
+        identity_provider(&data.parts.realm, &idp, unbuilt);
     }
     if let Some(old) = data.parts.realm.extra.get("userFederationProviders").and_then(|list| list.as_array())
     {
@@ -39,7 +48,7 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
     }
 }
 
-fn identity_provider(idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
+fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
     let name = format!("identity provider {:?} ({})", idp.alias, idp.provider_id);
     if !upstream::signs_in(&idp.provider_id) {
         return unbuilt.push(format!("{name} is not built; it signs nobody in"));
@@ -47,9 +56,12 @@ fn identity_provider(idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
     if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(idp) {
         unbuilt.push(format!("{name} signs nobody in: {reason}"));
     }
-    for key in ["jwtAuthorizationGrantEnabled", "supportsClientAssertions"] {
+    if let Some(reason) = mappers::defect(realm, idp) {
+        unbuilt.push(format!("{name} signs nobody in: {reason}"));
+    }
+    for (key, effect) in PROVIDER_OPTIONS {
         if idp.config(key).is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-            unbuilt.push(format!("{name}: {key} is not built; its assertions are refused"));
+            unbuilt.push(format!("{name}: {key} is not built; {effect}"));
         }
     }
 }
