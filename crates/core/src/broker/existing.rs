@@ -161,16 +161,32 @@ impl Core {
     ) -> Result<bool, Error> {
         Ok(match proof(realm, answer, account) {
             Proof::No => false,
-            Proof::IfUnclaimed => {
-                self.credential_summaries(&realm.id, &account.id).await?.is_empty()
-                    && self
-                        .sessions
-                        .of_user(&realm.id, &account.id, &[Kind::Online, Kind::Offline])
-                        .await?
-                        .is_empty()
-            }
+            Proof::IfUnclaimed => self.is_unclaimed(realm, account).await?,
             Proof::Yes => true,
         })
+    }
+
+    /// Whether control of the account's mailbox proves ownership of the account. It does not if the address is
+    /// unverified and somebody holds the account: they may have entered a victim's address, and would keep their access.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn is_mailbox_proof(&self, realm: &RealmView, account: &User) -> Result<bool, Error> {
+        if account.email_verified {
+            return Ok(true);
+        }
+        let is_local = account.federation_link.is_none() && account.federated_identities().next().is_none();
+        Ok(is_local && self.is_unclaimed(realm, account).await?)
+    }
+
+    /// Whether an account has no credential and no session.
+    async fn is_unclaimed(&self, realm: &RealmView, account: &User) -> Result<bool, Error> {
+        Ok(self.credential_summaries(&realm.id, &account.id).await?.is_empty()
+            && self
+                .sessions
+                .of_user(&realm.id, &account.id, &[Kind::Online, Kind::Offline])
+                .await?
+                .is_empty())
     }
 }
 

@@ -74,7 +74,7 @@ async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result
     let settings = json!({ "eventsEnabled": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("first-login-email", settings).await?;
     let broker = Broker::open(&realm, json!({})).await?;
-    let alice = realm.person_with("alice", json!({ "emailVerified": false })).await?;
+    let alice = realm.person_with("alice", json!({ "emailVerified": false, "credentials": [] })).await?;
     let (bob, carol) = (realm.person("bob").await?, realm.person("carol").await?);
 
     let (mut agent, page) = choose_to_link(&broker, "alice", json!({})).await?;
@@ -116,6 +116,22 @@ async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result
         page = submit(&mut agent, &page, &[]).await?;
     }
     assert_page(&page, 429, "try-another-way");
+    Ok(())
+}
+
+#[tokio::test]
+async fn first_login_emails_no_link_to_the_unverified_address_of_an_account_in_use() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm = keyraft.realm("first-login-unverified", json!({ "smtpServer": mailbox.settings() })).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person_with("alice", json!({ "emailVerified": false })).await?;
+    assert!(has_code(&arrive(&broker, "mallory", json!({ "email": "bob@example.com" })).await?.1));
+
+    assert_page(&choose_to_link(&broker, "bob", json!({})).await?.1, 200, REAUTHENTICATE);
+    let (mut agent, page) = choose_to_link(&broker, "alice", json!({})).await?;
+    assert_page(&page, 200, REAUTHENTICATE);
+    assert_eq!(broker.id_claims(&give_password(&mut agent, &page, &alice).await?).await?["sub"], alice.id);
+    assert!(mailbox.all().is_empty());
     Ok(())
 }
 

@@ -126,7 +126,8 @@ impl AuthContext {
             reviewed.username != answer.proposed.username || reviewed.email != answer.proposed.email;
         let has_mailbox = account.user.service_account_client.is_none()
             && account.user.email.as_deref().is_some_and(|address| !address.is_empty());
-        let email = if is_edited || !has_mailbox || Smtp::of(&realm.smtp_server).is_err() {
+        let can_send = !is_edited && has_mailbox && Smtp::of(&realm.smtp_server).is_ok();
+        let email = if !can_send || !self.core().is_mailbox_proof(realm, &account.user).await? {
             EmailProof::Unavailable
         } else if idp_email_verification::is_opened(self, account).await? {
             EmailProof::Opened
