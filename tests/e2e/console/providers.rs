@@ -37,7 +37,8 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     assert!(empty.text().contains("has no identity provider"));
     assert!(console.open("identity-providers/new/saml").await?.text().contains("sign nobody in"));
     let types = console.follow(&empty, "Add an identity provider").await?;
-    assert!(console.follow(&types, "GitHub").await?.has("[name='config/apiUrl']"));
+    let github = console.follow(&types, "GitHub").await?;
+    assert!(github.has("[name='config/apiUrl']") && github.has("[name='config/keyraft.trustUsername']"));
 
     let import = "identity-providers/new/import";
     assert_eq!(console.try_submit(import, &[]).await?.status(), 400);
