@@ -56,6 +56,17 @@ async fn organization_routes_by_email_domain_and_manages_new_members() -> Result
     }
     broker.provider.sign_in_as(person("mallory"));
     assert_page(&enter(&broker, "mallory@acme.test").await?, 200, "kc-idp-review-profile-form");
+
+    broker.provider.script(|script| script.error = Some("access_denied".into()));
+    let mut agent = broker.agent();
+    let declined = agent.open(&hinted).await?;
+    assert_page(&declined, 200, "Access denied when authenticating");
+    let (asked, mut reload) = (broker.provider.requests("/auth").len(), declined.form()?.action);
+    let kept: Vec<_> = reload.query_pairs().into_owned().collect();
+    let kept = kept.iter().filter(|(name, _)| name != "session_code" && name != "execution");
+    reload.query_pairs_mut().clear().extend_pairs(kept);
+    assert_page(&agent.open(reload.as_str()).await?, 200, "kc-form-login");
+    assert_eq!(broker.provider.requests("/auth").len(), asked, "a reload does not return to the provider");
     Ok(())
 }
 

@@ -22,6 +22,7 @@ use keyraft_web::Fields;
 use super::username_form;
 use crate::{
     auth_context::AuthContext,
+    auth_session::FlowBinding,
     broker::Purpose,
     flow::{Context, FlowFailure, Outcome, Prompt, Step, tree::NodeId},
     view::Notice,
@@ -64,9 +65,11 @@ pub(super) async fn verify(
     }
 }
 
-/// Redirects to the provider of the user in `login_hint`, if there is one. Everyone else sees the page.
+/// Redirects to the provider of the user in `login_hint`, if there is one. Everyone else sees the page, and so does a
+/// user who has typed a name, or whose provider has answered with an error.
 pub(crate) async fn follow_hint(cx: &mut AuthContext) -> Result<Option<Response>, Error> {
-    let Some(hint) = cx.request.login_hint.clone() else { return Ok(None) };
+    let applies = cx.idp_hint() != Some("") && cx.auth_session.attempted.is_empty();
+    let Some(hint) = cx.request.login_hint.clone().filter(|_| applies) else { return Ok(None) };
     let user = cx.find_user(&hint).await?;
     route(cx, user.as_deref(), hint.trim()).await
 }
@@ -76,6 +79,10 @@ async fn route(
     user: Option<&UserRecord>,
     typed: &str,
 ) -> Result<Option<Response>, Error> {
+    // Any other flow would lose its progress to the redirect.
+    if cx.auth_session.binding != FlowBinding::SignIn {
+        return Ok(None);
+    }
     let realm = Arc::clone(&cx.browser.realm);
     let Some(provider) = home_provider(&realm, user.map(|user| &user.user), typed, requested(cx, &realm))
     else {
