@@ -106,5 +106,12 @@ async fn organization_is_chosen_after_the_password_and_only_among_the_users_own(
     assert_eq!(broker.id_claims(&back).await?["organization"], json!(["acme"]));
     let silent = agent.open(&format!("{url}&prompt=none")).await?;
     assert_eq!(broker.id_claims(&silent).await?["organization"], Value::Null);
+
+    broker.link(&alice).await?;
+    broker.provider.sign_in_as(person("alice"));
+    let mut agent = broker.agent();
+    let choice = agent.open(&format!("{url}&kc_idp_hint={ALIAS}")).await?;
+    let back = agent.send(&choose(&choice, "acme")?).await?;
+    assert_eq!(broker.id_claims(&back).await?["organization"], json!(["acme"]));
     Ok(())
 }

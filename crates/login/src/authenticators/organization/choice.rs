@@ -12,7 +12,8 @@ pub(crate) const ENDPOINT: &str = "select-organization";
 
 /// Returns the page if the client asks for one organization and the user has several.
 pub(crate) fn page(cx: &mut AuthContext, user: &UserRecord) -> Option<Response> {
-    let is_asked = cx.completion.offers_organizations
+    // A brokered login has left the flow with the `organization` step.
+    let is_asked = (cx.completion.offers_organizations || cx.brokered.is_some())
         && !cx.request.silent
         && options(cx, user).len() > 1
         && cx.protocol().asks_for_one_organization(&cx.browser, &cx.request);
