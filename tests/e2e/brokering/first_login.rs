@@ -69,6 +69,10 @@ async fn first_login_creates_the_user_after_reviewing_an_incomplete_profile() ->
     assert_eq!(registered["details"]["identity_provider_identity"], "alice");
     broker.event("IDENTITY_PROVIDER_FIRST_LOGIN").await?;
 
+    // The Kelvin sign becomes a `k`, which is another mailbox.
+    assert!(has_code(&arrive(&broker, "kate", json!({ "email": "\u{212a}ate@example.com" })).await?.1));
+    assert_eq!(user(&realm, "kate").await?["emailVerified"], false);
+
     let (mut agent, page) = arrive(&broker, "bob", json!({ "family_name": null })).await?;
     assert_page(&page, 200, REVIEW);
     assert!(page.url.path().ends_with("/login-actions/first-broker-login"), "{}", page.url);

@@ -73,7 +73,7 @@ impl Answer<'_> {
 
 /// Whether a proposed value is the local one. Lower-casing maps some other letters to ASCII, such as the Kelvin sign to
 /// `k`, so a value that was sent must not have become equal in that way.
-fn is_same(proposed: Option<&str>, sent: Option<&str>, local: &str) -> bool {
+pub(super) fn is_same(proposed: Option<&str>, sent: Option<&str>, local: &str) -> bool {
     let is_lookalike =
         sent.is_some_and(|sent| text::lower(sent) == local && sent.is_ascii() != local.is_ascii());
     !local.is_empty() && !is_lookalike && proposed.is_some_and(|proposed| text::lower(proposed) == local)

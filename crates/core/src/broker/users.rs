@@ -6,7 +6,10 @@ use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{FederatedIdentity, GroupId, IdentityProvider, RoleId, User, UserId, text};
 use keyraft_store::{Tx, role_lists, users};
 
-use super::mappers::{Granted, Mappers, SyncMode};
+use super::{
+    existing,
+    mappers::{Granted, Mappers, SyncMode},
+};
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord,
     admin::{
@@ -321,8 +324,8 @@ fn update_profile(
 
 /// Whether `email` is the address that a trusted provider sent, and the provider did not call it unverified.
 fn is_vouched_for(provider: &IdentityProvider, identity: &BrokeredIdentity, email: Option<&str>) -> bool {
-    let is_same =
-        email.zip(identity.email.as_deref()).is_some_and(|(a, b)| text::lower(a) == text::lower(b.trim()));
+    let sent = identity.email.as_deref().map(str::trim);
+    let is_same = email.is_some_and(|email| existing::is_same(sent, sent, &text::lower(email)));
     is_same && provider.trust_email == Some(true) && identity.email_verified != Some(false)
 }
 
