@@ -1,6 +1,6 @@
 //! Ends sessions and queues their back-channel logout notifications in the same command.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_cluster::{
     command::{EndAndNotify, EndUser, FenceScope, NotificationTargets},
@@ -61,31 +61,36 @@ pub async fn end_several(
 }
 
 impl Core {
-    /// Ends all online sessions of a user, and notifies their clients.
+    /// Ends all online sessions of a user, notifies their clients, and returns them.
+    ///
+    /// If the actor's request has no issuer, nobody is notified and the list is empty.
     pub(super) async fn end_user(
         &self,
         actor: &Actor,
         realm: &RealmView,
         user: &UserId,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<UserSession>, Error> {
         let of = &realm.id;
-        let Some(issuer) = &actor.request().issuer else { return self.sessions.end_online(of, user).await };
-        let mut notifications = Vec::new();
+        let Some(issuer) = &actor.request().issuer else {
+            return self.sessions.end_online(of, user).await.map(|()| Vec::new());
+        };
+        let (mut sessions, mut notifications) = (Vec::new(), Vec::new());
         for session in self.sessions.of_user(of, user, &[Kind::Online]).await? {
             let clients = listeners(self, realm, session.clients.keys()).await;
             if !clients.is_empty() {
                 notifications.push(notification(issuer, &session, clients));
             }
+            sessions.push(Arc::unwrap_or_clone(session));
         }
         if notifications.is_empty() {
-            return self.sessions.end_online(of, user).await;
+            return self.sessions.end_online(of, user).await.map(|()| sessions);
         }
         // A client may join a session before it ends, so all are named. Delivery skips those without a URL.
         let notify = NotificationTargets { issuer: issuer.clone(), clients: None };
         let end = EndUser { realm: of.clone(), user: user.clone(), notify };
         let ended = self.sessions.end_user_and_notify(end, notifications).await;
         self.hurry();
-        ended
+        ended.map(|()| sessions)
     }
 
     /// Removes a client from all sessions of a user, who stays signed in.

@@ -73,10 +73,7 @@ impl Core {
         let now = self.sessions.view().await?.now();
         let audit = actor.audit_user(realm, Operation::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
-        let ending = self.sessions.of_user(&realm.id, user, &[Kind::Online]).await;
-        self.end_user(actor, realm, user).await?;
-        // The sessions end even if they could not be listed.
-        let ended: Vec<_> = ending.into_iter().flatten().map(std::sync::Arc::unwrap_or_clone).collect();
+        let ended = self.end_user(actor, realm, user).await?;
         self.log_out_upstream(realm, &ended).await;
         Ok(())
     }
