@@ -77,6 +77,21 @@ async fn stored_tokens_need_the_role_and_end_with_their_link() -> Result<()> {
 }
 
 #[tokio::test]
+async fn linking_does_not_grant_the_read_token_role() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("link-role", json!({})).await?;
+    let broker =
+        Broker::open(&realm, json!({ "storeToken": true, "addReadTokenRoleOnCreate": true })).await?;
+    let alice = realm.person("alice").await?;
+
+    let back = broker.confirm_link(&mut broker.browser_of(&alice).await?).await?;
+
+    assert_eq!(broker.subjects_of(&alice.id).await?, json!(["alice-upstream"]));
+    assert_eq!(stored(&broker, &broker.tokens(&back).await?).await?.status, 403);
+    Ok(())
+}
+
+#[tokio::test]
 async fn expired_stored_token_is_refreshed_once_and_survives_a_failed_refresh() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refreshed", json!({})).await?;

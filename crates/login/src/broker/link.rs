@@ -73,7 +73,9 @@ impl AuthContext {
         let (core, realm, id) = (self.core(), &self.browser.realm, &user.user.id);
         let is_new = core.brokered_user(realm, &provider.alias, &identity.subject).await?.is_none();
         if is_new {
-            match core.link_brokered_user(realm, provider, identity, id, false).await {
+            // As in Keycloak, only a first login grants `read-token`, which also opens the tokens of other providers.
+            let without_role = IdentityProvider { add_read_token_role_on_create: None, ..provider.clone() };
+            match Box::pin(core.link_brokered_user(realm, &without_role, identity, id, false)).await {
                 // The lookup below decides: the link stands if only the provider's email address is taken.
                 Ok(_) | Err(Error::Conflict { .. }) => {}
                 Err(error) => return Err(error),
