@@ -118,7 +118,8 @@ fn unclaimed(is_from_directory: bool) -> Proof {
 
 impl Core {
     /// Returns the account with the proposed user's email address, unless the realm allows duplicates, or else the one
-    /// with their username. Users of directories count.
+    /// with their username. Where users sign in with either, an address also collides with a username and the reverse.
+    /// Users of directories count.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -127,14 +128,19 @@ impl Core {
         realm: &RealmView,
         proposed: &User,
     ) -> Result<Option<ExistingAccount>, Error> {
-        let email = proposed.email.as_deref().filter(|_| !realm.duplicate_emails_allowed);
-        for (name, is_by_email) in [(email.unwrap_or_default(), true), (&proposed.username, false)] {
+        let email = proposed.email.as_deref().filter(|_| !realm.duplicate_emails_allowed).unwrap_or_default();
+        let username = proposed.username.as_str();
+        let lookups = [(email, true), (username, false), (email, false), (username, true)];
+        let count = if realm.login_with_email_allowed && !realm.duplicate_emails_allowed { 4 } else { 2 };
+        for (index, (name, is_by_email)) in lookups.into_iter().take(count).enumerate() {
             let name = text::lower(name.trim());
             if name.is_empty() || is_unstorable(&name) {
                 continue;
             }
-            // This imports a directory's user. It hides service accounts and follows the realm's login settings, though.
-            self.find_user(realm, &name).await?;
+            if index < 2 {
+                // This imports a directory's user. It hides service accounts and follows the login settings, though.
+                self.find_user(realm, &name).await?;
+            }
             let found = if is_by_email {
                 users::find_by_email(&self.store, &realm.id, &name).await?
             } else {

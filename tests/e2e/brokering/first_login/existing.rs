@@ -60,6 +60,10 @@ async fn first_login_links_the_user_who_gives_their_password_and_otp() -> Result
     assert_page(&give_password(&mut agent, &page, &carol).await?, 409, "already linked");
     assert_eq!(link_of(&realm, &carol.id).await?, "bob-upstream");
 
+    // A username collides with an address too.
+    let (_, page) = arrive(&broker, "bob@example.com", json!({ "email": "other@example.com" })).await?;
+    assert_page(&page, 200, "User with email bob@example.com already exists.");
+
     let (mut agent, page) = arrive(&broker, "bob", json!({ "sub": "namesake" })).await?;
     let page = press(&mut agent, &page, "updateProfile").await?;
     assert_page(&page, 200, REVIEW);
