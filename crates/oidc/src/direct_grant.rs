@@ -335,5 +335,5 @@ fn has_faults(cx: &GrantContext<'_>, user: &UserRecord) -> bool {
         email_as_username: realm.registration_email_as_username,
         scopes: &scopes.unwrap_or_else(|_| Vec::new()),
     };
-    realm.profile().check(&change).is_err()
+    realm.profile_of(&user.user).check(&change).is_err()
 }

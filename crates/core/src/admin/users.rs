@@ -229,14 +229,15 @@ impl Core {
             return Err(Error::Conflict { what: "user", name: record.user.username.clone() });
         }
         written?;
-        if let Some(password) = for_directory {
-            self.set_password_audited(audit, realm, id, password, ip).await?;
-        }
         if representation.enabled == Some(true) && attempts::policy(&realm.settings).is_some() {
             attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
         }
         if representation.enabled == Some(false) {
             self.log_out_disabled_user(actor, realm, id).await?;
+        }
+        // Last, because a directory's refusal must not keep the sessions of a user who is now disabled.
+        if let Some(password) = for_directory {
+            self.set_password_audited(audit, realm, id, password, ip).await?;
         }
         Ok(())
     }
@@ -435,7 +436,8 @@ async fn validate_update(
     actor: &Actor,
 ) -> Result<MultiAttributes, Error> {
     let stored = user_profile::values_of(&record.user);
-    let attributes = requested_attributes(representation, Some(&stored));
+    let mut attributes = requested_attributes(representation, Some(&stored));
+    federated::keep_metadata(&record.user, &mut attributes);
     names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
     let values = check(realm, &attributes, Some((&record.user, &stored)))?;
     let changes_access = [user_attribute::USERNAME, user_attribute::EMAIL]

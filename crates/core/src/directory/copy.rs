@@ -5,12 +5,16 @@ use keyraft_federation::ldap::{
     Dn,
     users::{Read, UserEntry},
 };
-use keyraft_model::{UnixMs, User, UserId, text::lower, user_attribute::DISABLED_REASON};
+use keyraft_model::{
+    UnixMs, User, UserId,
+    text::lower,
+    user_attribute::{DISABLED_REASON, FIRST_NAME, LAST_NAME},
+};
 
 use super::{LdapProvider, groups::Memberships};
 use crate::{
     RealmView, UserRecord,
-    realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID},
+    realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID, MAX_MAPPED},
 };
 
 /// The internal field with a digest of the [`SEARCH_SETTINGS`] under which the user's entry was last seen.
@@ -29,6 +33,9 @@ const SEARCH_SETTINGS: [&str; 7] = [
 
 /// The maximum length of a username or email address in characters.
 const MAX_NAME: usize = 255;
+
+/// The most values of one attribute that are copied. Each takes a row.
+const MAX_VALUES: usize = 10_000;
 
 /// An entry with everything that is needed to copy it to a user.
 #[derive(Clone, Copy)]
@@ -78,6 +85,7 @@ impl Source<'_> {
             groups.extend(realm.default_groups.iter().cloned());
         }
         self.provider.users.read(self.entry, read, user);
+        drop_oversized(before, user);
         user.username = lower(&user.username);
         user.email = user.email.as_deref().map(lower).filter(|email| !email.is_empty());
         if self.keeps_names {
@@ -125,6 +133,25 @@ impl LdapProvider {
     }
 }
 
+/// Leaves out the copied attributes that are too large to store. People can often write parts of their own entry.
+fn drop_oversized(before: &User, user: &mut User) {
+    let fits = |name: &str, values: &[String]| {
+        let is_small =
+            values.len() <= MAX_VALUES && values.iter().map(String::len).sum::<usize>() <= MAX_MAPPED;
+        if !is_small {
+            tracing::warn!(user = %before.id, name, "left out an LDAP attribute that is too large");
+        }
+        is_small
+    };
+    user.attributes
+        .retain(|name, values| before.attributes.get(name) == Some(&*values) || fits(name, values));
+    for (name, field) in [(FIRST_NAME, &mut user.first_name), (LAST_NAME, &mut user.last_name)] {
+        if !fits(name, field.as_slice()) {
+            *field = None;
+        }
+    }
+}
+
 /// Whether a user whose id contains the username has outlived that name. As in Keycloak, the entry is then a new user.
 pub(super) fn has_outlived_id(user: &User, entry: &UserEntry) -> bool {
     user.external_name().is_some_and(|name| lower(name) != lower(&entry.username))
@@ -150,4 +177,25 @@ fn is_same_set<T: PartialEq>(one: &[T], other: &[T]) -> bool {
 fn sort<T: Ord>(items: &mut Vec<T>) {
     items.sort();
     items.dedup();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn oversized_attributes_of_an_entry_are_left_out() {
+        let mut before = User::default();
+        before.attributes.insert("stored".into(), vec!["x".repeat(MAX_MAPPED + 1)]);
+        let mut user = before.clone();
+        user.attributes.insert("largest".into(), vec!["x".repeat(MAX_MAPPED)]);
+        user.attributes.insert("photos".into(), vec!["x".repeat(MAX_MAPPED), "y".into()]);
+        user.attributes.insert("many".into(), vec!["x".into(); MAX_VALUES + 1]);
+        (user.first_name, user.last_name) = (Some("x".repeat(MAX_MAPPED + 1)), Some("Last".into()));
+
+        drop_oversized(&before, &mut user);
+
+        assert_eq!(user.attributes.keys().collect::<Vec<_>>(), ["stored", "largest"]);
+        assert_eq!((user.first_name, user.last_name.as_deref()), (None, Some("Last")));
+    }
 }

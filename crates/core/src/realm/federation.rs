@@ -35,6 +35,9 @@ pub(crate) const PASSWORD_VERSION: &str = "_passwordVersion";
 /// The field of a credential that names the provider which checks it.
 pub const CREDENTIAL_LINK: &str = "federationLink";
 
+/// The maximum size in bytes of all values of a mapped attribute, such as a photo in base64.
+pub(crate) const MAX_MAPPED: usize = 1_000_000;
+
 /// Users read per query, and at most written per transaction, when a provider's users are unlinked or removed.
 const PAGE: i64 = 500;
 

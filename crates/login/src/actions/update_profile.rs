@@ -27,7 +27,7 @@ fn check(
     let realm = &cx.browser.realm;
     let scopes = cx.scope_names();
     let stored = user_profile::values_of(&user.user);
-    realm.profile().check(&Change {
+    realm.profile_of(&user.user).check(&Change {
         editor: Editor::User,
         stored: Some(&stored),
         submitted: values,

@@ -2,11 +2,14 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::{Agent, Answer, Mailbox, ldap::OpenLdap};
+use keyraft_harness::{
+    Agent, Answer, Mailbox,
+    ldap::{OpenLdap, mapper},
+};
 use serde_json::{Value, json};
 
 use super::{CHEAP_HASH, admin, configure, grant, log_in, provider, read, realm, start, subject, submit};
-use crate::shop::Shop;
+use crate::shop::{Shop, reply};
 
 fn new_password(password: &str) -> [(&str, &str); 1] {
     [("password-new", password)]
@@ -137,5 +140,37 @@ async fn directory_forces_a_password_change_and_its_refusal_is_no_replay() -> Re
     }
     assert_eq!(submit(&mut agent, &page, &new_password("long enough for it")).await?.status, 0);
     assert!(ldap.accepts(&dn, "long enough for it")?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn directory_attributes_are_not_unmanaged_ones_that_their_user_may_edit() -> Result<()> {
+    let Some((keyraft, ldap)) = start(&["alice"]).await? else { return Ok(()) };
+    let dn = OpenLdap::person_dn("alice");
+    ldap.replace(&dn, "title", &["clerk"])?;
+    let realm = realm(&keyraft, "ldap-unmanaged", json!({})).await?;
+    let mut profile = read(&realm, "/users/profile").await?;
+    profile["unmanagedAttributePolicy"] = json!("ENABLED");
+    assert_eq!(admin(&realm, Method::PUT, "/users/profile", profile).await?.status, 200);
+    let link = provider(&realm, &ldap, json!({ "editMode": "WRITABLE" })).await?;
+    let title = json!({ "user.model.attribute": "title", "ldap.attribute": "title" });
+    realm.create("/components", mapper(&link, "title", "user-attribute-ldap-mapper", &title)).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let (tokens, url) =
+        (grant(&shop, "alice", OpenLdap::PASSWORD).await?, format!("{}/account", realm.issuer()));
+    let token = tokens.text("access_token")?;
+
+    let request = keyraft.http().get(&url).bearer_auth(token).header("accept", "application/json");
+    let shown = reply(request).await?.body;
+    assert_eq!(json!([shown["username"], shown["attributes"]["title"]]), json!(["alice", null]));
+    let change = json!({
+        "email": "alice@example.test", "firstName": "First", "lastName": "Married", "attributes": { "title": ["boss"] },
+    });
+    assert_eq!(reply(keyraft.http().post(&url).bearer_auth(token).json(&change)).await?.status, 204);
+    assert_eq!([ldap.values(&dn, "sn")?, ldap.values(&dn, "title")?], [["Married"], ["clerk"]]);
+
+    let path = format!("/users/{}", subject(&shop, "alice").await?);
+    assert_eq!(admin(&realm, Method::PUT, &path, change).await?.status, 204);
+    assert_eq!(ldap.values(&dn, "title")?, ["boss"]);
     Ok(())
 }

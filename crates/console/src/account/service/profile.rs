@@ -37,7 +37,7 @@ impl Account {
             output.extend(value.map(|value| (name.to_owned(), Value::from(value))));
         }
         output.insert("emailVerified".into(), user.email_verified.into());
-        let attributes = self.realm.profile().visible(user, Editor::User);
+        let attributes = self.realm.profile_of(user).visible(user, Editor::User);
         if !attributes.is_empty() {
             output.insert("attributes".into(), json!(attributes));
         }
@@ -78,7 +78,7 @@ impl Account {
         merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<Result<(), Rejection>, Error> {
         self.require(MANAGES)?;
-        let (realm, profile) = (&self.realm, self.realm.profile());
+        let (realm, profile) = (&self.realm, self.realm.profile_of(&self.user.user));
         let stored = user_profile::values_of(&self.user.user);
         let wanted = merge(&stored);
         let checked = profile.check(&Change {

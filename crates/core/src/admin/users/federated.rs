@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use keyraft_crypto::Secret;
-use keyraft_model::{User, UserId, credential_type::PASSWORD};
+use keyraft_model::{MultiAttributes, User, UserId, credential_type::PASSWORD};
 
 use super::{NewPassword, UserInput, own_profile::unchanged, unlinks};
 use crate::{
@@ -11,10 +11,14 @@ use crate::{
     admin::{actor::Actor, input::List},
     directory::writes::read_only,
     realm::{
-        federation::{self, EditMode},
+        federation::{self, EditMode, LDAP_ENTRY_DN, LDAP_ID},
         user_profile::values_of,
     },
 };
+
+/// The attributes with which a provider describes a user's entry.
+const METADATA: [&str; 5] =
+    [LDAP_ID, LDAP_ENTRY_DN, "KERBEROS_PRINCIPAL", "createTimestamp", "modifyTimestamp"];
 
 impl Core {
     /// Writes a user's own change to their directory. A refusal is reported at the changed attributes.
@@ -46,6 +50,15 @@ impl Core {
             self.delete_entry(realm, &record.user).await?;
         }
         Ok(())
+    }
+}
+
+/// Adds the [`METADATA`] that an update of a linked user leaves out, which would otherwise count as a forbidden removal.
+pub(super) fn keep_metadata(user: &User, submitted: &mut MultiAttributes) {
+    for name in METADATA {
+        if let Some(values) = federation::link(user).and(user.attributes.get(name)) {
+            submitted.entry(name.to_owned()).or_insert_with(|| values.clone());
+        }
     }
 }
 

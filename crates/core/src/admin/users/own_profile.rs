@@ -58,7 +58,7 @@ async fn updated(
     let stored = user_profile::values_of(user);
     let submitted = update(&stored);
     names::are_free(on, realm, &submitted, Some(&user.id)).await?;
-    let values = realm.profile().check(&Change {
+    let values = realm.profile_of(user).check(&Change {
         editor: Editor::User,
         stored: Some(&stored),
         submitted: &submitted,

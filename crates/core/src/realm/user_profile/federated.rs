@@ -1,4 +1,4 @@
-//! Adapts a realm's profile to a user of a directory, as administrators see it.
+//! Adapts a realm's profile to a user of a directory.
 
 use std::borrow::Cow;
 
@@ -8,24 +8,24 @@ use serde_json::json;
 use super::{Attribute, Editor, Permissions, ROOT, UserProfile, is_internal, is_read_only};
 use crate::{
     RealmView,
-    realm::federation::{self, EditMode, flag},
+    realm::federation::{self, EditMode, MAX_MAPPED, flag},
 };
 
-/// The maximum length in characters of a mapped attribute that the profile does not define, such as a photo.
-const MAX_MAPPED: usize = 1_000_000;
+/// The mappers that copy one attribute.
+const MAPPERS: [&str; 2] = ["user-attribute-ldap-mapper", "certificate-ldap-mapper"];
 
 impl RealmView {
-    /// Returns the profile that applies when an administrator views or edits a user.
+    /// Returns the profile that applies to a stored user.
     ///
-    /// For a user of a directory it also has the mapped attributes, and those that the directory owns are read-only.
+    /// For a user of a directory it also has the mapped attributes, for administrators only. Those that the directory owns
+    /// are read-only.
     pub fn profile_of(&self, user: &User) -> Cow<'_, UserProfile> {
         let Some((link, mode)) = federation::link(user).zip(federation::edit_mode(self, user)) else {
             return Cow::Borrowed(self.profile());
         };
         let mut profile = self.profile().clone();
         let mut locked = Vec::new();
-        for mapper in
-            federation::mappers(self, link).filter(|of| of.provider_id == "user-attribute-ldap-mapper")
+        for mapper in federation::mappers(self, link).filter(|of| MAPPERS.contains(&of.provider_id.as_str()))
         {
             let Some(name) = mapper.config("user.model.attribute") else { continue };
             profile.declare(name);
@@ -44,10 +44,10 @@ impl RealmView {
 }
 
 impl UserProfile {
-    /// Lets administrators view and edit an attribute that the profile would hide from them.
+    /// Reserves an undefined attribute for administrators. As an unmanaged one, its user could write it to the directory.
     fn declare(&mut self, name: &str) {
         let is_own = ROOT.contains(&name) || name == LOCALE || is_read_only(name) || is_internal(name);
-        if is_own || self.attribute(name).is_some() || self.may_view(name, Editor::Admin) {
+        if is_own || self.attribute(name).is_some() {
             return;
         }
         let admin = vec![Editor::Admin.role().to_owned()];
