@@ -80,11 +80,10 @@ pub(super) fn commands(
         vec![if has_body { call.json(&body) } else { call }]
     };
     let commands: Vec<_> = calls.iter().map(|call| call.command(cx)).collect();
-    Some(if commands.is_empty() {
-        "# Fill in the form to see the call.".to_owned()
-    } else {
-        commands.join("\n")
-    })
+    if commands.is_empty() {
+        return (!draft.entries.is_empty()).then(|| "# Fill in the form to see the call.".to_owned());
+    }
+    Some(commands.join("\n"))
 }
 
 /// The route's first operation with such a method, with the request's path parameters filled in.
