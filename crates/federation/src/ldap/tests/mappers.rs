@@ -50,7 +50,9 @@ async fn mappers_copy_an_entry_and_refresh_only_what_is_always_read() -> Result<
 
     ldap.replace(&dn, "mobile", &[])?;
     ldap.replace(&dn, "mail", &["new@example.test"])?;
+    ldap.replace(&dn, "description", &["king@EXAMPLE.TEST"])?;
     users.read(&named(&users, "ada").await?, Read::Always, &mut user);
+    assert_eq!(user.attribute("KERBEROS_PRINCIPAL"), Some("king@EXAMPLE.TEST"));
     assert_eq!((user.attribute("phones"), user.email.as_deref()), (None, Some("ada@example.test")));
     Ok(())
 }

@@ -124,10 +124,11 @@ impl Mappers {
             for mapper in self.full_names.iter().rev() {
                 mapper.read(entry, user);
             }
-            let principal = self.principal.as_ref().and_then(|attribute| entry.first(attribute));
-            if let Some(principal) = principal.filter(|_| self.copies_principal) {
-                user.attributes.insert("KERBEROS_PRINCIPAL".to_owned(), vec![principal.trim().to_owned()]);
-            }
+        }
+        // Always read: the KDC checks this principal's password, and a former one may be somebody else's by now.
+        let principal = self.principal.as_ref().and_then(|attribute| entry.first(attribute));
+        if let Some(principal) = principal.filter(|_| self.copies_principal) {
+            user.attributes.insert("KERBEROS_PRINCIPAL".to_owned(), vec![principal.trim().to_owned()]);
         }
         for mapper in self.attributes.iter().rev() {
             mapper.read(entry, read, user);
