@@ -230,6 +230,32 @@ async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> R
 }
 
 #[tokio::test]
+async fn directory_outage_refuses_only_the_kerberos_tickets_that_may_be_its_own() -> Result<()> {
+    let Some(mut ldap) = OpenLdap::start().await? else { return Ok(()) };
+    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let realm = keyraft.realm("kerberos", json!({})).await?;
+    let (shop, mut first, mut second) =
+        (Shop::open(&realm, "shop").await?, tickets.settings(), tickets.settings());
+    (first["allowKerberosAuthentication"], second["priority"]) = ("true".into(), "1".into());
+    first["krbPrincipalAttribute"] = "mail".into();
+    ldap.person("alice")?;
+    realm.create("/components", ldap.provider(&first)).await?;
+    add_provider(&realm, second).await?;
+    assert!(has_code(&negotiate(&realm, &shop, &tickets.header("bob")?).await?));
+
+    ldap.stop().await?;
+
+    assert!(has_code(&negotiate(&realm, &shop, &tickets.header("bob")?).await?));
+    assert_page(
+        &negotiate(&realm, &shop, &tickets.header("alice")?).await?,
+        503,
+        "directory is not answering",
+    );
+    assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 1);
+    Ok(())
+}
+
+#[tokio::test]
 async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
     let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
     let realm = keyraft.realm("kerberos", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
@@ -253,6 +279,7 @@ async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
     let page = format!("user-federation/{}", add_provider(&realm, tickets.settings()).await?);
     let (mut console, test) = (Console::of(&realm).await?, format!("{page}/test"));
 
+    assert!(!console.open(&test).await?.has("#api"), "the admin API has no such test");
     let passed = console.submit(&test, &[]).await?.text();
     console.submit(&page, &[("config/serverPrincipal", "HTTP/other")]).await?;
     let failed = console.submit(&test, &[]).await?.text();

@@ -14,9 +14,10 @@ use keyraft_federation::{
 };
 use keyraft_model::{Component, DurationMs, RealmId, User, text};
 
+use super::providers::log_failure;
 use crate::{
     Core, Error, RealmView, UserRecord,
-    realm::federation::{self, USER_STORAGE},
+    realm::federation::{self, USER_STORAGE, flag},
 };
 
 /// The provider id of a Kerberos realm without a directory.
@@ -47,35 +48,25 @@ impl From<KerberosError> for Error {
     }
 }
 
-fn is_set(provider: &Component, name: &str) -> bool {
-    provider.config(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
-}
-
 /// Whether a component is a provider that is set up for tickets. It may be disabled.
 pub fn takes_tickets(component: &Component) -> bool {
     component.provider_type == USER_STORAGE
         && match component.provider_id.as_str() {
             PROVIDER => true,
-            "ldap" => is_set(component, "allowKerberosAuthentication"),
+            "ldap" => flag(component, "allowKerberosAuthentication", false),
             _ => false,
         }
 }
 
-fn enabled_providers(realm: &RealmView) -> impl Iterator<Item = &Component> {
-    let is_enabled = |id: &str| federation::provider(realm, id).is_some_and(|provider| provider.enabled);
-    realm
-        .components
-        .iter()
-        .filter(move |component| takes_tickets(component) && is_enabled(component.id.as_str()))
-}
-
 /// Whether the realm has an enabled provider that accepts tickets.
 pub fn is_configured(realm: &RealmView) -> bool {
-    enabled_providers(realm).next().is_some()
+    federation::enabled_providers(realm).iter().any(|provider| takes_tickets(provider))
 }
 
 impl Core {
     /// Verifies a `Negotiate` token and returns its user, who is imported if need be. Providers are tried by priority.
+    ///
+    /// A directory that fails is skipped. Its error is returned unless another provider has the user.
     ///
     /// # Errors
     /// [`Error::Busy`], [`Error::Unavailable`].
@@ -85,12 +76,10 @@ impl Core {
             Err(error) => return Ok(Negotiated::Refused(error)),
         };
         let now = self.sessions.view().await?.now();
-        let mut providers: Vec<_> = enabled_providers(realm).collect();
-        providers.sort_by_key(|provider| {
-            provider.config("priority").and_then(|text| text.parse().ok()).unwrap_or(0)
-        });
-        let (mut verified, mut refusal) = (None, None);
-        for provider in providers {
+        let mut providers = federation::enabled_providers(realm);
+        providers.retain(|provider| takes_tickets(provider));
+        let (mut verified, mut refusal, mut outage) = (None, None, None);
+        for provider in &providers {
             let service = Service::load(provider).await;
             let (accepted, service) =
                 match service.and_then(|service| Ok((service.accept(&token, now)?, service))) {
@@ -103,15 +92,27 @@ impl Core {
             if verified.is_none() && !self.take_authenticator(&accepted).await? {
                 return Ok(Negotiated::Refused(KerberosError::Refused("the authenticator was used before")));
             }
-            let user = if provider.provider_id == PROVIDER {
-                self.user_of_principal(realm, provider, &service, &accepted.client).await?
+            let found = if provider.provider_id != PROVIDER {
+                self.ldap_user_of_principal(realm, provider, &service, &accepted.client).await
+            } else if outage.is_some() {
+                // The principal may belong to the directory that failed, and a new user would take its name.
+                self.imported_principal(realm, provider, &accepted.client).await
             } else {
-                self.ldap_user_of_principal(realm, provider, &service, &accepted.client).await?
+                self.user_of_principal(realm, provider, &service, &accepted.client).await
             };
-            if let Some(user) = user {
-                return Ok(Negotiated::User { user, reply: accepted.reply });
+            match found {
+                Ok(Some(user)) => return Ok(Negotiated::User { user, reply: accepted.reply }),
+                Ok(None) => {}
+                Err(error) if error.is_of_directory() => {
+                    log_failure(realm, provider.id.as_str(), &error);
+                    outage = Some(error);
+                }
+                Err(error) => return Err(error),
             }
             verified = Some(accepted.client);
+        }
+        if let Some(error) = outage {
+            return Err(error);
         }
         let refusal = refusal.unwrap_or(KerberosError::Misconfigured("no provider accepts tickets"));
         Ok(verified.map_or(Negotiated::Refused(refusal), Negotiated::NoUser))
@@ -141,7 +142,7 @@ impl Core {
         password: &Secret,
     ) -> Result<bool, Error> {
         let name = match (provider.provider_id == PROVIDER, user.attribute(PRINCIPAL)) {
-            (true, name) => name.filter(|_| is_set(provider, "allowPasswordAuthentication")),
+            (true, name) => name.filter(|_| flag(provider, "allowPasswordAuthentication", false)),
             (false, name) => name.or(Some(&user.username)),
         };
         let Some(principal) = name.and_then(|name| local_principal(provider, name)) else { return Ok(false) };
@@ -162,8 +163,9 @@ impl Core {
         provider: &Component,
         name: &str,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        let principal = local_principal(provider, &text::lower(name.trim()))
-            .filter(|principal| !principal.has_instance() && is_set(provider, "allowPasswordAuthentication"));
+        let principal = local_principal(provider, &text::lower(name.trim())).filter(|principal| {
+            !principal.has_instance() && flag(provider, "allowPasswordAuthentication", false)
+        });
         let Some(principal) = principal else { return Ok(None) };
         let (service, now) = (Service::load(provider).await?, self.sessions.view().await?.now());
         if !Kdc::find(&service, self.directory_network()).await?.knows(principal.name(), now).await? {

@@ -6,8 +6,8 @@ use keyraft_federation::{
 };
 use keyraft_model::Component;
 
-use super::{PROVIDER, is_set};
-use crate::{Core, Error};
+use super::PROVIDER;
+use crate::{Core, Error, realm::federation::flag};
 
 impl Core {
     /// Reads the keytab and, if the provider checks passwords there, asks a KDC. The caller checks the permission.
@@ -26,7 +26,7 @@ impl Core {
             "useKerberosForPasswordAuthentication"
         };
         if let Ok(service) = &service
-            && is_set(provider, passwords)
+            && flag(provider, passwords, false)
         {
             let now = self.sessions.view().await?.now();
             let probe = async { Kdc::find(service, self.directory_network()).await?.probe(now).await };

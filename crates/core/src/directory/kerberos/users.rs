@@ -12,7 +12,7 @@ use keyraft_federation::{
 use keyraft_model::{Component, User, UserId, text, user_attribute};
 use keyraft_store::{UserQuery, users};
 
-use super::{PRINCIPAL, is_set};
+use super::PRINCIPAL;
 use crate::{
     Core, Error, RealmView, UserRecord,
     admin::audit::Audit,
@@ -54,7 +54,7 @@ impl Core {
         }
     }
 
-    async fn imported_principal(
+    pub(super) async fn imported_principal(
         &self,
         realm: &RealmView,
         provider: &Component,
@@ -107,8 +107,8 @@ impl Core {
 fn new_user(realm: &RealmView, provider: &Component, principal: &Principal, is_local: bool) -> User {
     let email = text::lower(&principal.to_string());
     // The user of a read-only provider could never finish these actions.
-    let asks_profile =
-        is_set(provider, "updateProfileFirstLogin") && provider.config("editMode") != Some("READ_ONLY");
+    let asks_profile = federation::flag(provider, "updateProfileFirstLogin", false)
+        && provider.config("editMode") != Some("READ_ONLY");
     let actions = realm.required_actions.iter().filter(|action| {
         let is_due = asks_profile && action.alias == Action::UpdateEmail.alias();
         action.enabled && (action.default_action || is_due)
