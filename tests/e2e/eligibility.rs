@@ -109,11 +109,15 @@ async fn password_grant(shop: &Shop<'_>, person: &Person, scope: &str) -> Result
 /// Signs in with a new browser that asks for a required action; returns the browser and the action's page.
 async fn begin_action(shop: &Shop<'_>, person: &Person, action: &str) -> Result<(Agent, Answer)> {
     let mut agent = Agent::new(shop.realm.keyraft());
-    let mut form = agent.open(&shop.authorize(&[("kc_action", action)])?).await?.form()?;
-    form.fill("username", &person.name);
-    form.fill("password", &person.password);
-    let page = agent.send(&form).await?;
+    let page = agent.open(&shop.authorize(&[("kc_action", action)])?).await?;
+    let page = log_in(&mut agent, &page, &person.name, &person.password).await?;
     Ok((agent, page))
+}
+
+/// Answers the username page and the password page, which are separate in a realm with an organization.
+async fn log_in(agent: &mut Agent, page: &Answer, name: &str, password: &str) -> Result<Answer> {
+    let page = submit(agent, page, &[("username", name)]).await?;
+    submit(agent, &page, &[("password", password)]).await
 }
 
 /// Submits a required action's form with these values, without its cancel button.
@@ -130,6 +134,7 @@ async fn submit(agent: &mut Agent, page: &Answer, values: &[(&str, &str)]) -> Re
 async fn request_reset(shop: &Shop<'_>, name: &str) -> Result<Answer> {
     let mut agent = Agent::new(shop.realm.keyraft());
     let page = agent.open(&shop.authorize(&[])?).await?;
+    let page = submit(&mut agent, &page, &[("username", name)]).await?;
     let page = agent.open(&page.link("reset-credentials")?).await?;
     submit(&mut agent, &page, &[("username", name)]).await
 }

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use keyraft_harness::Agent;
 use serde_json::json;
 
-use super::{person, put, realm};
+use super::{log_in, person, put, realm};
 use crate::keyraft;
 
 #[tokio::test]
@@ -23,11 +23,9 @@ async fn account_pages_hide_admin_only_attributes_and_close_with_their_client() 
     }
     put(&realm, "/users/profile", profile).await?;
     let (mut agent, home) = (Agent::new(&keyraft), format!("{}/account/", realm.issuer()));
-    let mut form = agent.open(&home).await?.form()?;
-    form.fill("username", "alice");
-    form.fill("password", &person("alice").password);
+    let login = agent.open(&home).await?;
 
-    let page = agent.send(&form).await?.body;
+    let page = log_in(&mut agent, &login, "alice", &person("alice").password).await?.body;
     assert!(
         page.contains("Visible") && !page.contains("Classified") && !page.contains("@example.com"),
         "{page}"

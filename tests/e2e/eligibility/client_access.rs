@@ -5,7 +5,7 @@ use http::Method;
 use keyraft_harness::{Agent, Answer, Keyraft, Realm};
 use serde_json::{Value, json};
 
-use super::{admin, password_grant, person, put, realm, submit};
+use super::{admin, log_in, password_grant, person, put, realm, submit};
 use crate::{
     console::Console,
     exchange::{REFRESH, exchange, service},
@@ -161,7 +161,7 @@ async fn client_access_refuses_in_the_browser_and_offers_another_user() -> Resul
 
     assert_eq!(parameter(&agent.open(&silent).await?.url, "error")?, "login_required");
     let page = agent.open(&url).await?;
-    let page = submit(&mut agent, &page, &[("username", "bob"), ("password", "wrong")]).await?;
+    let page = log_in(&mut agent, &page, "bob", "wrong").await?;
     assert!(!is_refusal(&page) && page.form()?.has("password"));
     let page = submit(&mut agent, &page, &[("username", "bob"), ("password", &bob.password)]).await?;
     assert!(is_refusal(&page), "{}", page.body);
@@ -187,7 +187,7 @@ async fn client_access_refuses_in_the_browser_and_offers_another_user() -> Resul
     assert!(blog.is_active(of_blog.text("access_token")?).await?, "a refusal ends no session");
     let page = submit(&mut agent, &page, &[]).await?;
     assert!(!blog.is_active(of_blog.text("access_token")?).await?, "switching the user does");
-    let back = submit(&mut agent, &page, &[("username", "alice"), ("password", &alice.password)]).await?;
+    let back = log_in(&mut agent, &page, "alice", &alice.password).await?;
     assert_eq!(parameter(&back.url, "state")?, "xyz");
     assert_eq!(shop.redeem(&parameter(&back.url, "code")?).await?.status, 200);
 
