@@ -38,7 +38,10 @@ async fn provider(realm: &Realm<'_>, ldap: &OpenLdap, settings: Value) -> Result
 
 /// Changes one setting of a provider.
 async fn configure(realm: &Realm<'_>, provider: &str, name: &str, value: &str) -> Result<()> {
-    let (path, change) = (format!("/components/{provider}"), json!({ "config": { name: [value] } }));
+    let path = format!("/components/{provider}");
+    let change = json!({
+        "providerId": "ldap", "providerType": "org.keycloak.storage.UserStorageProvider", "config": { name: [value] },
+    });
     realm.keyraft().admin(Method::PUT, &realm.path(&path), Some(change)).await.map(drop)
 }
 
