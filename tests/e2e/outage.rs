@@ -12,6 +12,7 @@ use keyraft_harness::{Agent, Condition, Database, Fault, FaultProxy, Keyraft, Po
 use serde_json::{Value, json};
 
 use crate::{
+    brokering::Broker,
     login::try_password,
     shop::{SECRET, Shop, parameter},
 };
@@ -250,6 +251,30 @@ async fn consent_is_honoured_during_a_database_outage() -> Result<()> {
 
     assert_eq!(bank.refresh(tokens.text("refresh_token")?).await?.status, 200);
     assert_eq!(bank.redeem(&bank.code(&mut agent, &alice).await?).await?.status, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn local_and_brokered_sessions_end_during_a_database_outage() -> Result<()> {
+    let Some(fixture) = Fixture::open().await? else { return Ok(()) };
+    let realm = fixture.keyraft.realm("leaving", json!({})).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let upstream = format!("{}/logout", broker.provider.issuer());
+    broker.configure(json!({ "config": { "logoutUrl": upstream } })).await?;
+    let alice = broker.linked_person("alice").await?;
+    let local = broker.shop.sign_in(&alice).await?;
+    let brokered = broker.tokens(&broker.sign_in(&mut broker.agent(), &[]).await?).await?;
+
+    fixture.proxy.set(Condition::Broken);
+
+    for (tokens, visits) in [(local, 0), (brokered, 1)] {
+        let url = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);
+        assert_eq!(broker.agent().open(&url).await?.status, 200);
+        assert_eq!(broker.shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
+        assert_eq!(broker.provider.requests("/logout").len(), visits);
+    }
+    // The provider's ID token is in the database.
+    assert!(broker.provider.last("/logout")?.get("client_id").is_some());
     Ok(())
 }
 

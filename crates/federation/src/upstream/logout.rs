@@ -33,10 +33,13 @@ pub fn logout_url(provider: &IdentityProvider, request: LogoutRequest<'_>) -> Op
         return None;
     }
     let is_on = |key, default| provider.config(key).map_or(default, |text| text.eq_ignore_ascii_case("true"));
+    let sends_hint = is_on("sendIdTokenOnLogout", true);
+    // A provider needs the hint or the client's id to validate the redirect URI.
+    let sends_client = is_on("sendClientIdOnLogout", false) || (sends_hint && request.id_token.is_none());
     let parameters = [
         ("state", Some(request.state)),
-        ("id_token_hint", request.id_token.filter(|_| is_on("sendIdTokenOnLogout", true))),
-        ("client_id", provider.config("clientId").filter(|_| is_on("sendClientIdOnLogout", false))),
+        ("id_token_hint", request.id_token.filter(|_| sends_hint)),
+        ("client_id", provider.config("clientId").filter(|_| sends_client)),
         ("post_logout_redirect_uri", request.redirect_uri),
     ];
     url.query_pairs_mut()

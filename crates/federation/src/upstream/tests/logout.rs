@@ -31,6 +31,17 @@ fn logout_url_carries_what_the_settings_allow() {
     assert_eq!([url(json!({"logoutUrl": null})), url(json!({"logoutUrl": "javascript:x"}))], [None, None]);
 }
 
+#[test]
+fn logout_url_names_the_client_if_the_id_token_is_missing() {
+    let request = LogoutRequest { state: "st", id_token: None, redirect_uri: Some("back") };
+    let mock = Mock::oidc(&json!({"logoutUrl": "https://op.test/out"}));
+
+    assert_eq!(
+        logout_url(&mock.provider, request).unwrap(),
+        "https://op.test/out?state=st&client_id=shop&post_logout_redirect_uri=back"
+    );
+}
+
 #[tokio::test]
 async fn logout_token_names_a_subject_or_a_session_and_expires() {
     let whole = LogoutToken {
