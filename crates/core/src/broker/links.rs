@@ -52,11 +52,12 @@ pub fn linkable(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
     realm.identity_provider(alias).filter(|provider| is_usable(realm, provider))
 }
 
-fn is_usable(realm: &RealmView, provider: &IdentityProvider) -> bool {
-    let is_owned = provider.organization_id.is_some() && realm.organizations_enabled();
-    provider.is_enabled()
-        && signs_in(&provider.provider_id)
-        && (!is_owned || of_provider(realm, provider).is_some())
+/// Whether a provider is enabled and supported, and its organization, if any, is enabled.
+pub fn is_usable(realm: &RealmView, provider: &IdentityProvider) -> bool {
+    let is_suspended = provider.organization_id.is_some()
+        && realm.organizations_enabled()
+        && realm.organizations.iter().any(|owner| provider.belongs_to(&owner.id) && !owner.enabled);
+    provider.is_enabled() && signs_in(&provider.provider_id) && !is_suspended
 }
 
 /// Whether the user is a managed member who is linked to their organization's provider. They can link no other.

@@ -3,9 +3,8 @@
 use keyraft_core::{
     RealmView,
     admin::{identity_providers, organizations},
-    broker::links::display_name,
+    broker::links::{display_name, is_usable, linkable},
 };
-use keyraft_federation::upstream;
 use keyraft_model::{IdentityProvider, Organization, User};
 use keyraft_web::Messages;
 
@@ -21,15 +20,7 @@ const SHOW_WHEN_LINKED_ELSEWHERE: &str = "kc.org.broker.login.show-when-linked-e
 
 /// Returns the provider with that alias, if it can authenticate users now.
 pub(crate) fn find(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
-    identity_providers::find(&realm.settings, alias).filter(|provider| is_running(realm, provider))
-}
-
-/// Whether a provider is enabled and supported, and its organization, if any, is enabled.
-fn is_running(realm: &RealmView, provider: &IdentityProvider) -> bool {
-    let is_suspended = provider.organization_id.is_some()
-        && organizations::are_enabled(realm)
-        && realm.organizations.iter().any(|owner| provider.belongs_to(&owner.id) && !owner.enabled);
-    provider.is_enabled() && upstream::signs_in(&provider.provider_id) && !is_suspended
+    linkable(realm, alias)
 }
 
 pub(super) fn is_link_only(provider: &IdentityProvider) -> bool {
@@ -74,7 +65,7 @@ fn is_offered(
     signed_in: Option<&User>,
     known: Option<&Organization>,
 ) -> bool {
-    if !is_running(realm, provider) || is_link_only(provider) || provider.hide_on_login == Some(true) {
+    if !is_usable(realm, provider) || is_link_only(provider) || provider.hide_on_login == Some(true) {
         return false;
     }
     let has_organizations = organizations::are_enabled(realm);
