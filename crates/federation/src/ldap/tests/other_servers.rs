@@ -107,6 +107,13 @@ async fn ds389_pages_signs_in_changes_passwords_and_refuses_locked_accounts() ->
     assert_eq!(users.authenticate(&ada, &NEW_PASSWORD.into()).await?, Bind::Valid);
     ds.replace("cn=config", "passwordMustChange", &["on"])?;
     users.reset_password(&ada, &OpenLdap::PASSWORD.into()).await?;
+    // The server marks the password as reset only after it has answered.
+    for _ in 0..100 {
+        if !ds.values(&dn, "passwordExpirationTime")?.is_empty() {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
     assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, Bind::MustChange);
     ds.replace(&dn, "nsAccountLock", &["true"])?;
     assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, Bind::Invalid);
