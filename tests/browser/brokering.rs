@@ -15,7 +15,7 @@ async fn provider_button_is_accessible_and_signs_in_through_another_realm() -> R
         "issuer": upstream.issuer(), "authorizationUrl": upstream.endpoint("auth"),
         "tokenUrl": upstream.endpoint("token"), "userInfoUrl": upstream.endpoint("userinfo"),
         "jwksUrl": upstream.endpoint("certs"), "useJwksUrl": "true", "validateSignature": "true",
-        "clientId": "broker", "clientSecret": "between two realms", "clientAuthMethod": "client_secret_post",
+        "clientId": "partner", "clientSecret": "between two realms", "clientAuthMethod": "client_secret_post",
         "pkceEnabled": "true", "pkceMethod": "S256",
     });
     let provider = json!({ "alias": "partner", "displayName": "Partner", "providerId": "keycloak-oidc", "config": config });
@@ -23,7 +23,7 @@ async fn provider_button_is_accessible_and_signs_in_through_another_realm() -> R
         .realm("broker", json!({ "identityProviders": [provider], "registrationAllowed": true }))
         .await?;
     let endpoint = format!("{}/broker/partner/endpoint", realm.issuer());
-    upstream.client("broker", json!({ "secret": "between two realms", "redirectUris": [endpoint] })).await?;
+    upstream.client("partner", json!({ "secret": "between two realms", "redirectUris": [endpoint] })).await?;
     let alice = upstream.person("alice").await?;
     let link = json!({ "identityProvider": "partner", "userId": alice.id, "userName": "alice" });
     realm.person_with("local-alice", json!({ "federatedIdentities": [link], "credentials": [] })).await?;

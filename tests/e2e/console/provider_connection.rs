@@ -10,7 +10,7 @@ use crate::keyraft;
 async fn identity_provider_test_names_the_step_that_fails() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-idp-test", json!({})).await?;
-    realm.client("broker", json!({"secret": "right"})).await?;
+    realm.client("partner", json!({"secret": "right"})).await?;
     let config = json!({
         "issuer": realm.issuer(), "authorizationUrl": realm.endpoint("auth"), "tokenUrl": realm.endpoint("token"),
         "jwksUrl": realm.endpoint("certs"), "useJwksUrl": "true", "validateSignature": "true",
@@ -30,7 +30,7 @@ async fn identity_provider_test_names_the_step_that_fails() -> Result<()> {
 
     for (change, verdict, reason) in [
         (("config/clientSecret", "wrong"), "this step: Settings", "clientId is not set"),
-        (("config/clientId", "broker"), "this step: Client authentication", "Check the client ID"),
+        (("config/clientId", "partner"), "this step: Client authentication", "Check the client ID"),
         (("config/clientSecret", "right"), "No step failed", "invalid_grant"),
         (("config/jwksUrl", no_keys.as_str()), "this step: Keys", "did not send a JWK Set"),
     ] {
