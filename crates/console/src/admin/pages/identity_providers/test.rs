@@ -28,7 +28,7 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
             None => "No step failed. Only a sign-in shows whether the provider accepts the redirect URI."
                 .to_owned(),
         };
-        let columns = [Column::new("Step"), Column::new("Result"), Column::new("Reason")];
+        let columns = [Column::new("Step"), Column::new("Result")];
         Ok(page(lede)
             .action(cx.link("Test again", &format!("{base}/test")).button())
             .with(Table::new("Steps", columns).rows(findings.iter().map(row)))
@@ -44,7 +44,7 @@ fn row(finding: &Finding) -> Row {
         Outcome::Failed => Text::state(State::Failed, "Failed"),
         Outcome::Skipped => Text::state(State::Off, "Skipped"),
     };
-    Row::new(label(finding.step)).cell(result).cell(finding.reason.as_str())
+    Row::new(label(finding.step)).cell(Text::join([result, Text::meta(finding.reason.as_str())], " "))
 }
 
 fn label(step: Step) -> &'static str {
