@@ -33,6 +33,10 @@ impl Console {
         let console = format!("{}/admin/{home}/console/", realm.keyraft().url());
         let mut form = agent.open(&console).await?.form()?;
         form.fill("username", &person.name);
+        if !form.has("password") {
+            // A realm with an organization asks for the username first.
+            form = agent.send(&form).await?.form()?;
+        }
         form.fill("password", &person.password);
         let landed = agent.send(&form).await?;
         ensure!(landed.url.as_str().starts_with(&console), "not signed in: {} {}", landed.url, landed.body);
