@@ -33,7 +33,8 @@ async fn stored(broker: &Broker<'_>, tokens: &Reply) -> Result<Reply> {
 #[tokio::test]
 async fn stored_tokens_need_the_role_and_end_with_their_link() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("stored", json!({ "eventsEnabled": true })).await?;
+    let events = json!({ "eventsEnabled": true, "enabledEventTypes": ["IDENTITY_PROVIDER_RETRIEVE_TOKEN"] });
+    let realm = keyraft.realm("stored", events).await?;
     let broker = storing(&realm).await?;
     broker.add("plain", json!({ "storeToken": false })).await?;
     let alice = broker.linked_person("alice").await?;
