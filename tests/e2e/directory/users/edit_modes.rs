@@ -9,7 +9,10 @@ use keyraft_harness::{
 use serde_json::{Value, json};
 
 use super::{CHEAP_HASH, admin, configure, grant, log_in, provider, read, realm, start, subject, submit};
-use crate::shop::{Shop, reply};
+use crate::{
+    console::Console,
+    shop::{Shop, reply},
+};
 
 fn new_password(password: &str) -> [(&str, &str); 1] {
     [("password-new", password)]
@@ -52,6 +55,10 @@ async fn directory_read_only_refuses_changes_and_unsynced_keeps_them_here() -> R
     put("", json!({ "enabled": true })).await?;
     let (mut agent, page) = log_in(&shop, "alice", &[("kc_action", "UPDATE_PASSWORD")]).await?;
     assert!(submit(&mut agent, &page, &new_password("mine")).await?.body.contains("cannot be changed here"));
+    let mut console = Console::of(&realm).await?;
+    let shown = console.open(&format!("{}/credentials", &path[1..])).await?.text();
+    assert!(shown.contains("alice can sign in.") && shown.contains("Checked by the directory"), "{shown}");
+    assert!(!shown.contains("a link to choose a password"), "{shown}");
 
     configure(&realm, &link, "editMode", "UNSYNCED").await?;
     assert_eq!(put("", json!({ "email": "other@example.test" })).await?.status, 204);

@@ -18,7 +18,7 @@ mod profile;
 use keyraft_core::{
     UserRecord,
     auth::eligibility::{self, Ineligible},
-    realm::required_actions::Action,
+    realm::{federation, required_actions::Action},
 };
 use keyraft_model::{RequiredAction, UnixMs, User, credential_type};
 
@@ -97,7 +97,8 @@ fn lede(cx: &Context, record: &UserRecord, lockout: Option<Lockout>) -> String {
     let lacks_password = record
         .credentials
         .as_ref()
-        .is_some_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD));
+        .is_some_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD))
+        && federation::password_credential(&cx.realm, user).is_none();
     match (eligibility::check_user(&cx.realm, record), lockout) {
         (Err(Ineligible::UserDisabled), _) => format!("{name} is disabled."),
         (Err(cause), _) => format!("{name} cannot sign in: {cause}."),

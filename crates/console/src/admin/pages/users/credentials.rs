@@ -94,8 +94,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
             cx.link(text, &format!("{}/{action}", credential_path(user, credential))).about(&name(credential))
         };
         if is_federated(credential) {
-            return Row::new(Text::from(kind(credential)))
-                .cell(Text::from("Checked by the directory"))
+            return Row::new(Text::from(kind(credential)) + Text::meta("Checked by the directory"))
+                .cell(Text::from(""))
                 .cell(Text::from(""));
         }
         Row::new(Text::from(kind(credential)) + credential.user_label.as_ref().map(Text::meta))
@@ -181,7 +181,11 @@ async fn move_up(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let (held, index) = find(&cx, &record).await?;
     let (user, credential) = (&record.user, &held[index]);
-    let behind = index.checked_sub(2).map(|index| &held[index].id);
+    let behind = index
+        .checked_sub(2)
+        .map(|index| &held[index])
+        .filter(|other| !is_federated(other))
+        .map(|other| &other.id);
     let page = question(&cx, user, "Move up", format!("Move {} up?", name(credential)));
     let operation = behind.map_or_else(|| "moveToFirst".to_owned(), |id| path!("moveAfter/{}", id));
     let form = Form::action("Move up")

@@ -1,6 +1,9 @@
 //! The emails with an action link that an administrator sends to a user.
 
-use keyraft_core::admin::emails::{LinkAction, LinkOptions};
+use keyraft_core::{
+    admin::emails::{LinkAction, LinkOptions},
+    realm::federation,
+};
 use keyraft_model::User;
 use keyraft_oidc::emails::EmailRequest;
 
@@ -53,7 +56,9 @@ pub(super) fn section(cx: &Context, user: &User) -> Section {
     if user.email.as_deref().is_none_or(str::is_empty) {
         return section.with(Paragraph::new("Give this user an email address to send them links."));
     }
-    section.with(Email::ALL.into_iter().fold(Rows::default(), |rows, email| {
+    let may_reset = federation::may_reset_password(&cx.realm, user);
+    let offered = Email::ALL.into_iter().filter(|email| may_reset || *email != Email::ResetPassword);
+    section.with(offered.fold(Rows::default(), |rows, email| {
         let link = cx.link("Send…", &email.path(user)).quiet().about(email.purpose());
         rows.with(format!("Email {}.", email.purpose()), [link])
     }))
