@@ -40,6 +40,8 @@ async fn organization_routes_by_email_domain_and_manages_new_members() -> Result
     let acme = organization(&realm, "acme", "acme.test").await?;
     add(&realm, &acme, "identity-providers", ALIAS).await?;
     broker.configure(json!({ "hideOnLogin": true, "config": config })).await?;
+    let updated = keyraft.read(&realm.path(&format!("/identity-provider/instances/{ALIAS}"))).await?;
+    assert_eq!(updated["organizationId"], acme, "an update without the field keeps the link");
     realm.person_with("bob", json!({ "email": "bob@acme.test" })).await?;
     broker.provider.sign_in_as(overridden(person("alice"), &json!({ "email": "alice@acme.test" })));
 

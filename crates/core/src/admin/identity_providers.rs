@@ -176,7 +176,10 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
         hide_on_login: is_hidden.or(input.hide_on_login),
         first_broker_login_flow_alias: input.first_broker_login_flow_alias.clone(),
         post_broker_login_flow_alias: input.post_broker_login_flow_alias.clone(),
-        organization_id: input.organization_id.clone(),
+        // As in Keycloak, only the organization's own operation ends the link.
+        organization_id: was
+            .and_then(|was| was.organization_id.clone())
+            .or_else(|| input.organization_id.clone()),
         config: Some(config),
         extra,
     }
