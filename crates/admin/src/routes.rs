@@ -139,7 +139,11 @@ const CLASSES: [&str; 29] = [
 ];
 
 /// The writes whose responses have `Cache-Control: no-cache`, as reads do.
-const UNCACHED: [(&str, &str); 44] = [
+const UNCACHED: [(&str, &str); 48] = [
+    ("POST", "~/user-storage/{id}/remove-imported-users"),
+    ("POST", "~/user-storage/{id}/unlink-users"),
+    ("POST", "~/user-storage/{id}/sync"),
+    ("POST", "~/user-storage/{parentId}/mappers/{id}/sync"),
     ("DELETE", "~/client-scopes/{client-scope-id}"),
     ("DELETE", "~/client-scopes/{client-scope-id}/protocol-mappers/models/{id}"),
     ("DELETE", "~/clients/{client-uuid}"),
