@@ -19,7 +19,7 @@ pub(super) async fn check(fixture: &Fixture) -> Result<()> {
         recorded.tokens["id_token"]
     );
     let logout = http
-        .get(fixture.keyraft.url().to_owned() + &path)
+        .get(format!("{}{path}", fixture.keyraft.url()))
         .header("cookie", cookies.join("; "))
         .send()
         .await?;
