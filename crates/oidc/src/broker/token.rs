@@ -4,7 +4,7 @@ use axum::{
     extract::{Path, State},
     response::{IntoResponse as _, Response},
 };
-use http::{Method, StatusCode, Uri};
+use http::{Method, StatusCode, Uri, header};
 use keyraft_core::broker::BrokerTokenError;
 use keyraft_model::{Event, EventType};
 use keyraft_web::Query;
@@ -52,7 +52,8 @@ pub(crate) async fn get(
     {
         Ok(bearer) if bearer.realm.id == req.realm.id => bearer,
         Ok(_) | Err(BearerError::Unauthorized) => {
-            return cors.open(message(StatusCode::BAD_REQUEST, "Invalid token."));
+            let refusal = message(StatusCode::BAD_REQUEST, "Invalid token.");
+            return cors.open(([(header::CACHE_CONTROL, "no-cache")], refusal).into_response());
         }
         Err(BearerError::ForeignOrigin) => return ForeignOrigin.into_response(),
         Err(BearerError::Failure(error)) => return ErrorResponse::failure(&error).into_response(),
