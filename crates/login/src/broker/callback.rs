@@ -69,7 +69,9 @@ async fn receive(login: &Login, mut req: BrowserRequest, alias: &str, answer: &F
         return failure::stray_answer(login, &req, alias, "identityProviderMissingStateMessage");
     };
     if !pending::is_present(&req.cookies(), state) {
-        return failure::stray_answer(login, &req, alias, "cookieNotFoundMessage");
+        // A `state` that names no tab is none of this server's.
+        let key = if state.contains('.') { "cookieNotFoundMessage" } else { "invalidRequestMessage" };
+        return failure::stray_answer(login, &req, alias, key);
     }
     let recalled = Pending::recall(&login.services().sealing, &req, &provider, state);
     let Some((pending, query)) = recalled.filter(|_| answer.duplicated().is_none()) else {

@@ -16,8 +16,8 @@ use super::{
     providers,
 };
 use crate::{
-    auth_context::AuthContext, auth_session, extractors::ResumedLogin, flow::FlowFailure,
-    protocol::AbortReason, view,
+    auth_context::AuthContext, auth_session, browser_request::BrowserRequest, extractors::ResumedLogin,
+    flow::FlowFailure, protocol::AbortReason, view,
 };
 
 /// The note of an authentication session whose user has asked to link an account. It holds [`AuthContext::linker`].
@@ -101,8 +101,16 @@ impl AuthContext {
 }
 
 /// `GET` and `POST`: redirects to the provider's authorization endpoint.
-pub(crate) async fn start(Path((_, alias)): Path<(String, String)>, resumed: ResumedLogin) -> Response {
-    let ResumedLogin { mut cx, query } = resumed;
+pub(crate) async fn start(
+    Path((_, alias)): Path<(String, String)>,
+    resumed: Result<ResumedLogin, Response>,
+    req: BrowserRequest,
+) -> Response {
+    let ResumedLogin { mut cx, query } = match resumed {
+        Ok(resumed) => resumed,
+        Err(response) if req.query.has("session_code") => return response,
+        Err(_) => return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
+    };
     // Prevents login CSRF: only a page of this tab knows the code.
     if !cx.is_tab_code(query.filled("session_code")) {
         return failure::page(
