@@ -131,14 +131,18 @@ impl Child {
         Ok(())
     }
 
-    /// Pauses or resumes the program.
+    /// Pauses or resumes the program. A pause returns once every thread has stopped.
     ///
     /// # Errors
     /// An operating system error.
     pub fn freeze(&self, still: bool) -> Result<()> {
-        let signal = if still { rustix::process::Signal::STOP } else { rustix::process::Signal::CONT };
-        let id = rustix::process::Pid::from_raw(i32::try_from(self.process.id())?);
-        Ok(rustix::process::kill_process(id.context("a process has an id")?, signal)?)
+        use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+        let id = Pid::from_raw(i32::try_from(self.process.id())?).context("a process has an id")?;
+        kill_process(id, if still { Signal::STOP } else { Signal::CONT })?;
+        if still {
+            waitid(WaitId::Pid(id), WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)?;
+        }
+        Ok(())
     }
 
     /// Whether the program has ended by itself.
