@@ -210,10 +210,13 @@ async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> R
         ("true".into(), "mail".into());
     let provider = realm.create("/components", ldap.provider(&settings)).await?;
     let path = realm.path(&format!("/components/{provider}"));
+    let change = |name: &str, value: &str| {
+        let kind = "org.keycloak.storage.UserStorageProvider";
+        json!({ "providerId": "ldap", "providerType": kind, "config": { name: [value] } })
+    };
 
     for attribute in ["mail", ""] {
-        let change = json!({ "config": { "krbPrincipalAttribute": [attribute] } });
-        keyraft.admin(Method::PUT, &path, Some(change)).await?;
+        keyraft.admin(Method::PUT, &path, Some(change("krbPrincipalAttribute", attribute))).await?;
 
         let alice =
             signed_in(&realm, &shop, &negotiate(&realm, &shop, &tickets.header("alice")?).await?).await?;
@@ -223,8 +226,7 @@ async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> R
             assert_page(&negotiate(&realm, &shop, &tickets.header(client)?).await?, 200, LOGIN_FORM);
         }
     }
-    let change = json!({ "config": { "allowKerberosAuthentication": ["false"] } });
-    keyraft.admin(Method::PUT, &path, Some(change)).await?;
+    keyraft.admin(Method::PUT, &path, Some(change("allowKerberosAuthentication", "false"))).await?;
     assert_eq!(spnego_requirement(&realm).await?, "DISABLED");
     Ok(())
 }
