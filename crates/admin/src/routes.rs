@@ -139,7 +139,9 @@ const CLASSES: [&str; 29] = [
 ];
 
 /// The writes whose responses have `Cache-Control: no-cache`, as reads do.
-const UNCACHED: [(&str, &str); 48] = [
+const UNCACHED: [(&str, &str); 50] = [
+    ("POST", "~/testLDAPConnection"),
+    ("POST", "~/ldap-server-capabilities"),
     ("POST", "~/user-storage/{id}/remove-imported-users"),
     ("POST", "~/user-storage/{id}/unlink-users"),
     ("POST", "~/user-storage/{id}/sync"),
