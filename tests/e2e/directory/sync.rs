@@ -120,11 +120,12 @@ fn people(ldap: &OpenLdap, count: usize) -> Result<Vec<String>> {
 #[tokio::test]
 async fn ldap_sync_imports_page_by_page_and_reports_like_keycloak() -> Result<()> {
     let (Some(mut ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
-    people(&ldap, 7)?;
+    people(&ldap, 6)?;
+    ldap.person("taken")?;
     let realm = keyraft
         .realm("sync-users", json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true}))
         .await?;
-    realm.person("u6").await?;
+    realm.person("taken").await?;
     let provider = realm.create("/components", ldap.provider(&json!({"batchSizeForSync": "3"}))).await?;
     let lab = Lab { realm, provider };
 

@@ -50,6 +50,6 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
         ensure!(began.elapsed() < Duration::from_secs(40), "the sync did not finish");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 3);
+    assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 4, "three users and the administrator");
     Ok(())
 }
