@@ -278,8 +278,10 @@ async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
 async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
     let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
     let realm = keyraft.realm("kerberos", json!({})).await?;
+    // With the provider, the console's own login would start with the challenge.
+    let mut console = Console::of(&realm).await?;
     let page = format!("user-federation/{}", add_provider(&realm, tickets.settings()).await?);
-    let (mut console, test) = (Console::of(&realm).await?, format!("{page}/test"));
+    let test = format!("{page}/test");
 
     assert!(!console.open(&test).await?.has("#api"), "the admin API has no such test");
     let passed = console.submit(&test, &[]).await?.text();
