@@ -173,7 +173,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         GrantType::DeviceCode => Box::pin(grants::device_code::redeem(cx)).await?,
         GrantType::TokenExchange => Box::pin(grants::token_exchange::redeem(cx)).await?,
     };
-    authorization.key = key;
+    authorization.key.clone_from(&key);
     about.get_or_init(|| authorization.user.user.id.clone());
     policies::after_grant(&mut check, grant, &authorization.scope)?;
     if scope::is_openid(Some(&authorization.scope)) {

@@ -241,7 +241,7 @@ mod tests {
             (true, Some(false), Proof::No),
         ] {
             let found = proof_after(|case| {
-                (case.provider.trust_email, case.identity.email_verified) = (Some(trusts), claim)
+                (case.provider.trust_email, case.identity.email_verified) = (Some(trusts), claim);
             });
             assert_eq!(found, expected, "trustEmail {trusts}, email_verified {claim:?}");
         }

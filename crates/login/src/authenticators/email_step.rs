@@ -85,7 +85,8 @@ pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Ou
 ///
 /// A tab in which no form was answered gets a button instead: each reload of the client's request opens a new tab.
 pub(crate) async fn prepare(cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Notice, Error> {
-    let has_answered = !cx.auth_session.passed.is_empty() || !cx.auth_session.extension.chosen.is_empty();
+    let has_answered = !cx.auth_session.passed.is_empty()
+        || cx.auth_session.extension.chosen.values().any(|step| !step.as_str().is_empty());
     if !is_email_step(prompt) || !has_answered || notice != Notice::None || sent_at(cx, prompt).is_some() {
         return Ok(notice);
     }

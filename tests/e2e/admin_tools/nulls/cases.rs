@@ -184,10 +184,12 @@ fn undescribed(last: &str) -> Option<(&'static str, Value)> {
             json!({"alias": "n$N", "type": "basic-flow", "provider": "x", "description": "d", "priority": 7}),
         ),
         "import-config" => ("", json!({"providerId": "oidc", "fromUrl": ""})),
+        "ldap-server-capabilities" => ("", json!({"action": "queryServerCapabilities", "connectionUrl": ""})),
         "localization" => ("", json!({})),
         "nodes" => ("", json!({"node": "node"})),
         "register-required-action" => ("", json!({"providerId": "idp_link", "name": "Link"})),
         "role-mapping-delete" => ("RoleDeleteRequest", json!({"roleId": "plain"})),
+        "testLDAPConnection" => ("", json!({"action": "testConnection", "connectionUrl": ""})),
         "testSMTPConnection" => ("", json!({"host": "", "from": "a@example.com"})),
         _ => return None,
     })
@@ -230,7 +232,10 @@ fn case(method: Method, template: &str, last: &str, schema: &Value) -> Option<Ca
         "register-required-action" => Some(path.replace(last, "required-actions")),
         _ => None,
     };
-    let is_refused = matches!(last, "import-config" | "testSMTPConnection");
+    let is_refused = matches!(
+        last,
+        "import-config" | "ldap-server-capabilities" | "testLDAPConnection" | "testSMTPConnection"
+    );
     Some(Case { method, path, class: class.to_owned(), body, is_list, state, is_refused })
 }
 
