@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 pub(super) const REALMS: &str = "/admin/realms";
 
 /// The last segments of routes that are described with a JSON body and need no case.
-const EXEMPT: [&str; 11] = [
+const EXEMPT: [&str; 12] = [
     // They read a form, a list of strings or nothing.
     "invite-user",
     "invite-existing-user",
@@ -18,6 +18,7 @@ const EXEMPT: [&str; 11] = [
     "execute-actions-email",
     "remove-imported-users",
     "unlink-users",
+    "sync",
     "clear-crl-cache",
     "clear-keys-cache",
     "clear-realm-cache",
