@@ -8,9 +8,11 @@ use crate::shop::parameter;
 
 pub(super) async fn check(fixture: &Fixture) -> Result<()> {
     let Some(recorded) = &fixture.manifest.brokered else { return Ok(()) };
+    // Access tokens do not survive the loss of the disk.
+    let refreshed = fixture.client("broker", "web").refresh(&recorded.tokens["refresh_token"]).await?;
     let http = fixture.keyraft.http();
     let token = http.get(format!("{}/realms/broker/broker/up/token", fixture.keyraft.url()));
-    let stored: Value = token.bearer_auth(&recorded.tokens["access_token"]).send().await?.json().await?;
+    let stored: Value = token.bearer_auth(refreshed.text("access_token")?).send().await?.json().await?;
     ensure!(stored["id_token"] == recorded.upstream_id_token, "the stored token is lost: {stored}");
 
     let cookies: Vec<_> = recorded.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
