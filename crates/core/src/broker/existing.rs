@@ -1,7 +1,7 @@
 //! Finds the account that a first brokered login collides with, and decides whether the provider's answer proves that
 //! the user owns it.
 //!
-//! A match is proof only if neither side of it could have been chosen by somebody else:
+//! A match is proof only if neither side of it could have been chosen by another user:
 //!
 //! - The provider's side must be verified there. Otherwise anybody could enter a victim's address or username at the
 //!   provider, or in the profile review, and take over the account.
@@ -173,7 +173,7 @@ impl Core {
     }
 
     /// Whether control of the account's mailbox proves ownership of the account. It does not if the address is
-    /// unverified and somebody holds the account: they may have entered a victim's address, and would keep their access.
+    /// unverified and the account is in use: its owner may have entered a victim's address, and would keep their access.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

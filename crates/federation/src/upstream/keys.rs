@@ -142,7 +142,7 @@ pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<Unverified<'t>, U
 /// The library refuses a token without `kid` if several keys fit, and a key without an id if the token names one.
 /// Keycloak accepts both, so `keyraft-crypto` chooses among the keys.
 ///
-/// It verifies one ID token: the original of the reduced copy that the library reads.
+/// It verifies one ID token: the token as received, of which the library reads a reduced copy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct ProviderKey {
     id: Option<JsonWebKeyId>,

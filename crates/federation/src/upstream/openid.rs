@@ -199,7 +199,7 @@ impl Upstream<'_> {
     }
 }
 
-/// Returns an ID token with only the claims that the library verifies. [`ProviderKey`] verifies the original's signature.
+/// Returns an ID token with only the claims that the library verifies. [`ProviderKey`] verifies the received token.
 ///
 /// The library refuses a whole token for one claim of a nonstandard type, such as a text in `amr`. Keycloak does not.
 pub(super) fn reduced_id_token(encoded: &str) -> Result<CoreIdToken, String> {

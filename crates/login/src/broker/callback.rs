@@ -104,7 +104,7 @@ async fn accept(
         return Ok(cx.abort(AbortReason::Expired).await);
     }
     let is_late = cx.now.since(pending.issued_at) >= pending::lifespan(cx);
-    // Prevents linking an account to whoever has signed in at this browser since the request.
+    // Prevents linking an account to another user who has signed in at this browser since the request.
     if is_link && (is_late || cx.current_linker(alias) != pending.linker) {
         return Ok(failure::link_expired(cx, alias));
     }

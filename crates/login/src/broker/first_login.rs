@@ -106,7 +106,7 @@ impl AuthContext {
     /// The provider's display name and the username there, for a page or an email.
     pub(crate) fn brokered_names(&self, t: &Messages) -> (String, String) {
         let Some(login) = &self.brokered else { return Default::default() };
-        // The user may have chosen the name, and must not write lines into somebody else's email with it.
+        // The user may have chosen the name, and must not write lines into another user's email with it.
         let username = login.identity.username.chars().filter(|c| !c.is_control()).take(MAX_SHOWN_USERNAME);
         (provider_title(self, &login.alias, t), username.collect())
     }

@@ -286,7 +286,7 @@ impl<'a> Context<'a> {
                 self.accept(step);
                 Status::Success
             }
-            // The user is not stored yet, so a credential could only be somebody else's.
+            // The user is not stored yet, so a credential could only be another user's.
             Outcome::Challenge
                 if self.completion.first_login.creates_user && self.verified_by(step).is_some() =>
             {

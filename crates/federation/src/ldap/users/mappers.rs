@@ -125,7 +125,7 @@ impl Mappers {
                 mapper.read(entry, user);
             }
         }
-        // Always read: the KDC checks this principal's password, and a former one may be somebody else's by now.
+        // Always read: the KDC checks this principal's password, and a former one may now belong to another user.
         let principal = self.principal.as_ref().and_then(|attribute| entry.first(attribute));
         if let Some(principal) = principal.filter(|_| self.copies_principal) {
             user.attributes.insert("KERBEROS_PRINCIPAL".to_owned(), vec![principal.trim().to_owned()]);
