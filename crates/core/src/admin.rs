@@ -16,6 +16,7 @@ pub mod credentials;
 pub(crate) mod deletion;
 pub mod emails;
 pub mod federated_identities;
+pub mod fine_grained;
 pub mod flows;
 pub mod groups;
 pub mod identity_providers;

@@ -7,9 +7,11 @@
 
 pub mod admin;
 pub mod auth;
+pub mod authorization;
 pub mod broker;
 pub mod directory;
 mod error;
+pub mod features;
 pub mod realm;
 pub mod services;
 pub mod storage;
@@ -76,6 +78,8 @@ pub struct Parts {
     pub(crate) abuse_counters: auth::abuse_limits::Counters,
     /// The failed passwords that this node has counted against an abuse limit.
     pub(crate) recent_failures: auth::abuse_limits::RecentFailures,
+    /// The features that the operator has switched on or off.
+    pub(crate) features: std::sync::OnceLock<features::Features>,
     /// Whether an imported `**********` is stored as the secret.
     pub(crate) keeps_masked_secrets: std::sync::atomic::AtomicBool,
 }
@@ -128,6 +132,7 @@ impl Core {
             job_lease: JobLease::default(),
             abuse_counters: auth::abuse_limits::Counters::default(),
             recent_failures: auth::abuse_limits::RecentFailures::default(),
+            features: std::sync::OnceLock::new(),
             keeps_masked_secrets: false.into(),
         }))
     }

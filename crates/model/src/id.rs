@@ -120,3 +120,19 @@ id! {
     /// The id of a component, such as a key provider, a policy or a user profile.
     ComponentId
 }
+id! {
+    /// The id of a protected resource.
+    ResourceId
+}
+id! {
+    /// The id of an authorization scope: an action on resources, as opposed to a client scope.
+    AuthzScopeId
+}
+id! {
+    /// The id of an authorization policy or permission.
+    PolicyId
+}
+id! {
+    /// The id of a stored permission ticket.
+    TicketId
+}

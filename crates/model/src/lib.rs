@@ -7,6 +7,7 @@
 
 pub mod action_id;
 pub mod admin_event;
+pub mod authorization;
 pub mod branding;
 pub mod claim_path;
 pub mod client;
@@ -58,8 +59,8 @@ pub use federated_identity::FederatedIdentity;
 pub use flow::{AuthenticatorConfig, Execution, Flow, Requirement};
 pub use group::Group;
 pub use id::{
-    ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId, RealmId, RoleId,
-    ScopeId, UserId,
+    AuthzScopeId, ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId,
+    PolicyId, RealmId, ResourceId, RoleId, ScopeId, TicketId, UserId,
 };
 pub use identity_provider::{IdentityProvider, IdentityProviderMapper};
 pub use initial_access::InitialAccess;

@@ -1,0 +1,15 @@
+//! Holds and evaluates the policies of a resource server, without I/O.
+//!
+//! A [`PolicySet`] is an immutable, indexed copy of everything that a resource server has. An [`Edit`] validates changes
+//! to it. [`evaluate`] decides on it for a [`Requester`], within a budget. The UMA grant, the admin API's evaluator and
+//! fine-grained admin permissions all use that one function.
+
+mod edit;
+pub mod evaluation;
+mod policy_set;
+mod requester;
+
+pub use edit::{Changes, Edit, EditError};
+pub use evaluation::evaluate;
+pub use policy_set::PolicySet;
+pub use requester::{RealmNames, Requester};

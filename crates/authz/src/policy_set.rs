@@ -1,0 +1,206 @@
+//! The indexed contents of a resource server.
+
+mod keys;
+mod table;
+
+use std::fmt;
+
+use keyraft_model::{
+    AuthzScopeId, PolicyId, ResourceId, TicketId, UserId,
+    authorization::{Entity, EntityId, Policy, Resource, ResourceServer, Scope, Ticket},
+};
+
+use self::{
+    keys::{PolicyKey, ResourceKey, TicketKey},
+    table::Table,
+};
+
+/// A resource server with its scopes, resources, policies and tickets.
+///
+/// A lookup takes logarithmic time. So does a change to a clone, which shares all other memory with its source.
+#[derive(Clone, Default)]
+pub struct PolicySet {
+    /// Its settings.
+    pub server: ResourceServer,
+    scopes: Table<Scope>,
+    resources: Table<Resource>,
+    policies: Table<Policy>,
+    tickets: Table<Ticket>,
+}
+
+impl PolicySet {
+    /// Creates a resource server without entities.
+    pub fn new(server: ResourceServer) -> Self {
+        Self { server, ..Self::default() }
+    }
+
+    /// Adds or replaces an entity that has been validated before. New input goes through [`crate::Edit`].
+    pub fn put(&mut self, entity: Entity) {
+        match entity {
+            Entity::Scope(scope) => self.scopes.put(scope),
+            Entity::Resource(resource) => self.resources.put(resource),
+            Entity::Policy(policy) => self.policies.put(*policy),
+            Entity::Ticket(ticket) => self.tickets.put(ticket),
+        }
+    }
+
+    /// Removes an entity, and nothing that refers to it.
+    pub fn remove(&mut self, id: &EntityId) {
+        match id {
+            EntityId::Scope(id) => self.scopes.remove(id),
+            EntityId::Resource(id) => self.resources.remove(id),
+            EntityId::Policy(id) => self.policies.remove(id),
+            EntityId::Ticket(id) => self.tickets.remove(id),
+        }
+    }
+
+    /// Returns the number of its entities.
+    pub fn size(&self) -> usize {
+        self.scopes.len() + self.resources.len() + self.policies.len() + self.tickets.len()
+    }
+
+    /// Returns a scope.
+    pub fn scope(&self, id: &AuthzScopeId) -> Option<&Scope> {
+        self.scopes.get(id)
+    }
+
+    /// Returns the scope with that name.
+    pub fn scope_by_name(&self, name: &str) -> Option<&Scope> {
+        self.scopes.with(name.to_owned()).next()
+    }
+
+    /// Returns all scopes, ordered by name.
+    pub fn scopes(&self) -> impl Iterator<Item = &Scope> {
+        self.scopes.from(String::new(), |_| true)
+    }
+
+    /// Returns a resource.
+    pub fn resource(&self, id: &ResourceId) -> Option<&Resource> {
+        self.resources.get(id)
+    }
+
+    /// Returns an owner's resource with that name. `None` stands for the resource server, here and below.
+    pub fn resource_by_name(&self, owner: Option<&UserId>, name: &str) -> Option<&Resource> {
+        self.resources.with(ResourceKey::Name(name.to_owned(), owner.cloned())).next()
+    }
+
+    /// Returns the resources of all owners that have that name.
+    pub fn resources_named(&self, name: &str) -> impl Iterator<Item = &Resource> + use<'_> {
+        let name = name.to_owned();
+        let first = ResourceKey::Name(name.clone(), None);
+        self.resources.from(first, move |key| matches!(key, ResourceKey::Name(found, _) if *found == name))
+    }
+
+    /// Returns all resources, ordered by name.
+    pub fn resources(&self) -> impl Iterator<Item = &Resource> {
+        self.resources
+            .from(ResourceKey::Name(String::new(), None), |key| matches!(key, ResourceKey::Name(..)))
+    }
+
+    /// Returns an owner's resources.
+    pub fn resources_of(&self, owner: Option<&UserId>) -> impl Iterator<Item = &Resource> + use<'_> {
+        self.resources.with(ResourceKey::Owner(owner.cloned()))
+    }
+
+    /// Returns an owner's resources of a type.
+    pub fn resources_of_type(
+        &self,
+        owner: Option<&UserId>,
+        kind: &str,
+    ) -> impl Iterator<Item = &Resource> + use<'_> {
+        self.resources.with(ResourceKey::Type(owner.cloned(), kind.to_owned()))
+    }
+
+    /// Returns the resources that have exactly that URI.
+    pub fn resources_with_uri(&self, uri: &str) -> impl Iterator<Item = &Resource> + use<'_> {
+        self.resources.with(ResourceKey::Uri(uri.to_owned()))
+    }
+
+    /// Returns the resources that have a URI with a wildcard or a parameter.
+    pub fn resources_with_patterns(&self) -> impl Iterator<Item = &Resource> {
+        self.resources.with(ResourceKey::Pattern)
+    }
+
+    /// Returns the resources that have a scope.
+    pub fn resources_with_scope(&self, scope: &AuthzScopeId) -> impl Iterator<Item = &Resource> + use<'_> {
+        self.resources.with(ResourceKey::Scope(scope.clone()))
+    }
+
+    /// Returns a policy or permission.
+    pub fn policy(&self, id: &PolicyId) -> Option<&Policy> {
+        self.policies.get(id)
+    }
+
+    /// Returns the policy or permission with that name.
+    pub fn policy_by_name(&self, name: &str) -> Option<&Policy> {
+        self.policies.with(PolicyKey::Name(name.to_owned())).next()
+    }
+
+    /// Returns all policies and permissions, ordered by name.
+    pub fn policies(&self) -> impl Iterator<Item = &Policy> {
+        self.policies.from(PolicyKey::Name(String::new()), |key| matches!(key, PolicyKey::Name(_)))
+    }
+
+    /// Returns the policies and permissions that a user manages.
+    pub fn policies_of(&self, owner: &UserId) -> impl Iterator<Item = &Policy> + use<'_> {
+        self.policies.with(PolicyKey::Owner(owner.clone()))
+    }
+
+    /// Returns the permissions that name a resource.
+    pub fn permissions_on_resource(&self, resource: &ResourceId) -> impl Iterator<Item = &Policy> + use<'_> {
+        self.policies.with(PolicyKey::Resource(resource.clone()))
+    }
+
+    /// Returns the permissions that name a resource type.
+    pub fn permissions_on_type(&self, kind: &str) -> impl Iterator<Item = &Policy> + use<'_> {
+        self.policies.with(PolicyKey::ResourceType(kind.to_owned()))
+    }
+
+    /// Returns the permissions that name a scope and no resource.
+    pub fn permissions_on_scope_alone(
+        &self,
+        scope: &AuthzScopeId,
+    ) -> impl Iterator<Item = &Policy> + use<'_> {
+        self.policies.with(PolicyKey::Scope(scope.clone(), false))
+    }
+
+    /// Returns all permissions that name a scope.
+    pub fn permissions_on_scope(&self, scope: &AuthzScopeId) -> impl Iterator<Item = &Policy> + use<'_> {
+        self.permissions_on_scope_alone(scope)
+            .chain(self.policies.with(PolicyKey::Scope(scope.clone(), true)))
+    }
+
+    /// Returns the policies and permissions that apply a policy directly.
+    pub fn dependents(&self, policy: &PolicyId) -> impl Iterator<Item = &Policy> + use<'_> {
+        self.policies.with(PolicyKey::Applies(policy.clone()))
+    }
+
+    /// Returns a ticket.
+    pub fn ticket(&self, id: &TicketId) -> Option<&Ticket> {
+        self.tickets.get(id)
+    }
+
+    /// Returns all tickets, ordered by id.
+    pub fn tickets(&self) -> impl Iterator<Item = &Ticket> {
+        self.tickets.all()
+    }
+
+    /// Returns the tickets for a resource.
+    pub fn tickets_for(&self, resource: &ResourceId) -> impl Iterator<Item = &Ticket> + use<'_> {
+        self.tickets.with(TicketKey::Resource(resource.clone()))
+    }
+
+    /// Returns the tickets of a requester.
+    pub fn tickets_of(&self, requester: &UserId) -> impl Iterator<Item = &Ticket> + use<'_> {
+        self.tickets.with(TicketKey::Requester(requester.clone()))
+    }
+}
+
+impl fmt::Debug for PolicySet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PolicySet")
+            .field("server", &self.server)
+            .field("size", &self.size())
+            .finish_non_exhaustive()
+    }
+}

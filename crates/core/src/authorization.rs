@@ -1,0 +1,5 @@
+//! Authorization services: the resource servers of clients, which `keyraft_authz` evaluates.
+
+pub mod representation;
+pub mod requester;
+mod resource_servers;

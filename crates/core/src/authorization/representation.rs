@@ -1,0 +1,1 @@
+//! Keycloak's representations of resource servers and their entities.

@@ -1,0 +1,48 @@
+//! The features of Keycloak that the operator switches with `--features` and `--features-disabled`.
+
+use crate::Core;
+
+/// A version of fine-grained admin permissions. As in Keycloak, a server runs at most one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AdminPermissions {
+    /// `admin-fine-grained-authz:v1`: the `management/permissions` endpoints.
+    V1,
+    /// `admin-fine-grained-authz:v2`: realms with `adminPermissionsEnabled`.
+    V2,
+}
+
+/// The state of the features that change what operations do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Features {
+    /// `authorization`: authorization services and UMA.
+    pub authorization: bool,
+    /// `admin-fine-grained-authz`.
+    pub admin_permissions: Option<AdminPermissions>,
+    /// `token-exchange`: version 1 of token exchange.
+    pub legacy_token_exchange: bool,
+    /// `token-exchange-standard`.
+    pub standard_token_exchange: bool,
+}
+
+impl Default for Features {
+    fn default() -> Self {
+        Self {
+            authorization: true,
+            admin_permissions: Some(AdminPermissions::V2),
+            legacy_token_exchange: false,
+            standard_token_exchange: true,
+        }
+    }
+}
+
+impl Core {
+    /// Returns the features of this node.
+    pub fn features(&self) -> Features {
+        self.features.get().copied().unwrap_or_default()
+    }
+
+    /// Sets the features at startup. Later calls have no effect.
+    pub fn set_features(&self, features: Features) {
+        self.features.get_or_init(|| features);
+    }
+}
