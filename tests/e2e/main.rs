@@ -15,6 +15,7 @@ mod admin;
 mod admin_tools;
 mod applications;
 mod apply;
+mod authorization;
 mod back_channel;
 mod bad_rows;
 mod brokering;

@@ -1,0 +1,1 @@
+//! Authorization services, UMA and fine-grained admin permissions.
