@@ -54,6 +54,7 @@ pub mod test_redirect;
 mod tests;
 mod token;
 pub mod tokens;
+mod uma;
 mod unbuilt;
 mod userinfo;
 

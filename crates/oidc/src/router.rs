@@ -15,6 +15,7 @@ const READ_ONLY: &str = "HEAD, GET, OPTIONS";
 /// Returns the routes of all OAuth 2 and OpenID Connect endpoints.
 pub fn router(oidc: Oidc) -> Router {
     protocol()
+        .merge(crate::uma::protection::router())
         .route("/realms/{realm}", public(get(realm_info::realm), cors::GET))
         .route("/realms/{realm}/", public(get(realm_info::realm), cors::GET))
         .route(

@@ -1,0 +1,191 @@
+//! The protection API at `/realms/{realm}/authz/protection` (Federated Authorization for UMA 2.0).
+//!
+//! A bearer token selects the resource server: it is that of the client which the token was issued to. As in Keycloak,
+//! the API sends no CORS headers.
+
+use std::{borrow::Cow, sync::Arc};
+
+use axum::{
+    Router,
+    extract::{FromRequestParts, Request},
+    response::{IntoResponse, Response},
+    routing::MethodRouter,
+};
+use http::{StatusCode, header, request::Parts};
+use keyraft_authz::PolicySet;
+use keyraft_core::Error;
+use keyraft_model::UserId;
+use keyraft_wire::oauth::ErrorBody;
+use serde::de::DeserializeOwned;
+
+use crate::{
+    Oidc,
+    bearer::{self, Bearer, BearerError},
+    cors::ForeignOrigin,
+    error_response::{ErrorResponse, json},
+    realm_request::RealmRequest,
+};
+
+/// The client role that lets a user manage the resources of a resource server.
+const UMA_PROTECTION: &str = "uma_protection";
+
+/// The maximum size of a request body.
+const MAX_BODY_BYTES: usize = 1024 * 1024;
+
+/// Returns the routes. Keycloak also accepts a trailing slash.
+pub(crate) fn router() -> Router<Oidc> {
+    let routes: Vec<(&str, MethodRouter<Oidc>)> = vec![];
+    routes.into_iter().fold(Router::new(), |router, (path, methods)| {
+        let path = format!("/realms/{{realm}}/authz/protection{path}");
+        router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
+    })
+}
+
+/// An authenticated caller of the protection API. As an extractor it requires no role.
+#[derive(Debug)]
+pub(crate) struct Protection {
+    /// The request, with its realm.
+    pub req: RealmRequest,
+    /// The token's user, client and session. The client is the resource server's.
+    pub bearer: Bearer,
+    /// The resource server when the request arrived.
+    pub set: Arc<PolicySet>,
+}
+
+impl Protection {
+    /// Returns the calling user; `None` if the resource server calls with the token of its service account.
+    pub(crate) fn user(&self) -> Option<&UserId> {
+        let user = &self.bearer.user.user;
+        (user.service_account_client.as_ref() != Some(&self.bearer.client.client.id)).then_some(&user.id)
+    }
+
+    /// Requires that the caller is the resource server or has its role `uma_protection` in the token.
+    pub(crate) fn require_role(&self) -> Result<(), UmaError> {
+        let client_id = self.bearer.client.client.client_id.as_str();
+        let access = self.bearer.token.claims.get("resource_access");
+        let roles = access.and_then(|access| access[client_id]["roles"].as_array());
+        if self.user().is_none() || roles.is_some_and(|roles| roles.iter().any(|role| role == UMA_PROTECTION))
+        {
+            return Ok(());
+        }
+        Err(UmaError::new(StatusCode::FORBIDDEN, "invalid_scope", "Requires uma_protection scope."))
+    }
+
+    async fn authenticate(oidc: &Oidc, req: RealmRequest, parts: &Parts) -> Result<Self, UmaError> {
+        if !req.is_secure_enough() {
+            return Err(ErrorResponse::https_required().into());
+        }
+        let target = (&parts.method, parts.uri.path());
+        let bearer = match bearer::bearer_or_holder(oidc, &req.origin, &req.headers, target).await {
+            Ok(bearer) if bearer.realm.id == req.realm.id => bearer,
+            Ok(_) | Err(BearerError::Unauthorized) => return Err(UmaError::no_bearer_token()),
+            Err(BearerError::ForeignOrigin) => return Err(ForeignOrigin.into()),
+            Err(BearerError::Failure(error)) => return Err(error.into()),
+        };
+        let Some(set) = oidc.core.resource_server(&req.realm, &bearer.client).await? else {
+            let client_id = &bearer.client.client.client_id;
+            let text = format!("Client application [{client_id}] is not registered as a resource server.");
+            return Err(UmaError::new(StatusCode::FORBIDDEN, "invalid_clientId", text));
+        };
+        Ok(Self { req, bearer, set })
+    }
+}
+
+impl FromRequestParts<Oidc> for Protection {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, oidc: &Oidc) -> Result<Self, Response> {
+        let req = RealmRequest::from_request_parts(parts, oidc).await?;
+        if !oidc.core.features().authorization {
+            return Err(keyraft_web::failure::no_page(&req.headers, req.id, "HTTP 404 Not Found"));
+        }
+        Box::pin(Self::authenticate(oidc, req, parts)).await.map_err(IntoResponse::into_response)
+    }
+}
+
+/// Reads a JSON body.
+pub(crate) async fn json_body<T: DeserializeOwned>(request: Request) -> Result<T, UmaError> {
+    let kind = request.headers().get(header::CONTENT_TYPE).map(|kind| kind.to_str().unwrap_or_default());
+    let is_json = |kind: &str| {
+        kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json")
+    };
+    if !kind.is_none_or(is_json) {
+        let text = "The content-type header value did not match the value in @Consumes";
+        return Err(UmaError::bare(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
+    }
+    let body = keyraft_web::body::read(request, MAX_BODY_BYTES).await.map_err(|_| {
+        let text = format!("The body must be complete and have at most {MAX_BODY_BYTES} bytes");
+        UmaError::new(StatusCode::PAYLOAD_TOO_LARGE, "invalid_request", text)
+    })?;
+    // Keycloak reads an empty body as `null`.
+    serde_json::from_slice(if body.is_empty() { &b"null"[..] } else { &body[..] })
+        .map_err(|_| UmaError::bad_request("invalid_request", "Cannot parse the JSON"))
+}
+
+/// An error of the protection API or the UMA grant.
+#[derive(Clone, Debug)]
+pub(crate) struct UmaError {
+    /// The HTTP status.
+    pub status: StatusCode,
+    /// `error`.
+    pub error: Cow<'static, str>,
+    /// `error_description`.
+    pub description: Option<Cow<'static, str>>,
+}
+
+impl UmaError {
+    /// Creates an error with a description.
+    pub(crate) fn new(
+        status: StatusCode,
+        error: impl Into<Cow<'static, str>>,
+        description: impl Into<Cow<'static, str>>,
+    ) -> Self {
+        Self { status, error: error.into(), description: Some(description.into()) }
+    }
+
+    /// Creates an error without a description.
+    pub(crate) fn bare(status: StatusCode, error: impl Into<Cow<'static, str>>) -> Self {
+        Self { status, error: error.into(), description: None }
+    }
+
+    /// Creates a 400.
+    pub(crate) fn bad_request(error: &'static str, description: impl Into<Cow<'static, str>>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, error, description)
+    }
+
+    /// Creates the error for a missing or invalid access token.
+    pub(crate) fn no_bearer_token() -> Self {
+        let text = "Could not obtain bearer access_token from request.";
+        Self::new(StatusCode::FORBIDDEN, "invalid_bearer_token", text)
+    }
+}
+
+impl From<ErrorResponse> for UmaError {
+    fn from(response: ErrorResponse) -> Self {
+        Self {
+            status: response.status,
+            error: response.code.as_str().into(),
+            description: response.description,
+        }
+    }
+}
+
+impl From<ForeignOrigin> for UmaError {
+    fn from(origin: ForeignOrigin) -> Self {
+        Self::bare(StatusCode::FORBIDDEN, origin.to_string())
+    }
+}
+
+/// An internal error. A handler maps the errors that its caller can cause first.
+impl From<Error> for UmaError {
+    fn from(error: Error) -> Self {
+        ErrorResponse::failure(&error).into()
+    }
+}
+
+impl IntoResponse for UmaError {
+    fn into_response(self) -> Response {
+        let body = ErrorBody { error: &self.error, error_description: self.description.as_deref() };
+        json(self.status, body.to_json())
+    }
+}
