@@ -2,10 +2,15 @@
 #![allow(unused, clippy::todo, clippy::pedantic, reason = "SEAM")]
 
 mod check;
+mod editors;
+pub mod schema;
+mod switches;
+mod trial;
 
 pub use self::check::{
     Check, ClientAction, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible,
 };
+pub use self::switches::{ManagementPermissions, Protected};
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
     admin::actor::{AdminRoles, Principal},
@@ -29,6 +34,12 @@ impl Grants {
 }
 
 impl Core {
+    /// Whether version 2 is in use in a realm.
+    pub fn admin_permissions_enabled(&self, realm: &keyraft_model::Realm) -> bool {
+        self.features().admin_permissions == Some(crate::features::AdminPermissions::V2)
+            && realm.extra.get(schema::SWITCH_FIELD).and_then(serde_json::Value::as_bool) == Some(true)
+    }
+
     /// Returns an administrator's grants in `target`; `None` if no fine-grained permission can apply there.
     pub(crate) async fn grants(
         &self,
