@@ -1,1 +1,40 @@
-//! Keycloak's representations of resource servers and their entities.
+//! Converts between Keycloak's representations of resource servers and their entities.
+//!
+//! As in Keycloak, one type serves as the input and the output of each entity. The conversions do no I/O: a caller asks
+//! [`mentioned`] which users and clients they need, and supplies those as [`Names`].
+
+mod input;
+mod names;
+mod output;
+mod policy;
+mod resource;
+mod rule;
+mod search;
+mod transfer;
+
+pub use self::{
+    input::{
+        GroupInput, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput, ScopeInput,
+    },
+    names::{Mentioned, Mentions, Names, mentioned},
+    output::{PolicyForm, show_policy, show_resource, show_scope, show_settings, with_targets},
+    policy::{build_policy, find_policy, find_resource, find_scope, put_policy},
+    resource::{create_resource, put_resource, put_scope},
+    search::{PolicyQuery, ResourceQuery, ScopeQuery, search_policies, search_resources, search_scopes},
+    transfer::{ImportMode, Problem, export, import},
+};
+use crate::Error;
+
+fn invalid(field: &str, rule: impl Into<String>) -> Error {
+    Error::Invalid { field: field.to_owned(), rule: rule.into() }
+}
+
+/// Returns a text unless it is missing or blank.
+fn filled(text: Option<&String>) -> Option<&str> {
+    text.map(String::as_str).filter(|text| !text.trim().is_empty())
+}
+
+/// Collects the first occurrence of each element.
+fn distinct<T: Clone + Eq + std::hash::Hash>(elements: impl IntoIterator<Item = T>) -> Vec<T> {
+    elements.into_iter().collect::<indexmap::IndexSet<T>>().into_iter().collect()
+}

@@ -1,0 +1,223 @@
+//! Converts entities to Keycloak's representations.
+
+use keyraft_authz::PolicySet;
+use keyraft_model::{
+    Attributes, RoleId,
+    authorization::{Policy, Resource, ResourceServer, Rule, Scope},
+};
+use serde::Serialize;
+
+use super::{
+    GroupInput, Names, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput,
+    ScopeInput,
+    rule::{TIME_KEYS, time_fields},
+};
+use crate::{
+    RealmView,
+    admin::input::{AttributesInput, List, MultiAttributesInput},
+};
+
+/// The form in which a policy is shown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PolicyForm {
+    /// Its settings are fields, with ids.
+    #[default]
+    Typed,
+    /// Its settings are in `config`, with ids.
+    Generic,
+    /// Its settings, resources, scopes and policies are in `config`, with names.
+    Export,
+}
+
+/// Returns the settings of a resource server, with empty lists of entities.
+pub fn show_settings(server: &ResourceServer) -> ResourceServerInput {
+    ResourceServerInput {
+        allow_remote_resource_management: Some(server.allow_remote_resource_management),
+        policy_enforcement_mode: Some(server.policy_enforcement_mode),
+        decision_strategy: Some(server.decision_strategy),
+        resources: Some(List::default()),
+        policies: Some(List::default()),
+        scopes: Some(List::default()),
+        ..ResourceServerInput::default()
+    }
+}
+
+/// Returns the representation of a scope.
+pub fn show_scope(scope: &Scope) -> ScopeInput {
+    ScopeInput {
+        id: Some(scope.id.to_string()),
+        name: Some(scope.name.clone()),
+        icon_uri: scope.icon_uri.clone(),
+        display_name: scope.display_name.clone(),
+    }
+}
+
+/// Returns the representation of a resource; with its scopes and attributes if `is_deep`.
+///
+/// `names` has its owner, who may be the resource server's client.
+pub fn show_resource(set: &PolicySet, names: &Names, resource: &Resource, is_deep: bool) -> ResourceInput {
+    let (id, name) = match &resource.owner {
+        Some(user) => (user.to_string(), names.username(user)),
+        None => (set.server.id.to_string(), names.client_id(&set.server.id)),
+    };
+    let scopes = resource.scopes.iter().filter_map(|id| set.scope(id));
+    let scopes = scopes.map(|scope| ScopeInput { display_name: None, ..show_scope(scope) });
+    let attributes =
+        resource.attributes.iter().map(|(key, values)| (key.clone(), Some(List(values.clone()))));
+    ResourceInput {
+        name: Some(resource.name.clone()),
+        kind: resource.kind.clone(),
+        owner: Some(OwnerInput { id: Some(id), name: name.map(str::to_owned) }),
+        owner_managed_access: Some(resource.owner_managed_access),
+        display_name: resource.display_name.clone(),
+        attributes: is_deep.then(|| MultiAttributesInput(attributes.collect())),
+        id: Some(resource.id.to_string()),
+        uris: Some(List(resource.uris.clone())),
+        scopes: is_deep.then(|| List(scopes.collect())).filter(|scopes| !scopes.is_empty()),
+        icon_uri: resource.icon_uri.clone(),
+        ..ResourceInput::default()
+    }
+}
+
+/// Returns the representation of a policy or permission. References to deleted entities are left out.
+pub fn show_policy(
+    set: &PolicySet,
+    realm: &RealmView,
+    names: &Names,
+    policy: &Policy,
+    form: PolicyForm,
+) -> PolicyInput {
+    let is_export = form == PolicyForm::Export;
+    let settings = settings(realm, names, &policy.rule, is_export);
+    let settings = if form == PolicyForm::Typed {
+        PolicyInput {
+            resource_type: policy.resource_type.clone(),
+            owner: policy.owner.as_ref().filter(|_| policy.rule == Rule::Uma).map(ToString::to_string),
+            ..settings
+        }
+    } else {
+        let mut config = policy.extra.clone();
+        add_settings(&mut config, settings);
+        config.extend(policy.resource_type.clone().map(|kind| ("defaultResourceType".to_owned(), kind)));
+        if is_export {
+            add_references(&mut config, set, policy);
+        }
+        let config = AttributesInput(config.into_iter().map(|(key, value)| (key, Some(value))).collect());
+        PolicyInput { config: Some(config), ..PolicyInput::default() }
+    };
+    PolicyInput {
+        id: (!is_export).then(|| policy.id.to_string()),
+        name: Some(policy.name.clone()),
+        description: policy.description.clone(),
+        kind: Some(policy.rule.type_name().to_owned()),
+        logic: Some(policy.logic),
+        decision_strategy: Some(policy.decision_strategy),
+        ..settings
+    }
+}
+
+/// Adds the resources and scopes of a policy to its representation, as `fields=*` does.
+pub fn with_targets(shown: PolicyInput, set: &PolicySet, names: &Names, policy: &Policy) -> PolicyInput {
+    let resources = policy.resources.iter().filter_map(|id| set.resource(id));
+    let resources = List(resources.map(|resource| show_resource(set, names, resource, true)).collect());
+    let scopes = List(policy.scopes.iter().filter_map(|id| set.scope(id)).map(show_scope).collect());
+    PolicyInput {
+        resources: Some(List(policy.resources.iter().map(ToString::to_string).collect())),
+        scopes: Some(List(policy.scopes.iter().map(ToString::to_string).collect())),
+        resources_data: Some(resources).filter(|list| !list.is_empty()),
+        scopes_data: Some(scopes).filter(|list| !list.is_empty()),
+        ..shown
+    }
+}
+
+/// Returns the typed fields of a rule, with ids or names.
+fn settings(realm: &RealmView, names: &Names, rule: &Rule, by_name: bool) -> PolicyInput {
+    let pick = |id: &str, name: &str| (if by_name { name } else { id }).to_owned();
+    let requirement =
+        |id: String, required: bool| RequirementInput { id: Some(id), required: Some(required) };
+    let mut shown = PolicyInput::default();
+    match rule {
+        Rule::Role { roles, fetch_roles } => {
+            let roles = roles.iter().filter_map(|role| {
+                Some(requirement(pick(role.id.as_str(), &role_name(realm, names, &role.id)?), role.required))
+            });
+            let mut roles: Vec<_> = roles.collect();
+            roles.sort_by(|a, b| a.id.cmp(&b.id));
+            (shown.roles, shown.fetch_roles) = (Some(List(roles)), *fetch_roles);
+        }
+        Rule::User { users } => {
+            let users = users.iter().filter_map(|id| Some(pick(id.as_str(), names.username(id)?)));
+            shown.users = Some(List(users.collect()));
+        }
+        Rule::Group { groups, groups_claim } => {
+            let groups = groups.iter().filter(|group| realm.groups.find(&group.id).is_some());
+            let groups = groups.map(|group| GroupInput {
+                id: (!by_name).then(|| group.id.to_string()),
+                path: by_name.then(|| realm.groups.path(&group.id)),
+                extend_children: Some(group.extend_children),
+            });
+            let mut groups: Vec<_> = groups.collect();
+            groups.sort_by(|a, b| (&a.id, &a.path).cmp(&(&b.id, &b.path)));
+            (shown.groups, shown.groups_claim) = (Some(List(groups)), groups_claim.clone());
+        }
+        Rule::Client { clients } => {
+            let clients = clients.iter().filter_map(|id| Some(pick(id.as_str(), names.client_id(id)?)));
+            shown.clients = Some(List(clients.collect()));
+        }
+        Rule::ClientScope { client_scopes } => {
+            let scopes = client_scopes.iter().filter_map(|scope| {
+                Some(requirement(pick(scope.id.as_str(), &realm.scopes.get(&scope.id)?.name), scope.required))
+            });
+            shown.client_scopes = Some(List(scopes.collect()));
+        }
+        Rule::Time(time) => shown.time = Some((**time).clone()),
+        Rule::Regex { target_claim, pattern, target_context_attributes } => {
+            shown.target_claim = Some(target_claim.clone());
+            shown.pattern = Some(pattern.clone());
+            shown.target_context_attributes = Some(*target_context_attributes);
+        }
+        Rule::Js { code } => shown.code = Some(code.clone()),
+        Rule::Aggregate | Rule::Resource | Rule::Scope | Rule::Uma | Rule::Other { .. } => {}
+    }
+    shown
+}
+
+fn role_name(realm: &RealmView, names: &Names, id: &RoleId) -> Option<String> {
+    let role = realm.roles.find(id)?;
+    let Some(client) = &role.client else { return Some(role.name.clone()) };
+    Some(format!("{}/{}", names.client_id(client).unwrap_or(client.as_str()), role.name))
+}
+
+fn json_text(list: &impl Serialize) -> Option<String> {
+    serde_json::to_string(list).ok()
+}
+
+fn add_settings(config: &mut Attributes, settings: PolicyInput) {
+    let mut time = settings.time.unwrap_or_default();
+    let times = TIME_KEYS.into_iter().zip(time_fields(&mut time).map(Option::take));
+    let entries = [
+        ("fetchRoles", settings.fetch_roles.map(|flag| flag.to_string())),
+        ("roles", settings.roles.as_ref().and_then(json_text)),
+        ("users", settings.users.as_ref().and_then(json_text)),
+        ("groups", settings.groups.as_ref().and_then(json_text)),
+        ("groupsClaim", settings.groups_claim),
+        ("clients", settings.clients.as_ref().and_then(json_text)),
+        ("clientScopes", settings.client_scopes.as_ref().and_then(json_text)),
+        ("targetContextAttributes", settings.target_context_attributes.map(|flag| flag.to_string())),
+        ("targetClaim", settings.target_claim),
+        ("pattern", settings.pattern),
+        ("code", settings.code),
+    ];
+    config.extend(entries.into_iter().chain(times).filter_map(|(key, value)| Some((key.to_owned(), value?))));
+}
+
+fn add_references(config: &mut Attributes, set: &PolicySet, policy: &Policy) {
+    let references: [(&str, Vec<&String>); 3] = [
+        ("resources", policy.resources.iter().filter_map(|id| Some(&set.resource(id)?.name)).collect()),
+        ("scopes", policy.scopes.iter().filter_map(|id| Some(&set.scope(id)?.name)).collect()),
+        ("applyPolicies", policy.policies.iter().filter_map(|id| Some(&set.policy(id)?.name)).collect()),
+    ];
+    for (key, names) in references.into_iter().filter(|(_, names)| !names.is_empty()) {
+        config.extend(json_text(&names).map(|text| (key.to_owned(), text)));
+    }
+}

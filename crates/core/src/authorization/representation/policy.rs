@@ -1,0 +1,130 @@
+//! Converts the input of a policy or permission to its entity.
+
+use keyraft_authz::{Edit, PolicySet, evaluation};
+use keyraft_model::{
+    AuthzScopeId, PolicyId, ResourceId,
+    authorization::{Policy, Resource, Rule, Scope},
+};
+
+use super::{
+    Names, PolicyInput, filled, invalid,
+    rule::{self, Resolver, resolve},
+};
+use crate::{Error, RealmView};
+
+/// Returns the policy with that id or, failing that, with that name.
+pub fn find_policy<'a>(set: &'a PolicySet, id_or_name: &str) -> Option<&'a Policy> {
+    set.policy(&PolicyId::from(id_or_name)).or_else(|| set.policy_by_name(id_or_name))
+}
+
+/// Returns the scope with that id or, failing that, with that name.
+pub fn find_scope<'a>(set: &'a PolicySet, id_or_name: &str) -> Option<&'a Scope> {
+    set.scope(&AuthzScopeId::from(id_or_name)).or_else(|| set.scope_by_name(id_or_name))
+}
+
+/// Returns the resource with that id or, failing that, the resource server's own resource with that name.
+pub fn find_resource<'a>(set: &'a PolicySet, id_or_name: &str) -> Option<&'a Resource> {
+    set.resource(&ResourceId::from(id_or_name)).or_else(|| set.resource_by_name(None, id_or_name))
+}
+
+/// Returns the policy that an input describes, without storing it. `stored` is the policy that it replaces.
+///
+/// # Errors
+/// [`Error::Invalid`] for a missing name, an unknown reference, or a script or type that cannot be evaluated.
+pub fn build_policy(
+    set: &PolicySet,
+    realm: &RealmView,
+    names: &Names,
+    input: &PolicyInput,
+    stored: Option<&Policy>,
+) -> Result<Policy, Error> {
+    let policy = convert(set, &mut Resolver { realm, names, dropped: Vec::new() }, input, stored)?;
+    require_supported(&policy, stored)?;
+    Ok(policy)
+}
+
+/// Adds a policy or permission, or replaces the one with the input's id. Returns its id.
+///
+/// # Errors
+/// As [`build_policy`]; [`Error::Conflict`] if the name is taken; [`Error::Invalid`] for a cycle or an exceeded limit.
+pub fn put_policy(
+    edit: &mut Edit,
+    realm: &RealmView,
+    names: &Names,
+    input: &PolicyInput,
+) -> Result<PolicyId, Error> {
+    let stored = input.id.as_deref().and_then(|id| edit.policy(&PolicyId::from(id)));
+    let policy = build_policy(edit, realm, names, input, stored)?;
+    let id = policy.id.clone();
+    edit.put_policy(policy)?;
+    Ok(id)
+}
+
+/// Refuses a new script or provider that cannot be evaluated. One that an import has stored may be kept.
+pub(super) fn require_supported(policy: &Policy, stored: Option<&Policy>) -> Result<(), Error> {
+    if stored.is_some_and(|stored| stored.rule == policy.rule) {
+        return Ok(());
+    }
+    match &policy.rule {
+        Rule::Js { .. } if !evaluation::is_supported(policy) => {
+            Err(invalid("code", "Script upload is disabled"))
+        }
+        Rule::Other { provider } => {
+            Err(invalid("type", format!("Couldn't find policy provider with type [{provider}]")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns a policy with the fields of an input that every type has and that refer to nothing.
+pub(super) fn base(input: &PolicyInput, stored: Option<&Policy>) -> Result<Policy, Error> {
+    let name = filled(input.name.as_ref()).ok_or_else(|| invalid("name", "A policy needs a name"))?;
+    let given_id = || filled(input.id.as_ref()).map_or_else(PolicyId::random, PolicyId::from);
+    Ok(Policy {
+        id: stored.map_or_else(given_id, |stored| stored.id.clone()),
+        name: name.to_owned(),
+        description: input.description.clone(),
+        logic: input.logic.unwrap_or_default(),
+        decision_strategy: input.decision_strategy.unwrap_or_default(),
+        ..stored.cloned().unwrap_or_default()
+    })
+}
+
+pub(super) fn convert(
+    set: &PolicySet,
+    resolver: &mut Resolver<'_>,
+    input: &PolicyInput,
+    stored: Option<&Policy>,
+) -> Result<Policy, Error> {
+    let mut policy = base(input, stored)?;
+    let kind = filled(input.kind.as_ref()).or(stored.map(|stored| stored.rule.type_name()));
+    let kind = kind.ok_or_else(|| invalid("type", "A policy needs a type"))?;
+    let input = PolicyInput { kind: Some(kind.to_owned()), ..input.clone() };
+    let input = rule::typed(&input)?;
+    policy.rule = resolver.rule(kind, &input, stored.map(|stored| &stored.rule))?;
+    policy.resource_type = filled(input.resource_type.as_ref()).map(str::to_owned);
+    if let Some(config) = &input.config {
+        policy.extra = rule::unread(config, kind);
+    } else if !matches!(policy.rule, Rule::Other { .. }) {
+        rule::forget_unresolved(&mut policy.extra, kind);
+    }
+    if let Some(listed) = &input.resources {
+        let listed: Vec<String> = listed.iter().filter(|name| !name.is_empty()).cloned().collect();
+        // A user's resource is found by name only if the permission has it already.
+        let held = || policy.resources.iter().filter_map(|id| set.resource(id));
+        let find = |name: &str| find_resource(set, name).or_else(|| held().find(|held| held.name == name));
+        policy.resources = resolve(&listed, "resources", "Resource", |name| Some(find(name)?.id.clone()))?;
+    }
+    if let Some(listed) = &input.scopes {
+        let find = |name: &str| Some(find_scope(set, name)?.id.clone());
+        if let Some(name) = listed.iter().find(|name| find(name).is_none()) {
+            return Err(invalid("scopes", format!("Scope [{name}] does not exist.")));
+        }
+        policy.scopes = resolve(listed, "scopes", "Scope", find)?;
+    }
+    if let Some(listed) = &input.policies {
+        let find = |name: &str| Some(find_policy(set, name)?.id.clone());
+        policy.policies = resolve(listed, "policies", "Policy", find)?;
+    }
+    Ok(policy)
+}

@@ -1,0 +1,284 @@
+//! Converts the settings of each policy type: from the generic `config` to typed fields, and from those to a [`Rule`].
+
+use std::{borrow::Cow, collections::HashSet};
+
+use keyraft_model::{
+    Attributes, GroupId, Role, RoleId, ScopeId,
+    authorization::{GroupRef, Logic, Requirement, Rule, TimeRule},
+};
+use serde::de::DeserializeOwned;
+
+use super::{GroupInput, Names, PolicyInput, RequirementInput, distinct, filled, invalid};
+use crate::{Error, RealmView, admin::input::AttributesInput};
+
+/// The keys of `config` that every type has.
+const COMMON_KEYS: [&str; 4] = ["applyPolicies", "resources", "scopes", "defaultResourceType"];
+
+/// The keys of a time policy's `config`, in the order of [`time_fields`].
+pub(super) const TIME_KEYS: [&str; 12] = [
+    "nbf",
+    "noa",
+    "dayMonth",
+    "dayMonthEnd",
+    "month",
+    "monthEnd",
+    "year",
+    "yearEnd",
+    "hour",
+    "hourEnd",
+    "minute",
+    "minuteEnd",
+];
+
+/// The most slashes that the `clientId` in the name of a client role may have. A `clientId` can be a URL.
+const MAX_CLIENT_SLASHES: usize = 8;
+
+pub(super) fn time_fields(rule: &mut TimeRule) -> [&mut Option<String>; 12] {
+    [
+        &mut rule.not_before,
+        &mut rule.not_on_or_after,
+        &mut rule.day_month,
+        &mut rule.day_month_end,
+        &mut rule.month,
+        &mut rule.month_end,
+        &mut rule.year,
+        &mut rule.year_end,
+        &mut rule.hour,
+        &mut rule.hour_end,
+        &mut rule.minute,
+        &mut rule.minute_end,
+    ]
+}
+
+/// Returns the keys of `config` that a type reads.
+fn keys_of(kind: &str) -> &'static [&'static str] {
+    match kind {
+        "role" => &["roles", "fetchRoles"],
+        "user" => &["users"],
+        "group" => &["groups", "groupsClaim"],
+        "client" => &["clients"],
+        "client-scope" => &["clientScopes"],
+        "time" => &TIME_KEYS,
+        "regex" => &["targetClaim", "pattern", "targetContextAttributes"],
+        "js" => &["code"],
+        _ => &[],
+    }
+}
+
+/// Returns the entries of `config` that a policy of that type does not read.
+pub(super) fn unread(config: &AttributesInput, kind: &str) -> Attributes {
+    let mut entries = config.to_attributes();
+    forget_unresolved(&mut entries, kind);
+    entries
+}
+
+/// Removes the entries that a policy of that type reads. A policy keeps them only while they cannot be resolved.
+pub(super) fn forget_unresolved(entries: &mut Attributes, kind: &str) {
+    entries.retain(|key, _| !COMMON_KEYS.contains(&key.as_str()) && !keys_of(kind).contains(&key.as_str()));
+}
+
+/// Returns the input with its `config`, if it has one, read into the typed fields.
+pub(super) fn typed(input: &PolicyInput) -> Result<Cow<'_, PolicyInput>, Error> {
+    let Some(config) = input.config.as_ref().map(AttributesInput::to_attributes) else {
+        return Ok(Cow::Borrowed(input));
+    };
+    let mut typed = input.clone();
+    let flag = |key: &str| filled(config.get(key)).map(|value| value.eq_ignore_ascii_case("true"));
+    typed.policies = typed.policies.or(json(&config, "applyPolicies")?);
+    typed.resources = typed.resources.or(json(&config, "resources")?);
+    typed.scopes = typed.scopes.or(json(&config, "scopes")?);
+    typed.resource_type = config.get("defaultResourceType").cloned().or(typed.resource_type);
+    match input.kind.as_deref().unwrap_or_default() {
+        "role" => (typed.roles, typed.fetch_roles) = (json(&config, "roles")?, flag("fetchRoles")),
+        "user" => typed.users = json(&config, "users")?,
+        "group" => {
+            typed.groups = Some(json(&config, "groups")?.unwrap_or_default());
+            typed.groups_claim = config.get("groupsClaim").cloned();
+        }
+        "client" => typed.clients = Some(json(&config, "clients")?.unwrap_or_default()),
+        "client-scope" => typed.client_scopes = json(&config, "clientScopes")?,
+        "time" => {
+            let rule = typed.time.insert(TimeRule::default());
+            for (key, field) in TIME_KEYS.into_iter().zip(time_fields(rule)) {
+                *field = config.get(key).cloned();
+            }
+        }
+        "regex" => {
+            typed.target_claim = config.get("targetClaim").cloned();
+            typed.pattern = config.get("pattern").cloned();
+            typed.target_context_attributes = flag("targetContextAttributes");
+        }
+        "js" => typed.code = config.get("code").cloned(),
+        _ => {}
+    }
+    Ok(Cow::Owned(typed))
+}
+
+/// Parses an entry of `config` that holds JSON text.
+pub(super) fn json<T: DeserializeOwned>(config: &Attributes, key: &str) -> Result<Option<T>, Error> {
+    let parsed = filled(config.get(key)).map(serde_json::from_str).transpose();
+    parsed.map_err(|_| invalid("config", format!("config.{key} is not a valid JSON list")))
+}
+
+/// Returns the ways to split a name into a `clientId` and the name of a role.
+pub(super) fn client_role_readings(name: &str) -> impl Iterator<Item = (&str, &str)> {
+    name.match_indices('/').take(MAX_CLIENT_SLASHES + 1).map(|(at, _)| (&name[..at], &name[at + 1..]))
+}
+
+/// Resolves the names in the settings of one policy.
+pub(super) struct Resolver<'a> {
+    pub(super) realm: &'a RealmView,
+    pub(super) names: &'a Names,
+    /// The unknown roles and groups that were left out, each as a sentence.
+    pub(super) dropped: Vec<String>,
+}
+
+impl<'a> Resolver<'a> {
+    /// Returns the rule of a typed input. `stored` is the rule that it replaces.
+    pub(super) fn rule(
+        &mut self,
+        kind: &str,
+        input: &PolicyInput,
+        stored: Option<&Rule>,
+    ) -> Result<Rule, Error> {
+        // The typed form keeps these settings if it lacks them.
+        let kept = stored.filter(|_| input.config.is_none());
+        Ok(match kind {
+            "role" => Rule::Role {
+                roles: self.roles(input)?,
+                fetch_roles: input.fetch_roles.or(match kept {
+                    Some(Rule::Role { fetch_roles, .. }) => *fetch_roles,
+                    _ => None,
+                }),
+            },
+            "user" => {
+                let users = input.users.as_deref().unwrap_or_default();
+                Rule::User { users: resolve(users, "users", "User", |user| self.names.user(user).cloned())? }
+            }
+            "group" => Rule::Group {
+                groups: self.groups(input)?,
+                groups_claim: input.groups_claim.clone().or_else(|| match kept {
+                    Some(Rule::Group { groups_claim, .. }) => groups_claim.clone(),
+                    _ => None,
+                }),
+            },
+            "client" => {
+                let clients =
+                    input.clients.as_deref().ok_or_else(|| invalid("clients", "No client provided."))?;
+                let find = |client: &str| self.names.client(client).cloned();
+                Rule::Client { clients: resolve(clients, "clients", "Client", find)? }
+            }
+            "client-scope" => Rule::ClientScope { client_scopes: self.client_scopes(input)? },
+            "time" => Rule::Time(Box::new(input.time.clone().unwrap_or_default())),
+            "regex" => Rule::Regex {
+                target_claim: input.target_claim.clone().unwrap_or_default(),
+                pattern: input.pattern.clone().unwrap_or_default(),
+                target_context_attributes: input.target_context_attributes.unwrap_or_default(),
+            },
+            "aggregate" => Rule::Aggregate,
+            "resource" => Rule::Resource,
+            "scope" => Rule::Scope,
+            "uma" => Rule::Uma,
+            "js" => match (&input.code, stored) {
+                (None, Some(stored @ Rule::Js { .. })) => stored.clone(),
+                (code, _) => Rule::Js { code: code.clone().unwrap_or_default() },
+            },
+            provider => Rule::Other { provider: provider.to_owned() },
+        })
+    }
+
+    fn role(&self, name: &str) -> Option<&'a Role> {
+        let (roles, names) = (&self.realm.roles, self.names);
+        let of_client = |(client, role): (&str, &str)| roles.find_by_name(Some(names.client(client)?), role);
+        roles
+            .find(&RoleId::from(name))
+            .or_else(|| client_role_readings(name).find_map(of_client))
+            .or_else(|| roles.find_by_name(None, name))
+    }
+
+    fn roles(&mut self, input: &PolicyInput) -> Result<Vec<Requirement<RoleId>>, Error> {
+        let (mut roles, mut seen) = (Vec::new(), HashSet::new());
+        for RequirementInput { id, required } in input.roles.as_deref().unwrap_or_default() {
+            let (name, required) = (id.as_deref().unwrap_or_default(), required.unwrap_or_default());
+            let Some(role) = self.role(name) else {
+                self.leave_out(input, required, "roles", format!("Role [{name}] could not be found."))?;
+                continue;
+            };
+            if !seen.insert(&role.id) {
+                return Err(invalid(
+                    "roles",
+                    format!("Role can't be specified multiple times - {}", role.name),
+                ));
+            }
+            roles.push(Requirement { id: role.id.clone(), required });
+        }
+        Ok(roles)
+    }
+
+    fn groups(&mut self, input: &PolicyInput) -> Result<Vec<GroupRef>, Error> {
+        let listed = input
+            .groups
+            .as_deref()
+            .ok_or_else(|| invalid("groups", "You must provide at least one group"))?;
+        let (realm, mut groups) = (self.realm, Vec::new());
+        for GroupInput { id, path, extend_children } in listed {
+            let found = match id.as_deref().map(GroupId::from) {
+                Some(id) if realm.organization_groups.find(&id).is_some() => {
+                    let rule = "Organization groups cannot be used. Only realm groups are allowed.";
+                    return Err(invalid("groups", rule));
+                }
+                Some(id) => realm.groups.find(&id),
+                None => path.as_deref().and_then(|path| realm.groups.find_by_path(path)),
+            };
+            if let Some(group) = found {
+                groups.push((group.id.clone(), extend_children.unwrap_or_default()));
+            } else {
+                let name = id.as_deref().or(path.as_deref()).unwrap_or_default();
+                self.leave_out(input, false, "groups", format!("Group [{name}] could not be found."))?;
+            }
+        }
+        Ok(distinct(groups)
+            .into_iter()
+            .map(|(id, extend_children)| GroupRef { id, extend_children })
+            .collect())
+    }
+
+    fn client_scopes(&self, input: &PolicyInput) -> Result<Vec<Requirement<ScopeId>>, Error> {
+        let mut scopes = Vec::new();
+        for RequirementInput { id, required } in input.client_scopes.as_deref().unwrap_or_default() {
+            let name = id.as_deref().unwrap_or_default();
+            let scope = self.realm.scope_by_name(name).or_else(|| self.realm.scopes.get(name));
+            let missing = || invalid("clientScopes", format!("Client Scope [{name}] could not be found."));
+            scopes.push((scope.ok_or_else(missing)?.id.clone(), required.unwrap_or_default()));
+        }
+        Ok(distinct(scopes).into_iter().map(|(id, required)| Requirement { id, required }).collect())
+    }
+
+    /// Leaves out an unknown role or group as Keycloak does, unless the policy would then grant more than it says.
+    fn leave_out(
+        &mut self,
+        input: &PolicyInput,
+        is_required: bool,
+        field: &str,
+        message: String,
+    ) -> Result<(), Error> {
+        if is_required || input.logic == Some(Logic::Negative) {
+            return Err(invalid(field, message));
+        }
+        self.dropped.push(message);
+        Ok(())
+    }
+}
+
+/// Resolves every name of a list, or fails with the first unknown one.
+pub(super) fn resolve<Id: Clone + Eq + std::hash::Hash>(
+    names: &[String],
+    field: &str,
+    what: &str,
+    find: impl Fn(&str) -> Option<Id>,
+) -> Result<Vec<Id>, Error> {
+    let found = names
+        .iter()
+        .map(|name| find(name).ok_or_else(|| invalid(field, format!("{what} [{name}] could not be found."))));
+    Ok(distinct(found.collect::<Result<Vec<_>, _>>()?))
+}

@@ -1,0 +1,292 @@
+//! Imports and exports a whole resource server.
+
+use std::collections::{HashMap, VecDeque};
+
+use keyraft_authz::{Edit, PolicySet, evaluation};
+use keyraft_model::{
+    PolicyId, UserId,
+    authorization::{DecisionStrategy, Logic, Policy, Resource, ResourceServer, Rule},
+};
+
+use super::{
+    Names, OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, distinct,
+    find_policy, find_resource, find_scope, invalid, policy, put_scope, resource,
+    rule::{self, Resolver},
+    show_policy, show_resource, show_scope, show_settings,
+};
+use crate::{
+    Error, RealmView,
+    admin::input::{AttributesInput, List},
+};
+
+/// The name of the policy that stands in for what a permission applies if that cannot be imported. It always denies.
+const UNRESOLVED: &str = "Unresolved import";
+
+/// What an import does with an entity that it cannot resolve or evaluate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImportMode {
+    /// It fails, as the admin API does.
+    Strict,
+    /// It keeps the entity in a form that grants nothing, and reports a [`Problem`].
+    Lenient,
+}
+
+/// An entity that was not imported as it is described.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// `resource`, `policy` or `permission`.
+    pub what: &'static str,
+    /// Its name.
+    pub name: String,
+    /// The cause and its effect, as sentences.
+    pub message: String,
+}
+
+impl std::fmt::Display for Problem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {:?}: {}", self.what, self.name, self.message)
+    }
+}
+
+/// Returns a resource server as Keycloak exports it: with names instead of ids, and without what users manage.
+pub fn export(set: &PolicySet, realm: &RealmView, names: &Names) -> ResourceServerInput {
+    let resource = |resource: &Resource| {
+        let shown = show_resource(set, names, resource, true);
+        let name = resource.owner.as_ref().map(|id| names.username(id).unwrap_or(id.as_str()).to_owned());
+        let scopes = shown.scopes.iter().flat_map(|scopes| scopes.iter());
+        let scopes = List(scopes.filter_map(|scope| scope.name.clone()).map(ScopeInput::named).collect());
+        ResourceInput {
+            id: None,
+            owner: name.map(|name| OwnerInput { id: None, name: Some(name) }),
+            scopes: Some(scopes).filter(|scopes| !scopes.is_empty()),
+            ..shown
+        }
+    };
+    let mut policies: Vec<&Policy> = set.policies().filter(|policy| policy.owner.is_none()).collect();
+    policies.sort_by_key(|policy| policy.rule.is_permission());
+    let policies =
+        policies.into_iter().map(|policy| show_policy(set, realm, names, policy, PolicyForm::Export));
+    ResourceServerInput {
+        resources: Some(List(set.resources().map(resource).collect())),
+        policies: Some(List(policies.collect())),
+        scopes: Some(List(set.scopes().map(|scope| ScopeInput { id: None, ..show_scope(scope) }).collect())),
+        ..show_settings(&set.server)
+    }
+}
+
+/// Replaces the settings, and adds or replaces the entities of `input`, matched by id or name. Others stay.
+///
+/// # Errors
+/// [`Error::Invalid`] and [`Error::Conflict`]. A lenient import fails only for an entity that cannot be stored in any
+/// form, such as one without a name: leaving it out could grant access.
+pub fn import(
+    edit: &mut Edit,
+    realm: &RealmView,
+    names: &Names,
+    input: &ResourceServerInput,
+    mode: ImportMode,
+) -> Result<Vec<Problem>, Error> {
+    let server = ResourceServer {
+        id: edit.server.id.clone(),
+        allow_remote_resource_management: input.allow_remote_resource_management.unwrap_or(true),
+        policy_enforcement_mode: input.policy_enforcement_mode.unwrap_or_default(),
+        decision_strategy: input.decision_strategy.unwrap_or_default(),
+    };
+    edit.put_server(server);
+    for scope in input.scopes.as_deref().unwrap_or_default() {
+        let stored = scope.name.as_deref().and_then(|name| edit.scope_by_name(name));
+        let id = stored.map(|stored| stored.id.to_string()).or_else(|| scope.id.clone());
+        put_scope(edit, &ScopeInput { id, ..scope.clone() })?;
+    }
+    let mut import = Import { edit, realm, names, mode, problems: Vec::new() };
+    for resource in input.resources.as_deref().unwrap_or_default() {
+        import.resource(resource)?;
+    }
+    let (ordered, mut in_cycles) = dependency_order(input.policies.as_deref().unwrap_or_default());
+    for policy in ordered {
+        import.policy(policy)?;
+    }
+    in_cycles.sort_by_key(|policy| permission_rule(policy).is_some());
+    for policy in in_cycles {
+        let name = policy.name.as_deref().unwrap_or_default();
+        import.keep_denying(policy, invalid("policies", format!("Circular reference found [{name}].")))?;
+    }
+    Ok(import.problems)
+}
+
+/// Returns a list of references, from the input's field or else from its `config`; `None` if that is unreadable.
+fn references(input: &PolicyInput, field: Option<&List<String>>, key: &str) -> Option<Vec<String>> {
+    let config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
+    let listed: Option<List<String>> = field.cloned().or(rule::json(&config, key).ok()?);
+    Some(listed.unwrap_or_default().0)
+}
+
+/// Orders policies so that each follows those that it applies. The second list has those that depend on a cycle.
+fn dependency_order(policies: &[PolicyInput]) -> (Vec<&PolicyInput>, Vec<&PolicyInput>) {
+    let keys = policies.iter().enumerate().flat_map(|(at, policy)| {
+        [policy.id.as_deref(), policy.name.as_deref()].into_iter().flatten().map(move |key| (key, at))
+    });
+    let positions: HashMap<&str, usize> = keys.collect();
+    let mut dependents = vec![Vec::new(); policies.len()];
+    let mut waiting = vec![0_usize; policies.len()];
+    for (at, policy) in policies.iter().enumerate() {
+        let applied = references(policy, policy.policies.as_ref(), "applyPolicies").unwrap_or_default();
+        for position in applied.iter().filter_map(|name| positions.get(name.as_str())) {
+            dependents[*position].push(at);
+            waiting[at] += 1;
+        }
+    }
+    let mut ready: VecDeque<usize> = (0..policies.len()).filter(|at| waiting[*at] == 0).collect();
+    let mut ordered = Vec::new();
+    while let Some(at) = ready.pop_front() {
+        ordered.push(&policies[at]);
+        for dependent in &dependents[at] {
+            waiting[*dependent] -= 1;
+            if waiting[*dependent] == 0 {
+                ready.push_back(*dependent);
+            }
+        }
+    }
+    let rest = policies.iter().zip(waiting).filter(|(_, waiting)| *waiting > 0);
+    (ordered, rest.map(|(policy, _)| policy).collect())
+}
+
+fn permission_rule(input: &PolicyInput) -> Option<Rule> {
+    [Rule::Resource, Rule::Scope, Rule::Uma]
+        .into_iter()
+        .find(|rule| input.kind.as_deref() == Some(rule.type_name()))
+}
+
+struct Import<'a> {
+    edit: &'a mut Edit,
+    realm: &'a RealmView,
+    names: &'a Names,
+    mode: ImportMode,
+    problems: Vec<Problem>,
+}
+
+impl Import<'_> {
+    fn report(&mut self, what: &'static str, name: Option<&String>, message: String) {
+        self.problems.push(Problem { what, name: name.cloned().unwrap_or_default(), message });
+    }
+
+    fn resource(&mut self, input: &ResourceInput) -> Result<(), Error> {
+        let owner = match resource::owner(self.edit, self.names, input) {
+            Err(_) if self.mode == ImportMode::Lenient => {
+                // As the resource server's own, it would be open to everyone whom its type's permissions grant.
+                let owner = input.owner.as_ref().and_then(|owner| owner.id.as_ref().or(owner.name.as_ref()));
+                let owner = owner.map_or("", String::as_str);
+                let message = format!("Its owner [{owner}] could not be found. No user owns it.");
+                self.report("resource", input.name.as_ref(), message);
+                Some(UserId::from(owner))
+            }
+            owner => owner?,
+        };
+        let stored = input.name.as_deref().and_then(|name| self.edit.resource_by_name(owner.as_ref(), name));
+        let id = stored.map(|stored| stored.id.to_string()).or_else(|| input.id.clone());
+        resource::put_with_owner(self.edit, &ResourceInput { id, ..input.clone() }, owner).map(drop)
+    }
+
+    fn stored(&self, input: &PolicyInput) -> Option<Policy> {
+        let by_id = input.id.as_deref().and_then(|id| self.edit.policy(&PolicyId::from(id)));
+        by_id.or_else(|| self.edit.policy_by_name(input.name.as_deref()?)).cloned()
+    }
+
+    /// Returns the id of a resource. An export names users' resources too, which works if the name is unique.
+    fn resource_id(&self, name: &str) -> Option<String> {
+        let mut named = self.edit.resources_named(name);
+        let found =
+            find_resource(self.edit, name).or_else(|| named.next().filter(|_| named.next().is_none()));
+        found.map(|resource| resource.id.to_string())
+    }
+
+    fn policy(&mut self, input: &PolicyInput) -> Result<(), Error> {
+        let mut input =
+            PolicyInput { config: Some(input.config.clone().unwrap_or_default()), ..input.clone() };
+        let listed = references(&input, input.resources.as_ref(), "resources");
+        if let Some(listed) = listed.filter(|listed| !listed.is_empty()) {
+            let ids = listed.into_iter().map(|name| self.resource_id(&name).unwrap_or(name));
+            input.resources = Some(List(ids.collect()));
+        }
+        self.put(&input).or_else(|error| self.keep_denying(&input, error))
+    }
+
+    fn put(&mut self, input: &PolicyInput) -> Result<(), Error> {
+        let stored = self.stored(input);
+        let mut resolver = Resolver { realm: self.realm, names: self.names, dropped: Vec::new() };
+        let policy = policy::convert(self.edit, &mut resolver, input, stored.as_ref())?;
+        if self.mode == ImportMode::Strict {
+            policy::require_supported(&policy, stored.as_ref())?;
+        }
+        let unsupported = (!evaluation::is_supported(&policy))
+            .then(|| format!("This policy of type [{}] cannot be run. It denies.", policy.rule.type_name()));
+        self.edit.put_policy(policy)?;
+        let dropped = resolver.dropped.into_iter().map(|cause| format!("{cause} It is left out."));
+        for message in dropped.chain(unsupported) {
+            self.report("policy", input.name.as_ref(), message);
+        }
+        Ok(())
+    }
+
+    /// Stores a policy or permission that failed with `error` so that it denies, or fails in a strict import.
+    fn keep_denying(&mut self, input: &PolicyInput, error: Error) -> Result<(), Error> {
+        let cause = match (self.mode, error) {
+            (ImportMode::Lenient, Error::Invalid { rule, .. }) => rule,
+            (_, error) => return Err(error),
+        };
+        let Policy { id, name, description, logic, decision_strategy, .. } =
+            policy::base(input, self.stored(input).as_ref())?;
+        let extra = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
+        let mut policy =
+            Policy { id, name, description, logic, decision_strategy, extra, ..Policy::default() };
+        let what = if let Some(rule) = permission_rule(input) {
+            policy.rule = rule;
+            self.close_permission(&mut policy, input)?;
+            "permission"
+        } else {
+            policy.rule =
+                Rule::Other { provider: input.kind.clone().unwrap_or_else(|| "unknown".to_owned()) };
+            "policy"
+        };
+        self.edit.put_policy(policy)?;
+        self.report(what, input.name.as_ref(), format!("{}. It denies.", cause.trim_end_matches('.')));
+        Ok(())
+    }
+
+    /// Makes a permission deny those of its resources and scopes that exist.
+    fn close_permission(&mut self, policy: &mut Policy, input: &PolicyInput) -> Result<(), Error> {
+        let resources = references(input, input.resources.as_ref(), "resources").unwrap_or_default();
+        let scopes = references(input, input.scopes.as_ref(), "scopes").unwrap_or_default();
+        policy.resources = distinct(resources.iter().filter_map(|name| Some(self.resource_id(name)?.into())));
+        policy.scopes =
+            distinct(scopes.iter().filter_map(|name| Some(find_scope(self.edit, name)?.id.clone())));
+        policy.resource_type = policy.extra.shift_remove("defaultResourceType");
+        // With one of its two lists emptied, it would cover resources or scopes that it does not name.
+        if policy.resources.is_empty() != resources.is_empty()
+            || policy.scopes.is_empty() != scopes.is_empty()
+        {
+            (policy.resources, policy.scopes, policy.resource_type) = (Vec::new(), Vec::new(), None);
+        }
+        let applied = references(input, input.policies.as_ref(), "applyPolicies").unwrap_or_default();
+        let applied = applied.iter().filter_map(|name| find_policy(self.edit, name));
+        let mut applied: Vec<PolicyId> =
+            applied.filter(|found| !found.rule.is_permission()).map(|found| found.id.clone()).collect();
+        applied.push(self.unresolved()?);
+        policy.policies = distinct(applied);
+        (policy.logic, policy.decision_strategy) = (Logic::Positive, DecisionStrategy::Unanimous);
+        Ok(())
+    }
+
+    /// Returns the policy that always denies, which is added if it is missing.
+    fn unresolved(&mut self) -> Result<PolicyId, Error> {
+        let rule = Rule::Other { provider: "unresolved".to_owned() };
+        if let Some(stored) = self.edit.policy_by_name(UNRESOLVED).filter(|stored| stored.rule == rule) {
+            return Ok(stored.id.clone());
+        }
+        let description = Some("Denies for permissions that referred to something unknown.".to_owned());
+        let id = PolicyId::random();
+        let name = UNRESOLVED.to_owned();
+        self.edit.put_policy(Policy { id: id.clone(), name, description, rule, ..Policy::default() })?;
+        Ok(id)
+    }
+}
