@@ -2,4 +2,5 @@
 
 pub mod representation;
 pub mod requester;
+pub mod requests;
 mod resource_servers;

@@ -142,7 +142,7 @@ pub fn foreign_origin<'a>(own: &RequestOrigin, headers: &'a HeaderMap) -> Option
 }
 
 /// Returns the token of the `Authorization` header if it has the expected scheme; `None` if the header is repeated.
-fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
+pub(crate) fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
     let mut lines = headers.get_all(header::AUTHORIZATION).iter();
     let line = lines.next()?.to_str().ok()?;
     if lines.next().is_some() {

@@ -6,6 +6,7 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{ClientScope, scope_attribute};
+use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oidc::discovery::{Discovery, RealmMetadata};
 use serde::Deserialize;
 
@@ -24,7 +25,16 @@ pub(crate) struct RootPath {
 }
 
 /// Serves a realm's discovery document.
-pub(crate) async fn document(req: RealmRequest) -> Response {
+pub(crate) async fn document(State(oidc): State<Oidc>, req: RealmRequest) -> Response {
+    serve(&oidc, &req, |document| serde_json::to_vec(document))
+}
+
+/// Responds with what `render` makes of a realm's discovery document.
+pub(crate) fn serve(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    render: impl FnOnce(&Discovery<'_>) -> serde_json::Result<Vec<u8>>,
+) -> Response {
     let algorithms: Vec<&str> = Algorithm::ALL.iter().map(|algorithm| algorithm.as_str()).collect();
     let proofs = dpop::ALGORITHMS.map(Algorithm::as_str);
     let acr_values = acr::known(&req.realm.settings);
@@ -32,7 +42,7 @@ pub(crate) async fn document(req: RealmRequest) -> Response {
     let scopes: Vec<&str> =
         req.realm.scopes.values().filter(|scope| is_listed(scope)).map(|scope| scope.name.as_str()).collect();
     let backend = req.origin.backchannel_issuer(&req.realm.settings);
-    let document = Discovery::new(&RealmMetadata {
+    let mut document = Discovery::new(&RealmMetadata {
         issuer: &req.issuer,
         frontend: &req.issuer,
         backend: &backend,
@@ -42,11 +52,14 @@ pub(crate) async fn document(req: RealmRequest) -> Response {
         scopes: &scopes,
         registration: req.realm.registration_allowed,
     });
-    match serde_json::to_vec(&document) {
+    if !oidc.core.features().authorization {
+        document.grant_types_supported.retain(|grant| *grant != GrantType::UmaTicket.as_str());
+    }
+    match render(&document) {
         Ok(body) => {
             let mut response = json(StatusCode::OK, body);
             response.headers_mut().insert(header::CACHE_CONTROL, NEVER_STORED);
-            Cors::public(&req).open(response)
+            Cors::public(req).open(response)
         }
         Err(error) => {
             ErrorResponse::failure(&keyraft_core::Error::Internal(error.to_string())).into_response()
@@ -56,13 +69,13 @@ pub(crate) async fn document(req: RealmRequest) -> Response {
 
 /// Serves the root form (RFC 8414 section 3.1), only for OAuth metadata as in Keycloak.
 pub(crate) async fn root(
-    State(_): State<Oidc>,
+    oidc: State<Oidc>,
     Path(path): Path<RootPath>,
     headers: HeaderMap,
     req: RealmRequest,
 ) -> Response {
     if path.provider == "oauth-authorization-server" {
-        return document(req).await;
+        return document(oidc, req).await;
     }
     keyraft_web::failure::no_page(&headers, req.id, "HTTP 404 Not Found")
 }

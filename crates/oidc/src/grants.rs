@@ -7,6 +7,7 @@ pub mod password;
 mod permit;
 pub mod refresh_token;
 pub mod token_exchange;
+pub(crate) mod uma_ticket;
 
 use std::sync::{Arc, OnceLock};
 

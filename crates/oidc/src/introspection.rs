@@ -37,6 +37,7 @@ use crate::{
         GrantedScopes, RequestValues, Subject, Use, sign,
         verify::{Kind, Token},
     },
+    uma::permissions,
 };
 
 /// An error of the introspection endpoint.
@@ -96,6 +97,8 @@ impl IntrospectionError {
 }
 
 const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
+/// The hint that asks for the permissions of a requesting party token (UMA 2.0).
+const RPT: &str = "requesting_party_token";
 const INACTIVE: &str = r#"{"active":false}"#;
 
 /// Handles an introspection request.
@@ -168,8 +171,8 @@ async fn answer(
     let kinds: &[Kind] = match params.get("token_type_hint") {
         None | Some("access_token") => &[Kind::Access, Kind::BoundAccess, Kind::Id, Kind::Refresh],
         Some("refresh_token") => &[Kind::Refresh],
-        // This server never issues one (UMA 2.0 section 5).
-        Some("requesting_party_token") => &[],
+        Some(RPT) if oidc.core.features().authorization => &[Kind::Access, Kind::BoundAccess],
+        Some(RPT) => &[],
         Some(_) => return Err(IntrospectionError::TokenType),
     };
     PolicyCheck::new(req, &client.client, params).run(client_policies::Event::Introspection, None)?;
@@ -196,7 +199,11 @@ async fn answer(
         return Ok(None);
     }
     let question = Introspection { oidc, req, client: &client, token: &token, live: &live, view: &view };
-    Ok(question.answer(is_hinted).await?)
+    let body = question.answer(is_hinted).await?;
+    if params.get("token_type_hint") == Some(RPT) {
+        return Ok(body.map(|_| permissions::introspection(&token).to_string().into_bytes()));
+    }
+    Ok(body)
 }
 
 struct Introspection<'a> {

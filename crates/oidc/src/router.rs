@@ -7,7 +7,7 @@ use crate::cors::{self, allow, preflight};
 use crate::realm_request::RealmRequest;
 use crate::{
     Oidc, authorize, broker, client_home, device, discovery, introspection, jwks, logout, par, realm_info,
-    revocation, session_iframe, token, unbuilt, userinfo,
+    revocation, session_iframe, token, uma, unbuilt, userinfo,
 };
 
 const READ_ONLY: &str = "HEAD, GET, OPTIONS";
@@ -15,7 +15,7 @@ const READ_ONLY: &str = "HEAD, GET, OPTIONS";
 /// Returns the routes of all OAuth 2 and OpenID Connect endpoints.
 pub fn router(oidc: Oidc) -> Router {
     protocol()
-        .merge(crate::uma::protection::router())
+        .merge(uma::protection::router())
         .route("/realms/{realm}", public(get(realm_info::realm), cors::GET))
         .route("/realms/{realm}/", public(get(realm_info::realm), cors::GET))
         .route(
@@ -29,6 +29,10 @@ pub fn router(oidc: Oidc) -> Router {
         .route(
             "/realms/{realm}/.well-known/openid-configuration/",
             public(get(discovery::document), cors::READ),
+        )
+        .route(
+            "/realms/{realm}/.well-known/uma2-configuration",
+            public(get(uma::discovery::document), cors::READ),
         )
         .route("/.well-known/{provider}/realms/{realm}", public(get(discovery::root), cors::READ))
         .route("/realms/{realm}/device", get(device::page::get).post(device::page::post))

@@ -1,10 +1,10 @@
 //! `POST /realms/{realm}/protocol/openid-connect/token` (RFC 6749 section 3.2).
 //!
 //! The phases are fixed: find the grant type, authenticate the client, check the origin, validate the request, redeem,
-//! issue. A grant implements only `redeem`.
+//! issue. A grant implements only `redeem`, except for the UMA grant, which has its own authentication and responses.
 
 pub(crate) mod event;
-mod policies;
+pub(crate) mod policies;
 
 use std::sync::OnceLock;
 
@@ -67,7 +67,7 @@ pub(crate) enum TokenError {
 
 impl TokenError {
     /// Returns the error response for the client.
-    fn error_response(&self) -> ErrorResponse {
+    pub(crate) fn error_response(&self) -> ErrorResponse {
         match self {
             Self::HttpsRequired => ErrorResponse::https_required(),
             Self::RealmDisabled => ErrorResponse::realm_disabled(),
@@ -98,6 +98,9 @@ pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form
     let params = Params::new(form.into_pairs());
     let answer = async {
         let grant = match begin(&req, &params) {
+            Ok(GrantType::UmaTicket) => {
+                return Ok(Box::pin(grants::uma_ticket::respond(&oidc, &req, &params)).await);
+            }
             Ok(grant) => grant,
             Err(error) => return Ok(error.error_response().into_response()),
         };
@@ -164,12 +167,18 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         return Err(ProofError::Missing.into());
     }
     let cx = grants::GrantContext { key: key.as_deref(), ..cx };
+    let mut permissions = None;
     let mut authorization = match grant {
         // These grants have large futures. Boxing them keeps the future of every token request small.
         GrantType::AuthorizationCode => Box::pin(grants::authorization_code::redeem(cx)).await?,
         GrantType::Password => Box::pin(grants::password::redeem(cx)).await?,
         GrantType::ClientCredentials => grants::client_credentials::redeem(cx).await?,
-        GrantType::RefreshToken => grants::refresh_token::redeem(cx).await?,
+        GrantType::RefreshToken => {
+            let (authorization, of_rpt) = grants::refresh_token::redeem(cx).await?;
+            permissions = of_rpt;
+            authorization
+        }
+        GrantType::UmaTicket => return Err(ParseError::GrantTypeUnsupported.into()),
         GrantType::DeviceCode => Box::pin(grants::device_code::redeem(cx)).await?,
         GrantType::TokenExchange => Box::pin(grants::token_exchange::redeem(cx)).await?,
     };
@@ -181,8 +190,8 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     }
     protection::check_mappers(&req.realm, client, Some(&authorization.scope))?;
     let reloaded = cx.request_for(&authorization.user).await?;
-    match issue::issue(oidc, reloaded.as_deref().unwrap_or(req), client, authorization, &check.effects).await
-    {
+    let req = reloaded.as_deref().unwrap_or(req);
+    match issue::issue(oidc, req, client, authorization, &check.effects, permissions.as_ref()).await {
         Ok(tokens) => Ok(tokens),
         Err(IssueError::Audience(missing)) => {
             Err(TokenError::Grant(GrantError::Exchange(ExchangeError::Audience(missing))))

@@ -1,6 +1,7 @@
 //! Builds, signs and verifies tokens.
 //!
-//! Presented tokens are verified only in [`verify`], and tokens are created only in [`issue`] and [`front_channel`].
+//! Presented tokens are verified only in [`verify`], and tokens are created only in [`issue`], [`front_channel`]
+//! and `rpt`.
 //! [`Subject`] gathers the data about a user at a client that they need.
 
 mod build;
@@ -9,6 +10,7 @@ pub mod front_channel;
 pub mod issue;
 mod organizations;
 mod plan;
+pub(crate) mod rpt;
 mod scopes;
 mod signing;
 mod subject;

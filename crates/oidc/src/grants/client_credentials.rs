@@ -1,5 +1,7 @@
 //! `client_credentials` (RFC 6749 section 4.4): a client gets a token for its own service account.
 
+use std::sync::Arc;
+
 use keyraft_cluster::command::{NewClientSession, StartSession};
 use keyraft_cluster::handle;
 use keyraft_cluster::session::{Kind, Notes, UserSession};
@@ -11,7 +13,7 @@ use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantContext, GrantError};
 use crate::notes;
-use crate::tokens::issue::Authorization;
+use crate::tokens::{GrantedScopes, issue::Authorization};
 
 /// Redeems the grant. No session is stored unless the client uses refresh tokens.
 ///
@@ -20,28 +22,9 @@ use crate::tokens::issue::Authorization;
 /// See [`GrantError`].
 pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let client = &cx.client.client;
-    if client.public_client {
-        return Err(GrantError::PublicServiceAccount);
-    }
-    if !client.service_accounts_enabled {
-        return Err(GrantError::ServiceAccountOff);
-    }
-    let scopes = cx.requested_scopes()?;
-    let user = cx.oidc.service_account(&cx.req.realm, &client.id).await?;
-    let user = user.ok_or(GrantError::ServiceAccountGone)?;
-    if !cx.is_eligible(&user) {
-        return Err(GrantError::ServiceAccountDisabled(user.user.username.clone()));
-    }
-    let ip = cx.req.ip();
-    let notes: Notes = [
-        (notes::CLIENT_ID.to_owned(), client.client_id.clone()),
-        (notes::CLIENT_HOST.to_owned(), ip.clone()),
-        (notes::CLIENT_ADDRESS.to_owned(), ip.clone()),
-    ]
-    .into_iter()
-    .collect();
+    let (user, scopes, notes) = service_account(&cx).await?;
     let session = if client.is_attribute(client_attribute::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN) {
-        Some(start(&cx, &user, &scopes.all(), notes.clone(), ip).await?)
+        Some(start(&cx, &user, &scopes.all(), notes.clone(), cx.req.ip()).await?)
     } else {
         None
     };
@@ -64,6 +47,34 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         exchange: None,
         user,
     })
+}
+
+/// Returns the client's eligible service account, the requested scopes and the notes that mappers read.
+pub(super) async fn service_account<'a>(
+    cx: &GrantContext<'a>,
+) -> Result<(Arc<UserRecord>, GrantedScopes<'a>, Notes), GrantError> {
+    let client = &cx.client.client;
+    if client.public_client {
+        return Err(GrantError::PublicServiceAccount);
+    }
+    if !client.service_accounts_enabled {
+        return Err(GrantError::ServiceAccountOff);
+    }
+    let scopes = cx.requested_scopes()?;
+    let user = cx.oidc.service_account(&cx.req.realm, &client.id).await?;
+    let user = user.ok_or(GrantError::ServiceAccountGone)?;
+    if !cx.is_eligible(&user) {
+        return Err(GrantError::ServiceAccountDisabled(user.user.username.clone()));
+    }
+    let ip = cx.req.ip();
+    let notes: Notes = [
+        (notes::CLIENT_ID.to_owned(), client.client_id.clone()),
+        (notes::CLIENT_HOST.to_owned(), ip.clone()),
+        (notes::CLIENT_ADDRESS.to_owned(), ip),
+    ]
+    .into_iter()
+    .collect();
+    Ok((user, scopes, notes))
 }
 
 async fn start(

@@ -8,6 +8,7 @@ use keyraft_core::realm::limits;
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_wire::oauth::token_request::GrantType;
+use serde_json::Value;
 
 use super::{GrantContext, GrantError, permit::check_consent};
 use crate::tokens::GrantedScopes;
@@ -15,12 +16,12 @@ use crate::tokens::issue::{Authorization, Rotated, not_before};
 use crate::tokens::verify::{self, Invalid, Token};
 
 /// Redeems the grant. A `scope` parameter narrows this response, except for an offline token; the new refresh token
-/// keeps the full scope.
+/// keeps the full scope. The second value is the `authorization` claim if the token came with an RPT.
 ///
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+pub async fn redeem(cx: GrantContext<'_>) -> Result<(Authorization, Option<Value>), GrantError> {
     let presented = cx.params.standard("refresh_token").ok_or(GrantError::RefreshTokenMissing)?;
     let narrowed = cx.params.standard("scope");
     GrantedScopes::request(&cx.req.realm, cx.client, narrowed)?;
@@ -59,7 +60,7 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     } else {
         (Arc::unwrap_or_clone(session), None, now)
     };
-    Ok(Authorization {
+    let authorization = Authorization {
         grant: GrantType::RefreshToken,
         user,
         scope: scope.to_owned(),
@@ -74,7 +75,9 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         key: None,
         exchange: None,
         now,
-    })
+    };
+    let permissions = token.claims.get("authorization").filter(|_| cx.oidc.core.features().authorization);
+    Ok((authorization, permissions.cloned()))
 }
 
 fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Token>, GrantError> {

@@ -54,7 +54,7 @@ impl GrantEvents<'_> {
                 details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
             }
             GrantType::Password => self.of_password(&mut details, true),
-            GrantType::ClientCredentials => {
+            GrantType::ClientCredentials | GrantType::UmaTicket => {
                 details.insert("username".to_owned(), made.username.clone());
             }
             GrantType::RefreshToken => {
@@ -91,6 +91,9 @@ impl GrantEvents<'_> {
             details.insert("code_id".to_owned(), code.sid.to_owned());
             session_id = Some(code.sid.to_owned());
         }
+        if self.grant == GrantType::UmaTicket {
+            details.insert("auth_method".to_owned(), "oauth_credentials".to_owned());
+        }
         if self.grant == GrantType::TokenExchange && client.is_some() {
             details.extend(self.of_exchange(self.about.get().is_some()));
         }
@@ -126,6 +129,7 @@ impl GrantEvents<'_> {
             GrantType::RefreshToken => EventType::RefreshToken,
             GrantType::DeviceCode => EventType::Oauth2DeviceCodeToToken,
             GrantType::TokenExchange => EventType::TokenExchange,
+            GrantType::UmaTicket => EventType::PermissionToken,
         }
     }
 
@@ -171,7 +175,8 @@ impl GrantEvents<'_> {
         }
     }
 
-    fn event(&self, kind: EventType, client: Option<&ClientView>) -> Event {
+    /// Creates an event of this request, without details.
+    pub(crate) fn event(&self, kind: EventType, client: Option<&ClientView>) -> Event {
         let mut event = events::event(self.req, kind, client.map(|client| client.client.client_id.as_str()));
         event.client_id = event.client_id.or_else(|| client_auth::claimed_client_id(self.req, self.params));
         event.user_id = self.about.get().map(ToString::to_string);

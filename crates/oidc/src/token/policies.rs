@@ -11,7 +11,7 @@ use crate::grants::GrantError;
 use crate::grants::token_exchange::ExchangeError;
 
 /// Runs the events that come before a grant is redeemed; `scope` is the request's parameter.
-pub(super) fn before_grant(
+pub(crate) fn before_grant(
     check: &mut PolicyCheck<'_>,
     grant: GrantType,
     client: &Client,
@@ -23,7 +23,7 @@ pub(super) fn before_grant(
         GrantType::Password => Event::PasswordGrant,
         GrantType::RefreshToken => Event::Refresh,
         GrantType::TokenExchange => Event::TokenExchange,
-        GrantType::DeviceCode => return Ok(()),
+        GrantType::DeviceCode | GrantType::UmaTicket => return Ok(()),
     };
     check.run(event, scope).map_err(|violation| match disabled(grant, client) {
         Some(error) => error.into(),
@@ -32,7 +32,7 @@ pub(super) fn before_grant(
 }
 
 /// Runs the events that come after a grant is redeemed; `scope` is what it granted.
-pub(super) fn after_grant(
+pub(crate) fn after_grant(
     check: &mut PolicyCheck<'_>,
     grant: GrantType,
     scope: &str,
@@ -43,7 +43,7 @@ pub(super) fn after_grant(
         GrantType::ClientCredentials => (None, Event::TokenResponse),
         GrantType::Password => (None, Event::PasswordOrDeviceResponse),
         GrantType::RefreshToken => (None, Event::RefreshResponse),
-        GrantType::TokenExchange => return Ok(()),
+        GrantType::TokenExchange | GrantType::UmaTicket => return Ok(()),
     };
     if let Some(event) = redeemed {
         // Keycloak answers `invalid_grant` here, whatever the executor's error code.

@@ -136,6 +136,7 @@ impl<'a> TokenBuilder<'a> {
             // A confidential client authenticates with its credentials instead.
             cnf: self.confirmation().filter(|_| self.context.client.client.public_client),
             scope: Some(refresh.scope.into()),
+            authorization: access.authorization.clone(),
             aud_x: access.aud.clone(),
             prov: Some("default".into()),
             reuse_id: refresh.reuse_id.map(Into::into),

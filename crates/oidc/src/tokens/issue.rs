@@ -9,7 +9,7 @@ use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::limits
 use keyraft_crypto::{jose, random};
 use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::token_request::GrantType;
-use keyraft_wire::oidc::claims::Claims;
+use keyraft_wire::oidc::claims::{Claim, Claims};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -169,7 +169,8 @@ pub(crate) struct IssuedDetails {
     pub(crate) username: String,
 }
 
-/// Issues the tokens, applying the `effects` of client policies.
+/// Issues the tokens, applying the `effects` of client policies. `permissions` is the `authorization` claim of an RPT
+/// that is refreshed.
 ///
 /// # Errors
 ///
@@ -180,6 +181,7 @@ pub async fn issue(
     client: &Arc<ClientView>,
     authorization: Authorization,
     effects: &Effects,
+    permissions: Option<&Value>,
 ) -> Result<TokenSet, IssueError> {
     let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
     let user = &authorization.user;
@@ -222,6 +224,7 @@ pub async fn issue(
         authorization: &authorization,
         is_openid,
         omits_refresh_token: effects.omit_refresh_token,
+        permissions,
         builder,
     };
     let beside = match serde_json::to_value(tokens.builder.response_fields()) {
@@ -309,6 +312,7 @@ struct TokenFactory<'a> {
     authorization: &'a Authorization,
     is_openid: bool,
     omits_refresh_token: bool,
+    permissions: Option<&'a Value>,
     builder: TokenBuilder<'a>,
 }
 
@@ -327,6 +331,7 @@ impl<'a> TokenFactory<'a> {
             grant: self.authorization.grant.short_code(),
         };
         let mut claims = self.builder.access_token(kind, &random::uuid(), visible, expiries.access);
+        claims.authorization = self.permissions.cloned().map(Claim::Json);
         restrict(&mut claims, &self.authorization.audience)?;
         let access_token = sign(Use::AccessToken, self.realm, &self.client.client, &claims)?;
         let mut made = IssuedDetails {
@@ -394,7 +399,8 @@ impl<'a> TokenFactory<'a> {
             GrantType::AuthorizationCode
             | GrantType::Password
             | GrantType::RefreshToken
-            | GrantType::DeviceCode => uses_refresh_tokens(self.client),
+            | GrantType::DeviceCode
+            | GrantType::UmaTicket => uses_refresh_tokens(self.client),
         }
     }
 }

@@ -15,6 +15,8 @@ pub enum Use {
     IdToken,
     /// A refresh token, which always uses the realm's HMAC key because only this server reads it.
     RefreshToken,
+    /// A permission ticket, which uses the HMAC key for the same reason.
+    PermissionTicket,
     /// A signed userinfo response.
     UserInfo,
     /// A logout token.
@@ -32,7 +34,7 @@ impl Use {
             Self::IdToken | Self::LogoutToken => Some(client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
             Self::UserInfo => Some(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG),
             Self::AuthorizationResponse => Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
-            Self::RefreshToken => None,
+            Self::RefreshToken | Self::PermissionTicket => None,
         }
     }
 

@@ -1,10 +1,10 @@
 //! Gathers a user's scopes, mappers and roles at a client before any token is built.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::session::Notes;
 use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::authz};
-use keyraft_model::{ClientUuid, Organization, UnixMs};
+use keyraft_model::{ClientUuid, Organization, RoleId, UnixMs};
 
 use super::{GrantedScopes, Plan, Plans, TokenContext};
 use crate::mappers::{Access, organizations};
@@ -62,8 +62,21 @@ impl<'a> Subject<'a> {
         user: &'a UserRecord,
         scopes: GrantedScopes<'a>,
     ) -> Result<Self, Error> {
+        Self::gather_within(sources, (realm, client, user), scopes, None).await
+    }
+
+    /// Like [`Self::gather`], but leaves out the roles that are not in `limit`.
+    pub(crate) async fn gather_within(
+        sources: Sources<'_>,
+        (realm, client, user): (&'a Arc<RealmView>, &'a Arc<ClientView>, &'a UserRecord),
+        scopes: GrantedScopes<'a>,
+        limit: Option<&HashSet<RoleId>>,
+    ) -> Result<Self, Error> {
         let plan = sources.plans.get(realm, client, &scopes);
-        let granted = authz::granted_roles(realm, client, user, scopes.as_slice());
+        let mut granted = authz::granted_roles(realm, client, user, scopes.as_slice());
+        if let Some(limit) = limit {
+            granted.retain(|role| limit.contains(&role.id));
+        }
         let mut names: Vec<(&ClientUuid, Arc<ClientView>)> = Vec::new();
         let of_organizations = organizations::roles(realm, user, &plan.mappers);
         let elsewhere = of_organizations.iter().flat_map(|(_, roles)| roles);

@@ -29,7 +29,12 @@ pub enum Kind {
     Refresh,
     /// A refresh token that identifies a session to end, even if it has expired.
     RefreshHint,
+    /// A permission ticket of UMA 2.0, which names requested permissions and grants none.
+    PermissionTicket,
 }
+
+/// The `typ` claim of a permission ticket.
+pub(crate) const PERMISSION_TICKET: &str = "Permission-Ticket";
 
 const REALM_KEYS: [Algorithm; 13] = Algorithm::ALL;
 const HMAC: [Algorithm; 1] = [Algorithm::HS512];
@@ -46,14 +51,14 @@ impl Kind {
     const fn algorithms(self) -> &'static [Algorithm] {
         match self {
             Self::Access | Self::BoundAccess | Self::Id | Self::IdHint => &REALM_KEYS,
-            Self::Refresh | Self::RefreshHint => &HMAC,
+            Self::Refresh | Self::RefreshHint | Self::PermissionTicket => &HMAC,
         }
     }
 
     const fn header_types(self) -> &'static [&'static str] {
         match self {
             Self::Access | Self::BoundAccess => &["JWT", "at+jwt"],
-            Self::Id | Self::IdHint | Self::Refresh | Self::RefreshHint => &["JWT"],
+            Self::Id | Self::IdHint | Self::Refresh | Self::RefreshHint | Self::PermissionTicket => &["JWT"],
         }
     }
 
@@ -63,6 +68,7 @@ impl Kind {
             Self::BoundAccess => &["DPoP"],
             Self::Id | Self::IdHint => &["ID"],
             Self::Refresh | Self::RefreshHint => &["Refresh", "Offline"],
+            Self::PermissionTicket => &[PERMISSION_TICKET],
         }
     }
 
@@ -133,9 +139,9 @@ impl Signatures {
     }
 
     fn signed(&self, kind: Kind, realm: &Arc<RealmView>, token: &str) -> Result<Arc<Token>, Invalid> {
-        // A refresh token is presented once and replaced. Caching it would cost as much as verifying it, and would
+        // A refresh token or ticket is presented once. Caching it would cost as much as verifying it, and would
         // evict tokens that are reused.
-        if matches!(kind, Kind::Refresh | Kind::RefreshHint) {
+        if matches!(kind, Kind::Refresh | Kind::RefreshHint | Kind::PermissionTicket) {
             return check(kind, realm, token).map(Arc::new);
         }
         // The key includes the kind, because a token that is valid as one kind need not be valid as another.
@@ -153,7 +159,9 @@ impl Signatures {
 
 fn check(kind: Kind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
     let keys: Vec<&VerifyingKey> = match kind {
-        Kind::Refresh | Kind::RefreshHint => realm.keys.verifying(Algorithm::HS512).collect(),
+        Kind::Refresh | Kind::RefreshHint | Kind::PermissionTicket => {
+            realm.keys.verifying(Algorithm::HS512).collect()
+        }
         Kind::Access | Kind::BoundAccess | Kind::Id | Kind::IdHint => realm.keys.all_verifying().collect(),
     };
     let verified = jose::verify(keys, kind.algorithms(), token).map_err(Invalid::Signature)?;

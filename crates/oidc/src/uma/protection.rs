@@ -34,7 +34,8 @@ const MAX_BODY_BYTES: usize = 1024 * 1024;
 
 /// Returns the routes. Keycloak also accepts a trailing slash.
 pub(crate) fn router() -> Router<Oidc> {
-    let routes: Vec<(&str, MethodRouter<Oidc>)> = vec![];
+    let routes: Vec<(&str, MethodRouter<Oidc>)> =
+        vec![("/permission", axum::routing::post(super::ticket::create))];
     routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         let path = format!("/realms/{{realm}}/authz/protection{path}");
         router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
@@ -118,8 +119,10 @@ pub(crate) async fn json_body<T: DeserializeOwned>(request: Request) -> Result<T
         UmaError::new(StatusCode::PAYLOAD_TOO_LARGE, "invalid_request", text)
     })?;
     // Keycloak reads an empty body as `null`.
-    serde_json::from_slice(if body.is_empty() { &b"null"[..] } else { &body[..] })
-        .map_err(|_| UmaError::bad_request("invalid_request", "Cannot parse the JSON"))
+    serde_json::from_slice(if body.is_empty() { &b"null"[..] } else { &body[..] }).map_err(|error| {
+        let code = if error.is_data() { "unknown_error" } else { "invalid_request" };
+        UmaError::bad_request(code, "Cannot parse the JSON")
+    })
 }
 
 /// An error of the protection API or the UMA grant.

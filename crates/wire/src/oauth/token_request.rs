@@ -4,7 +4,7 @@ use super::Params;
 
 /// A grant that this server redeems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants are the grants of RFC 6749, RFC 8628 and RFC 8693 by name")]
+#[expect(missing_docs, reason = "the variants are the grants of the specifications by name")]
 pub enum GrantType {
     AuthorizationCode,
     ClientCredentials,
@@ -12,17 +12,19 @@ pub enum GrantType {
     RefreshToken,
     DeviceCode,
     TokenExchange,
+    UmaTicket,
 }
 
 impl GrantType {
     /// Every grant, in the order of the discovery document.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::AuthorizationCode,
         Self::ClientCredentials,
         Self::Password,
         Self::RefreshToken,
         Self::DeviceCode,
         Self::TokenExchange,
+        Self::UmaTicket,
     ];
 
     /// Parses a grant type.
@@ -39,6 +41,7 @@ impl GrantType {
             Self::RefreshToken => "refresh_token",
             Self::DeviceCode => "urn:ietf:params:oauth:grant-type:device_code",
             Self::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
+            Self::UmaTicket => "urn:ietf:params:oauth:grant-type:uma-ticket",
         }
     }
 
@@ -51,6 +54,7 @@ impl GrantType {
             Self::RefreshToken => "rt",
             Self::DeviceCode => "dg",
             Self::TokenExchange => "te",
+            Self::UmaTicket => "pg",
         }
     }
 }
@@ -82,14 +86,17 @@ pub fn grant_type(params: &Params) -> Result<GrantType, ParseError> {
 /// Rejects a request with a repeated parameter (RFC 6749 §3.2).
 ///
 /// This prevents parameter pollution. Keycloak checks it after client authentication. Only a token exchange may repeat
-/// `resource` and `audience` (RFC 8693 section 2.1).
+/// `resource` and `audience` (RFC 8693 section 2.1), and only the UMA grant `permission`.
 ///
 /// # Errors
 ///
 /// [`ParseError::Duplicated`].
 pub fn is_unambiguous(params: &Params, grant: GrantType) -> Result<(), ParseError> {
-    let may_repeat =
-        |name: &str| grant == GrantType::TokenExchange && ["audience", "resource"].contains(&name);
+    let may_repeat = |name: &str| match grant {
+        GrantType::TokenExchange => ["audience", "resource"].contains(&name),
+        GrantType::UmaTicket => name == "permission",
+        _ => false,
+    };
     let is_repeated = || params.iter().any(|(name, _)| params.is_duplicated(name) && !may_repeat(name));
     if params.has_duplicates() && is_repeated() { Err(ParseError::Duplicated) } else { Ok(()) }
 }

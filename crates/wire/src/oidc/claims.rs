@@ -36,6 +36,8 @@ pub struct Claims<'a> {
     pub realm_roles: Vec<Text<'a>>,
     /// `resource_access`: the roles of each client.
     pub client_roles: Vec<(Text<'a>, Vec<Text<'a>>)>,
+    /// The permissions of a requesting party token (RPT) and of its refresh token.
+    pub authorization: Option<Claim<'a>>,
     /// The key that the token is bound to (RFC 7800).
     pub cnf: Option<Claim<'a>>,
     pub scope: Option<Text<'a>>,
@@ -221,6 +223,7 @@ impl Claims<'_> {
     fn writes(&self, name: &str) -> bool {
         match name {
             "allowed-origins" => self.allowed_origins.is_some(),
+            "authorization" => self.authorization.is_some(),
             "realm_access" => !self.realm_roles.is_empty(),
             "resource_access" => !self.client_roles.is_empty(),
             name => self.tail.iter().any(|(written, _)| *written == name),
@@ -253,6 +256,7 @@ impl Serialize for Claims<'_> {
         entry(&mut map, "allowed-origins", self.allowed_origins.as_ref())?;
         entry(&mut map, "realm_access", some(&self.realm_roles).map(Roles).as_ref())?;
         entry(&mut map, "resource_access", some(&self.client_roles).map(RolesOfClients).as_ref())?;
+        entry(&mut map, "authorization", self.authorization.as_ref())?;
         entry(&mut map, "cnf", self.cnf.as_ref())?;
         entry(&mut map, "scope", self.scope.as_ref())?;
         self.other.write(&mut map, |name| self.writes(name))?;

@@ -29,6 +29,7 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
 fn kind_name(found: &Inspection) -> &'static str {
     match found.kind {
         Some(Kind::Access | Kind::BoundAccess) => "access token",
+        Some(Kind::PermissionTicket) => "permission ticket",
         Some(Kind::Id | Kind::IdHint) => "ID token",
         Some(Kind::Refresh | Kind::RefreshHint) if found.token.is_offline() => "offline token",
         Some(Kind::Refresh | Kind::RefreshHint) => "refresh token",

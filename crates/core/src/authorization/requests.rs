@@ -1,0 +1,81 @@
+//! Stores a user's requests for access to the resources of other users (UMA's `submit_request`).
+
+use std::collections::BTreeSet;
+
+use keyraft_authz::PolicySet;
+use keyraft_model::{AuthzScopeId, ResourceId, TicketId, UnixMs, UserId, authorization::Ticket};
+
+use crate::{Core, Error, RealmView, admin::audit::Audit};
+
+/// Scopes of a resource that a user was refused.
+#[derive(Clone, Debug)]
+pub struct AccessRequest {
+    /// The resource.
+    pub resource: ResourceId,
+    /// The names of the scopes; empty for all scopes of the resource.
+    pub scopes: Vec<String>,
+}
+
+impl Core {
+    /// Adds a pending ticket for each request that an owner can grant. Writes nothing if all of them exist.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]; [`Error::Invalid`] if the resource server has reached a limit.
+    pub async fn request_access(
+        &self,
+        realm: &RealmView,
+        set: &PolicySet,
+        requester: &UserId,
+        requests: &[AccessRequest],
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        if missing(set, requester, requests).is_empty() {
+            return Ok(());
+        }
+        self.edit_resource_server(realm, &set.server.id, |edit| {
+            for (resource, scope) in missing(edit, requester, requests) {
+                edit.put_ticket(Ticket {
+                    id: TicketId::random(),
+                    resource,
+                    scope,
+                    requester: requester.clone(),
+                    created: now,
+                    granted: None,
+                    policy: None,
+                })?;
+            }
+            Ok(((), Audit::default()))
+        })
+        .await
+    }
+}
+
+/// Returns the requested scopes of other users' shareable resources for which the requester has no ticket.
+fn missing(
+    set: &PolicySet,
+    requester: &UserId,
+    requests: &[AccessRequest],
+) -> BTreeSet<(ResourceId, Option<AuthzScopeId>)> {
+    let mut wanted = BTreeSet::new();
+    for request in requests {
+        let Some(resource) = set.resource(&request.resource) else { continue };
+        if !resource.owner_managed_access || resource.owner.as_ref().is_none_or(|owner| owner == requester) {
+            continue;
+        }
+        if resource.scopes.is_empty() && request.scopes.is_empty() {
+            wanted.insert((resource.id.clone(), None));
+        }
+        let is_requested = |id: &&AuthzScopeId| {
+            request.scopes.is_empty()
+                || set.scope(id).is_some_and(|scope| request.scopes.contains(&scope.name))
+        };
+        let scopes = resource.scopes.iter().filter(is_requested);
+        wanted.extend(scopes.map(|id| (resource.id.clone(), Some(id.clone()))));
+    }
+    if !wanted.is_empty() {
+        for ticket in set.tickets_of(requester) {
+            wanted.remove(&(ticket.resource.clone(), ticket.scope.clone()));
+        }
+    }
+    wanted
+}

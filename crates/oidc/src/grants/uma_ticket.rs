@@ -1,0 +1,239 @@
+//! `urn:ietf:params:oauth:grant-type:uma-ticket` (UMA 2.0 Grant section 3.3, with Keycloak's extensions).
+//!
+//! The phases are: authenticate the caller, identify the requesting party, find the resource server, decide, respond.
+//! Only `submit_request` and a `DPoP` proof write anything.
+
+mod party;
+mod refusal;
+mod request;
+
+use std::sync::{Arc, OnceLock};
+
+use axum::response::{IntoResponse, Response};
+use http::{StatusCode, header};
+use keyraft_authz::{
+    PolicySet, Requester,
+    evaluation::{self, Context, Requested},
+};
+use keyraft_core::{
+    ClientView, Error,
+    auth::eligibility,
+    authorization::{requester::Origin, requests::AccessRequest},
+};
+use keyraft_model::{Attributes, Event, EventType, UnixMs, client_attribute};
+use keyraft_wire::oauth::{
+    Params,
+    token_request::{self, GrantType, ParseError},
+};
+use serde::Serialize;
+use serde_json::json;
+
+use self::{
+    party::{Caller, Party},
+    refusal::Refusal,
+};
+use super::GrantContext;
+use crate::{
+    Oidc,
+    cors::Cors,
+    dpop::ProofError,
+    error_response::json,
+    events::{client_auth_method, details},
+    protection,
+    realm_request::RealmRequest,
+    token::{TokenError, event::GrantEvents},
+    tokens::rpt::Rpt,
+    uma::{permissions::Permission, ticket::Ticket},
+};
+
+/// The maximum number of characters that an event keeps of a parameter.
+const MAX_DETAIL_CHARS: usize = 1000;
+
+/// A successful response.
+struct Granted {
+    body: Vec<u8>,
+    /// The details of the issued tokens, for the event.
+    details: Attributes,
+}
+
+/// Handles a request of the grant.
+pub(crate) async fn respond(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Response {
+    if !oidc.core.features().authorization {
+        return TokenError::from(ParseError::GrantTypeUnsupported).error_response().into_response();
+    }
+    let (cors, about) = (Cors::new(req), &OnceLock::new());
+    let events = GrantEvents { oidc, req, grant: GrantType::UmaTicket, params, about };
+    let caller = match Caller::authenticate(oidc, req, params).await {
+        Ok(caller) => caller,
+        Err(refusal) => return cors.open(refuse(&events, None, refusal)),
+    };
+    if let Err(origin) = cors.check(req, &caller.client) {
+        return origin.into_response();
+    }
+    let cx = GrantContext { oidc, req, client: &caller.client, params, key: None, about };
+    cors.open(match redeem(cx, &caller).await {
+        Ok(granted) => {
+            let kind = EventType::PermissionToken;
+            oidc.core.events.passed(&req.realm.settings, kind, || {
+                let mut event = event(&events, kind, Some(&caller));
+                event.details.extend(granted.details);
+                event
+            });
+            json(StatusCode::OK, granted.body)
+        }
+        Err(refusal) => refuse(&events, Some(&caller), refusal),
+    })
+}
+
+async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusal> {
+    let GrantContext { oidc, req, params, .. } = cx;
+    token_request::is_unambiguous(params, GrantType::UmaTicket).map_err(TokenError::from)?;
+    let key = caller.proof(&cx).await?;
+    let cx = GrantContext { key: key.as_deref(), ..cx };
+    request::check_claims_allowed(&cx)?;
+    let party = Party::identify(&cx, caller).await?;
+    let user = &party.live.user;
+    cx.about.get_or_init(|| user.user.id.clone());
+    let now = oidc.core.sessions.view().await?.now();
+    let previous = party.previous_permissions(&cx).await?;
+    let ticket = params.get("ticket").map(|presented| Ticket::verify(oidc, req, presented, now));
+    let ticket = ticket.transpose().map_err(Refusal::of_ticket)?;
+    let claims = request::claims(params, ticket.as_ref())?;
+    let (server, set) = resource_server(&cx, ticket.as_ref()).await?;
+    cx.require_admitted(&cx.client.client, user).await?;
+    cx.require_admitted(&server.client, user).await?;
+    let user_agent = req.header(header::USER_AGENT).ok().flatten().map(str::to_owned);
+    let origin = Origin { ip: req.ip(), user_agent, claims };
+    let requester = oidc.core.requester_of_token(&req.realm, user, &party.token.claims, &origin).await?;
+    let request = evaluation::Request {
+        has_ticket: ticket.is_some(),
+        previous: params.get("rpt").map(|_| previous.clone().unwrap_or_default()),
+        claims: origin.claims,
+        ..request::parse(params, &set, ticket)?
+    };
+    let granted = decide(&cx, &set, &requester, &request, now).await?;
+    match params.get("response_mode") {
+        Some("decision") => success(&json!({ "result": true }), Attributes::default()),
+        Some("permissions") => success(&granted, Attributes::default()),
+        Some(_) => Err(Refusal::invalid_request("Invalid response_mode")),
+        None => {
+            let is_kept = |earlier: &Requested| granted.iter().any(|permission| permission.keeps(earlier));
+            let rpt = Rpt {
+                party: &party.live,
+                token: &party.token,
+                roles: &requester.token_roles,
+                server: &server,
+                authorization: json!({ "permissions": granted }),
+                is_upgraded: previous.is_some_and(|previous| previous.iter().all(is_kept)),
+                key: cx.key,
+                now,
+            };
+            issue(&cx, &rpt).await
+        }
+    }
+}
+
+/// Returns the resource server that the ticket or else `audience` names.
+async fn resource_server(
+    cx: &GrantContext<'_>,
+    ticket: Option<&Ticket>,
+) -> Result<(Arc<ClientView>, Arc<PolicySet>), Refusal> {
+    let (core, realm) = (&cx.oidc.core, &cx.req.realm);
+    let name = ticket.map(|ticket| ticket.azp.as_str()).or(cx.params.get("audience"));
+    let name = name.ok_or_else(|| Refusal::invalid_request("You must provide the issuedFor"))?;
+    let unknown = || Refusal::invalid_request(format!("Unknown resource server id: [{name}]"));
+    let client = core.client(realm, name).await?.ok_or_else(unknown)?;
+    let set = core.resource_server(realm, &client).await?;
+    let set = set.ok_or_else(|| Refusal::invalid_request("Client does not support permissions"))?;
+    if eligibility::check_client(realm, &client).is_err() {
+        return Err(Refusal::invalid_request("The resource server is disabled"));
+    }
+    if ticket.is_some_and(|ticket| ticket.iat < realm.not_before.max(client.client.not_before)) {
+        return Err(Refusal::of_ticket(Ticket::inactive()));
+    }
+    Ok((client, set))
+}
+
+/// Returns the granted permissions. What a ticket asks for in vain is submitted to the resources' owners.
+async fn decide(
+    cx: &GrantContext<'_>,
+    set: &PolicySet,
+    requester: &Requester,
+    request: &evaluation::Request,
+    now: UnixMs,
+) -> Result<Vec<Permission>, Refusal> {
+    let realm = &*cx.req.realm;
+    let decision = evaluation::authorize(Context { set, realm, requester }, request)?;
+    let with_names = request::flag(cx.params, "response_include_resource_name", true);
+    let granted: Vec<_> = decision.granted.iter().map(|access| Permission::of(access, with_names)).collect();
+    let submits = request.has_ticket && request::flag(cx.params, "submit_request", true);
+    if let Some(user) = requester.user.as_ref().filter(|_| submits) {
+        let refused: Vec<AccessRequest> = request::refused(request, &granted);
+        match cx.oidc.core.request_access(realm, set, user, &refused, now).await {
+            Err(Error::Invalid { rule, .. }) => return Err(Refusal::invalid_request(rule)),
+            stored => stored?,
+        }
+    }
+    if decision.is_granted {
+        return Ok(granted);
+    }
+    Err(Refusal::denied(if submits { "request_submitted" } else { "not_authorized" }))
+}
+
+/// Issues the RPT, unless it would be less protected than its client's other tokens.
+async fn issue(cx: &GrantContext<'_>, rpt: &Rpt<'_>) -> Result<Granted, Refusal> {
+    let (realm, client) = (&cx.req.realm, &rpt.party.client);
+    protection::check(realm, client, None).map_err(TokenError::from)?;
+    protection::check_mappers(realm, rpt.server, rpt.scope()).map_err(TokenError::from)?;
+    if rpt.key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
+        return Err(ProofError::Missing.into());
+    }
+    let mut response = rpt.issue(cx.oidc, cx.req).await?;
+    let details = std::mem::take(&mut response.details);
+    success(&response, details)
+}
+
+fn success(body: &impl Serialize, details: Attributes) -> Result<Granted, Refusal> {
+    let body = serde_json::to_vec(body).map_err(|error| Error::Internal(error.to_string()))?;
+    Ok(Granted { body, details })
+}
+
+/// Emits the error event and returns the error response.
+fn refuse(events: &GrantEvents<'_>, caller: Option<&Caller>, refusal: Refusal) -> Response {
+    match refusal {
+        Refusal::Token(error) => {
+            events.emit_error(caller.map(|caller| &*caller.client), &error);
+            error.error_response().into_response()
+        }
+        Refusal::Uma(error, name) => {
+            let mut event = event(events, EventType::PermissionTokenError, caller);
+            event.error = Some(name.to_owned());
+            if let Some(reason) = error.description.as_deref().filter(|_| caller.is_some()) {
+                event.details.insert("reason".to_owned(), shortened(reason));
+            }
+            events.oidc.core.events.emit(&event);
+            error.into_response()
+        }
+    }
+}
+
+/// Creates the event. It records what was asked for only if the caller is authenticated.
+fn event(events: &GrantEvents<'_>, kind: EventType, caller: Option<&Caller>) -> Event {
+    let mut event = events.event(kind, caller.map(|caller| &*caller.client));
+    event.details = details([("auth_method", "oauth_credentials"), ("grant_type", events.grant.as_str())]);
+    let Some(caller) = caller else { return event };
+    if caller.bearer.is_none() {
+        event.details.extend(details([client_auth_method(&caller.client.client)]));
+    }
+    for name in ["audience", "permission"] {
+        let values: Vec<&str> = request::all(events.params, name).collect();
+        if !values.is_empty() {
+            event.details.insert(name.to_owned(), shortened(&values.join("|")));
+        }
+    }
+    event
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(MAX_DETAIL_CHARS).collect()
+}

@@ -1,0 +1,236 @@
+//! Authenticates the caller of the UMA grant and identifies the requesting party.
+//!
+//! The caller is a client with its credentials or the holder of an access token. The requesting party is the user of
+//! that token, of `claim_token` or of `subject_token`, or else the client's service account.
+
+use std::sync::Arc;
+
+use http::Method;
+use keyraft_authz::evaluation::Requested;
+use keyraft_cluster::session::Notes;
+use keyraft_core::{ClientView, Error};
+use keyraft_model::JsonObject;
+use keyraft_wire::oauth::{Params, token_request::GrantType};
+use serde_json::Value;
+
+use super::{refusal::Refusal, request};
+use crate::{
+    Oidc, bearer, client_auth,
+    client_policies::PolicyCheck,
+    dpop,
+    grants::{GrantContext, client_credentials},
+    live::{self, ActiveToken, Inactive},
+    notes, protection,
+    realm_request::RealmRequest,
+    token::{TokenError, policies},
+    tokens::{
+        AccessTokenType, GrantedScopes, RequestValues, Subject, TokenBuilder,
+        verify::{Invalid, Kind, Token},
+    },
+    uma::permissions,
+};
+
+const ACCESS: [Kind; 2] = [Kind::Access, Kind::BoundAccess];
+
+/// The sender of a request.
+pub(super) struct Caller {
+    /// The authenticated client, or the one that the token was issued to.
+    pub client: Arc<ClientView>,
+    /// The holder of the token in the `Authorization` header.
+    pub bearer: Option<Party>,
+}
+
+/// The user for whom access is decided.
+#[derive(Clone)]
+pub(super) struct Party {
+    /// The user, with the client and session of their token.
+    pub live: ActiveToken,
+    /// The claims that policies test.
+    pub token: Arc<Token>,
+}
+
+/// The reason why a token identifies no user.
+enum Unusable {
+    Unverified,
+    Expired,
+    Revoked,
+}
+
+impl Caller {
+    /// Authenticates the token in the `Authorization` header or, without one, the client.
+    pub(super) async fn authenticate(
+        oidc: &Oidc,
+        req: &RealmRequest,
+        params: &Params,
+    ) -> Result<Self, Refusal> {
+        for (scheme, kind) in [("bearer", Kind::Access), ("dpop", Kind::BoundAccess)] {
+            if let Some(presented) = bearer::token_in(&req.headers, scheme) {
+                let party = Party::of_token(oidc, req, &[kind], presented).await?;
+                let party =
+                    party.map_err(|_| Refusal::invalid_token("invalid_grant", "Invalid bearer token"))?;
+                return Ok(Self { client: Arc::clone(&party.live.client), bearer: Some(party) });
+            }
+        }
+        let client = client_auth::authenticate(oidc, req, params).await.map_err(TokenError::from)?;
+        Ok(Self { client, bearer: None })
+    }
+
+    /// Returns the key of the request's `DPoP` proof, which a bound token in the header requires.
+    pub(super) async fn proof(&self, cx: &GrantContext<'_>) -> Result<Option<String>, Refusal> {
+        let bound = bearer::token_in(&cx.req.headers, "dpop");
+        let key = dpop::proof(cx.oidc, cx.req, &Method::POST, "token", bound).await?;
+        if let Some(party) = &self.bearer {
+            dpop::confirm(&party.token, key.as_deref())?;
+        }
+        Ok(key)
+    }
+}
+
+impl Party {
+    /// Identifies the requesting party.
+    pub(super) async fn identify(cx: &GrantContext<'_>, caller: &Caller) -> Result<Self, Refusal> {
+        if let Some(party) = &caller.bearer {
+            return Ok(party.clone());
+        }
+        if cx.client.client.bearer_only {
+            return Err(TokenError::BearerOnly.into());
+        }
+        let party = if request::has_id_token_format(cx.params) {
+            Box::pin(Self::of_claim_token(cx)).await?
+        } else if let Some(presented) = cx.params.get("subject_token") {
+            Self::of_token(cx.oidc, cx.req, &ACCESS, presented).await?.map_err(|_| invalid_identity())?
+        } else {
+            Box::pin(Self::of_service_account(cx)).await?
+        };
+        dpop::confirm(&party.token, cx.key)?;
+        Ok(party)
+    }
+
+    /// Returns the permissions of the `rpt` parameter; `None` unless it is an active token of this user.
+    pub(super) async fn previous_permissions(
+        &self,
+        cx: &GrantContext<'_>,
+    ) -> Result<Option<Vec<Requested>>, Refusal> {
+        let Some(presented) = cx.params.get("rpt") else { return Ok(None) };
+        match Self::of_token(cx.oidc, cx.req, &ACCESS, presented).await? {
+            Ok(earlier) if earlier.live.user.user.id == self.live.user.user.id => {
+                dpop::confirm(&earlier.token, cx.key)?;
+                let permissions = permissions::of_rpt(&earlier.token).unwrap_or_default();
+                Ok(Some(permissions.into_iter().map(Requested::from).collect()))
+            }
+            Ok(_) | Err(Unusable::Expired | Unusable::Revoked) => Ok(None),
+            Err(Unusable::Unverified) => Err(Refusal::forbidden("invalid_rpt", "RPT signature is invalid")),
+        }
+    }
+
+    /// Verifies a token of one of these kinds, and checks its client, session and user.
+    async fn of_token(
+        oidc: &Oidc,
+        req: &RealmRequest,
+        kinds: &[Kind],
+        presented: &str,
+    ) -> Result<Result<Self, Unusable>, Error> {
+        let view = oidc.core.sessions.view().await?;
+        for kind in kinds {
+            let token = match oidc.signatures.verify(*kind, &req.realm, &req.issuer, presented, view.now()) {
+                Ok(token) => token,
+                Err(Invalid::Type) => continue,
+                Err(Invalid::NotActive) => return Ok(Err(Unusable::Expired)),
+                Err(Invalid::Signature(_) | Invalid::Issuer) => break,
+            };
+            return match live::check(oidc, &req.realm, &view, &token).await {
+                Ok(live) => Ok(Ok(Self { live, token })),
+                Err(Inactive::Failure(error)) => Err(error),
+                Err(_) => Ok(Err(Unusable::Revoked)),
+            };
+        }
+        Ok(Err(Unusable::Unverified))
+    }
+
+    /// Identifies the user of an ID token or access token that was issued to the authenticated client.
+    async fn of_claim_token(cx: &GrantContext<'_>) -> Result<Self, Refusal> {
+        // An ID token is no credential: it appears in logout URLs.
+        if cx.client.client.public_client {
+            return Err(request::public_claims());
+        }
+        let missing = "Subject token can not be null and must be a valid ID or Access Token";
+        let presented = cx.params.get("claim_token").ok_or_else(|| Refusal::invalid_request(missing))?;
+        let kinds = [Kind::Id, Kind::Access, Kind::BoundAccess];
+        let party =
+            Self::of_token(cx.oidc, cx.req, &kinds, presented).await?.map_err(|cause| match cause {
+                Unusable::Unverified => Refusal::invalid_token("unauthorized_client", "Invalid signature"),
+                Unusable::Expired => Refusal::bad_request("invalid_claim_token", "Expired token"),
+                Unusable::Revoked => invalid_identity(),
+            })?;
+        if party.live.client.client.id != cx.client.client.id {
+            return Err(Refusal::bad_request("invalid_claim_token", "Token issued to a different client"));
+        }
+        if party.token.text("typ") != Some("ID") {
+            return Ok(party);
+        }
+        // An ID token has no roles or scopes. They are those that an access token of its client session would have.
+        let session = party.live.session.as_deref();
+        let held = session.and_then(|session| session.clients.get(&cx.client.client.id));
+        let scopes = GrantedScopes::of(&cx.req.realm, cx.client, held.map(|held| held.scope.as_str()));
+        let none = Notes::new();
+        let notes = session.map_or(&none, |session| &session.notes);
+        let mut access = access_claims(cx, &party.live, scopes, notes).await?;
+        let mut claims = party.token.claims.clone();
+        for name in ["realm_access", "resource_access", "scope"] {
+            claims.shift_remove(name);
+            claims.extend(access.shift_remove_entry(name));
+        }
+        Ok(Self { live: party.live, token: Arc::new(Token { claims }) })
+    }
+
+    /// Identifies the client's service account, under the rules of the client credentials grant.
+    async fn of_service_account(cx: &GrantContext<'_>) -> Result<Self, Refusal> {
+        let (grant, client) = (GrantType::ClientCredentials, &cx.client.client);
+        let scope = cx.params.standard("scope");
+        let mut check = PolicyCheck::new(cx.req, client, cx.params);
+        policies::before_grant(&mut check, grant, client, scope)?;
+        let (user, scopes, notes) = client_credentials::service_account(cx).await?;
+        policies::after_grant(&mut check, grant, scope.unwrap_or_default())?;
+        let scopes = match &check.effects.allowed_scopes {
+            Some(allowed) => scopes.restricted(allowed),
+            None => scopes,
+        };
+        let live = ActiveToken { client: Arc::clone(cx.client), user, session: None };
+        let claims = access_claims(cx, &live, scopes, &notes).await?;
+        Ok(Self { live, token: Arc::new(Token { claims }) })
+    }
+}
+
+fn invalid_identity() -> Refusal {
+    Refusal::invalid_token("unauthorized_client", "Invalid identity")
+}
+
+/// Returns the claims that an access token of the authenticated client would have. No token is signed.
+async fn access_claims<'a>(
+    cx: &GrantContext<'a>,
+    live: &'a ActiveToken,
+    scopes: GrantedScopes<'a>,
+    session_notes: &Notes,
+) -> Result<JsonObject, Refusal> {
+    let GrantContext { oidc, req, client, .. } = *cx;
+    protection::check_mappers(&req.realm, client, Some(&scopes.all())).map_err(TokenError::from)?;
+    let scopes = scopes.permitted(&req.realm, &live.user);
+    let subject = Subject::gather(oidc.sources(), &req.realm, client, &live.user, scopes).await?;
+    let now = oidc.core.sessions.view().await?.now();
+    let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
+    let context = subject.context(RequestValues {
+        issuer: &req.issuer,
+        base_url: req.base_url(),
+        sid: None,
+        session_notes,
+        acr: Some(held.and_then(|held| held.notes.get(notes::ACR)).map_or("1", String::as_str)),
+        nonce: None,
+        now,
+    });
+    let kind = AccessTokenType { session: "tr", grant: GrantType::UmaTicket.short_code() };
+    let visible = subject.scopes().visible();
+    match serde_json::to_value(TokenBuilder::new(context).access_token(kind, "", &visible, now)) {
+        Ok(Value::Object(claims)) => Ok(claims),
+        _ => Err(Error::Internal("failed to serialize the claims of an access token".to_owned()).into()),
+    }
+}

@@ -1,0 +1,158 @@
+//! Issues a requesting party token (RPT): an access token whose `authorization` claim lists granted permissions.
+//!
+//! As in Keycloak, an RPT has the client scopes and mappers of the resource server, and the `azp`, session and lifespan
+//! of the requesting party's token. Nothing is stored.
+
+use std::{collections::HashSet, sync::Arc};
+
+use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
+use keyraft_core::{ClientView, Error, realm::limits};
+use keyraft_crypto::random;
+use keyraft_model::{Attributes, RoleId, UnixMs, client_attribute};
+use keyraft_wire::{
+    oauth::{scope, token_request::GrantType},
+    oidc::claims::{Claim, Claims},
+};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{
+    AccessTokenType, GrantedScopes, RefreshClaims, RequestValues, Subject, TokenBuilder, TokenContext, Use,
+    issue::{not_before, signing_realm, uses_refresh_tokens},
+    sign,
+    verify::Token,
+};
+use crate::{Oidc, events::details, live::ActiveToken, notes, realm_request::RealmRequest};
+
+/// The inputs of an RPT.
+pub(crate) struct Rpt<'a> {
+    /// The requesting party, with the client and session of their token.
+    pub party: &'a ActiveToken,
+    /// The requesting party's token.
+    pub token: &'a Token,
+    /// The roles in that token. The RPT has no others, so that the grant cannot widen a client's scope.
+    pub roles: &'a HashSet<RoleId>,
+    /// The resource server's client.
+    pub server: &'a Arc<ClientView>,
+    /// The `authorization` claim.
+    pub authorization: Value,
+    /// Whether it keeps the permissions of an earlier RPT.
+    pub is_upgraded: bool,
+    /// The thumbprint of the key that it is bound to.
+    pub key: Option<&'a str>,
+    /// The current time by the cluster's clock.
+    pub now: UnixMs,
+}
+
+/// The token response, with fields in Keycloak's order.
+#[derive(Debug, Serialize)]
+pub(crate) struct RptResponse {
+    upgraded: bool,
+    access_token: String,
+    expires_in: i64,
+    refresh_expires_in: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refresh_token: Option<String>,
+    token_type: &'static str,
+    #[serde(rename = "not-before-policy")]
+    not_before_policy: i64,
+    /// The details of the tokens, for the event.
+    #[serde(skip)]
+    pub details: Attributes,
+}
+
+impl Rpt<'_> {
+    /// Returns the scope of the resource server's own client session, if the user has one.
+    pub(crate) fn scope(&self) -> Option<&str> {
+        self.held_by(self.server).map(|(_, held)| held.scope.as_str())
+    }
+
+    /// Builds and signs the RPT and, if its client can refresh it, a refresh token.
+    pub(crate) async fn issue(&self, oidc: &Oidc, req: &RealmRequest) -> Result<RptResponse, Error> {
+        let ActiveToken { client, user, session } = self.party;
+        let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
+        let scopes = GrantedScopes::of(realm, self.server, self.scope()).permitted(realm, user);
+        let subject =
+            Subject::gather_within(oidc.sources(), (realm, self.server, &**user), scopes, Some(self.roles))
+                .await?;
+        let (none, held) = (Notes::new(), self.held_by(client));
+        let acr = self.held_by(self.server).or(held).and_then(|(_, held)| held.notes.get(notes::ACR));
+        let context = subject.context(RequestValues {
+            issuer: &req.issuer,
+            base_url: req.base_url(),
+            sid: session.as_ref().map(|session| session.sid.as_str()),
+            session_notes: session.as_ref().map_or(&none, |session| &session.notes),
+            acr: Some(acr.map_or("1", String::as_str)),
+            nonce: None,
+            now: self.now,
+        });
+        let mut builder = TokenBuilder::new(context).bound_to(self.key);
+        builder.is_lightweight = self.token.is_lightweight()
+            || client.client.is_attribute(client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED);
+        let end = limits::access_token_end(&realm.settings, &client.client, held, self.now);
+        let visible = subject.scopes().visible();
+        let mut claims = builder.access_token(self.kind(), &random::uuid(), &visible, end);
+        claims.azp = Some(client.client.client_id.as_str().into());
+        claims.authorization = Some(Claim::Json(self.authorization.clone()));
+        let audience = self.server.client.client_id.as_str();
+        if !claims.aud.iter().any(|known| known == audience) {
+            claims.aud = vec![audience.into()];
+        }
+        let mut response = RptResponse {
+            upgraded: self.is_upgraded,
+            access_token: sign(Use::AccessToken, realm, &client.client, &claims)?,
+            expires_in: end.secs() - self.now.secs(),
+            refresh_expires_in: 0,
+            refresh_token: None,
+            token_type: if self.key.is_some() { "DPoP" } else { "Bearer" },
+            not_before_policy: not_before(realm, client, user),
+            details: details([("token_id", claims.jti.as_deref().unwrap_or_default()), ("scope", &visible)]),
+        };
+        self.add_refresh_token(&mut response, TokenContext { client, ..context }, &claims)?;
+        Ok(response)
+    }
+
+    /// Adds a refresh token within an online client session. An access token never yields an offline token.
+    fn add_refresh_token(
+        &self,
+        response: &mut RptResponse,
+        context: TokenContext<'_>,
+        access: &Claims<'_>,
+    ) -> Result<(), Error> {
+        let TokenContext { realm, client, .. } = context;
+        let Some((session, held)) = self.held_by(client) else { return Ok(()) };
+        if session.kind != Kind::Online || self.token.is_exchanged() || !uses_refresh_tokens(client) {
+            return Ok(());
+        }
+        // The scope is that of the requesting party's token, because a refresh applies it to that token's client.
+        let words = scope::words(self.token.text("scope").unwrap_or_default());
+        let granted = words.filter(|word| *word != scope::OFFLINE_ACCESS).collect::<Vec<_>>().join(" ");
+        let jti = random::uuid();
+        response.details.extend(details([("refresh_token_type", "Refresh"), ("refresh_token_id", &jti)]));
+        let reuse_id = realm.revoke_refresh_token.then(random::uuid);
+        let refresh = RefreshClaims { jti, scope: &granted, is_offline: false, reuse_id };
+        let end = limits::refresh_token_end(&realm.settings, &client.client, session, held, self.now);
+        let claims = TokenBuilder::new(context).bound_to(self.key).refresh_token(access, refresh, end);
+        response.refresh_token = Some(sign(Use::RefreshToken, realm, &client.client, &claims)?);
+        response.refresh_expires_in = end.map_or(0, |end| end.secs() - self.now.secs());
+        Ok(())
+    }
+
+    fn held_by(&self, client: &ClientView) -> Option<(&UserSession, &ClientSession)> {
+        let session = self.party.session.as_deref()?;
+        Some((session, session.clients.get(&client.client.id)?))
+    }
+
+    /// Returns the prefix of `jti`, which makes the RPT depend on whatever the requesting party's token depends on.
+    fn kind(&self) -> AccessTokenType {
+        let session = match self.party.session.as_ref().map(|session| (session.kind, self.token.is_guest())) {
+            Some((Kind::Online, false)) => "on",
+            Some((Kind::Offline, false)) => "of",
+            Some((Kind::Online, true)) => "nt",
+            Some((Kind::Offline, true)) => "ft",
+            None => "tr",
+        };
+        let grant = if self.token.is_exchanged() { GrantType::TokenExchange } else { GrantType::UmaTicket };
+        AccessTokenType { session, grant: grant.short_code() }
+    }
+}

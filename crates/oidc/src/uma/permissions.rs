@@ -1,0 +1,94 @@
+//! Permissions and pushed claims as they appear in tickets, RPTs and responses.
+
+use keyraft_authz::evaluation::{Access, Requested};
+use keyraft_model::{JsonObject, MultiAttributes};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::tokens::verify::Token;
+
+/// Scopes of a resource, or scopes alone. The fields are in Keycloak's order.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Permission {
+    /// The names of the scopes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub scopes: Vec<String>,
+    /// The claims that were pushed when it was granted.
+    #[serde(skip_serializing_if = "MultiAttributes::is_empty")]
+    pub claims: MultiAttributes,
+    /// The resource's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rsid: Option<String>,
+    /// The resource's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rsname: Option<String>,
+}
+
+impl Permission {
+    /// Describes granted access.
+    pub(crate) fn of(access: &Access<'_>, with_name: bool) -> Self {
+        Self {
+            scopes: access.scopes.iter().map(|scope| scope.name.clone()).collect(),
+            claims: access.claims.clone(),
+            rsid: access.resource.map(|resource| resource.id.to_string()),
+            rsname: access.resource.filter(|_| with_name).map(|resource| resource.name.clone()),
+        }
+    }
+
+    /// Whether it keeps an earlier permission: the resource is the same, and both have no scopes or share one.
+    pub(crate) fn keeps(&self, earlier: &Requested) -> bool {
+        let has_no_scopes = self.scopes.is_empty() && earlier.scopes.is_empty();
+        self.rsid == earlier.resource
+            && (has_no_scopes || earlier.scopes.iter().any(|scope| self.scopes.contains(scope)))
+    }
+}
+
+impl From<Permission> for Requested {
+    fn from(permission: Permission) -> Self {
+        Self { resource: permission.rsid, scopes: permission.scopes, claims: permission.claims }
+    }
+}
+
+/// Returns the permissions of an RPT; `None` for another access token.
+pub(crate) fn of_rpt(token: &Token) -> Option<Vec<Permission>> {
+    Vec::deserialize(token.claims.get("authorization")?.get("permissions")?).ok()
+}
+
+/// Returns pushed claims as lists of strings; `None` if a value is neither a scalar nor a list of scalars.
+pub(crate) fn pushed_claims(claims: &JsonObject) -> Option<MultiAttributes> {
+    let text = |value: &Value| match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(_) | Value::Bool(_) => Some(value.to_string()),
+        Value::Null | Value::Array(_) | Value::Object(_) => None,
+    };
+    let texts = |value: &Value| {
+        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        values.iter().filter(|value| !value.is_null()).map(text).collect::<Option<Vec<_>>>()
+    };
+    claims.iter().map(|(name, value)| Some((name.clone(), texts(value)?))).collect()
+}
+
+/// Returns the introspection response for an active RPT (Federated Authorization for UMA 2.0 section 5.1.1).
+pub(crate) fn introspection(token: &Token) -> Value {
+    // Without `cnf`, a resource server would accept a bound token as a bearer token.
+    let names = ["exp", "nbf", "iat", "jti", "aud", "typ", "acr", "cnf"];
+    let copied =
+        names.into_iter().filter_map(|name| Some((name.to_owned(), token.claims.get(name)?.clone())));
+    let mut body: JsonObject = copied.collect();
+    if let Some(permissions) = of_rpt(token) {
+        // Each entry has both Keycloak's names and those of the specification.
+        let entries = permissions.into_iter().map(|permission| {
+            let permission = Permission { claims: MultiAttributes::default(), ..permission };
+            let mut entry = json!(permission);
+            if let Some(id) = permission.rsid {
+                entry["resource_id"] = id.into();
+            }
+            entry["resource_scopes"] = permission.scopes.into();
+            entry
+        });
+        body.insert("permissions".to_owned(), entries.collect());
+    }
+    body.insert("active".to_owned(), true.into());
+    Value::Object(body)
+}
