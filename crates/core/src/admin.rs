@@ -4,6 +4,7 @@
 
 pub mod actor;
 pub(crate) mod audit;
+pub mod authorization;
 pub mod branding_images;
 pub mod client_lookups;
 pub mod client_registration;

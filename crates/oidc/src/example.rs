@@ -2,6 +2,7 @@
 //! is started.
 
 pub mod explain;
+pub mod trial;
 
 use std::sync::Arc;
 

@@ -20,6 +20,7 @@ pub use self::{
     output::{PolicyForm, show_policy, show_resource, show_scope, show_settings, with_targets},
     policy::{build_policy, find_policy, find_resource, find_scope, put_policy},
     resource::{create_resource, put_resource, put_scope},
+    rule::typed_policy,
     search::{PolicyQuery, ResourceQuery, ScopeQuery, search_policies, search_resources, search_scopes},
     transfer::{ImportMode, Problem, export, import},
 };

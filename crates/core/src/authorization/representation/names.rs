@@ -116,7 +116,7 @@ impl Mentions for ResourceInput {
 impl Mentions for PolicyInput {
     fn mention(&self, _: &RealmView, into: &mut Mentioned) {
         // An unreadable `config` is reported by the conversion.
-        let Ok(typed) = rule::typed(self) else { return };
+        let Ok(typed) = rule::typed_policy(self) else { return };
         into.users.extend(typed.users.iter().flat_map(|users| users.iter().cloned()));
         into.clients.extend(typed.clients.iter().flat_map(|clients| clients.iter().cloned()));
         for name in typed.roles.iter().flat_map(|roles| roles.iter()).filter_map(|role| role.id.as_deref()) {

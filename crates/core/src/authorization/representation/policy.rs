@@ -100,7 +100,7 @@ pub(super) fn convert(
     let kind = filled(input.kind.as_ref()).or(stored.map(|stored| stored.rule.type_name()));
     let kind = kind.ok_or_else(|| invalid("type", "A policy needs a type"))?;
     let input = PolicyInput { kind: Some(kind.to_owned()), ..input.clone() };
-    let input = rule::typed(&input)?;
+    let input = rule::typed_policy(&input)?;
     policy.rule = resolver.rule(kind, &input, stored.map(|stored| &stored.rule))?;
     policy.resource_type = filled(input.resource_type.as_ref()).map(str::to_owned);
     if let Some(config) = &input.config {

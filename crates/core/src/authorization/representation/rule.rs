@@ -78,7 +78,10 @@ pub(super) fn forget_unresolved(entries: &mut Attributes, kind: &str) {
 }
 
 /// Returns the input with its `config`, if it has one, read into the typed fields.
-pub(super) fn typed(input: &PolicyInput) -> Result<Cow<'_, PolicyInput>, Error> {
+///
+/// # Errors
+/// [`Error::Invalid`] for a list in `config` that is not JSON.
+pub fn typed_policy(input: &PolicyInput) -> Result<Cow<'_, PolicyInput>, Error> {
     let Some(config) = input.config.as_ref().map(AttributesInput::to_attributes) else {
         return Ok(Cow::Borrowed(input));
     };
