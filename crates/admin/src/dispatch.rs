@@ -92,7 +92,8 @@ async fn dispatch(
     let path = segments(parts.uri.path()).ok_or_else(Error::no_path)?;
     let realm = match path.get(2) {
         Some(name) if path[1] == "realms" => {
-            oidc.core.realm(name).await?.ok_or_else(|| Error::not_found("Realm not found."))?
+            let realm = oidc.core.realm(name).await?.ok_or_else(|| Error::not_found("Realm not found."))?;
+            oidc.core.with_admin_permissions_client(realm).await
         }
         _ => Arc::clone(&bearer.realm),
     };

@@ -41,6 +41,7 @@ mod key_files;
 mod keys;
 mod later;
 mod localization;
+mod management_permissions;
 mod nulls;
 mod openapi;
 mod organizations;

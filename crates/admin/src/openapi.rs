@@ -82,7 +82,7 @@ fn operation(route: &Route, query: &[(&str, &str)], body: Body) -> Value {
     }));
     let mut operation = json!({
         "operationId": format!("{} {}", route.method, route.path),
-        "x-keyraft-built": route.is_built(),
+        "x-keyraft-built": route.is_available(),
         "parameters": parameters,
         "responses": responses(route, body),
     });
@@ -133,7 +133,7 @@ fn content(body: Body) -> Option<(&'static str, Value)> {
 
 fn responses(route: &Route, body: Body) -> Value {
     let done: &[&str] = match route.method {
-        _ if !route.is_built() => &["501"],
+        _ if !route.is_available() => &["501"],
         _ if route.is_in_later_keycloak() => &["405"],
         "POST" => &["200", "201", "204"],
         _ => &["200", "204"],
@@ -181,7 +181,7 @@ mod tests {
 
         assert_eq!(operations.len(), routes::all().count());
         let built = operations.iter().filter(|operation| operation["x-keyraft-built"] == true).count();
-        assert_eq!(built, routes::all().filter(|route| route.is_built()).count());
+        assert_eq!(built, routes::all().filter(|route| route.is_available()).count());
         let users = &document["paths"]["/admin/realms/{realm}/users"]["get"];
         let is_there =
             |name: &str| users["parameters"].as_array().expect("them").iter().any(|p| p["name"] == name);

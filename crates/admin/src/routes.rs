@@ -46,6 +46,11 @@ impl Route {
         self.operation.is_some() && self.module != "unbuilt"
     }
 
+    /// Whether the operation is implemented and needs no feature that is off by default, without which it returns 501.
+    pub(crate) fn is_available(&self) -> bool {
+        self.is_built() && self.module != "management_permissions"
+    }
+
     /// Whether Keycloak does not have the operation yet either, so that it always returns 405.
     pub(crate) fn is_in_later_keycloak(&self) -> bool {
         self.module == "later"

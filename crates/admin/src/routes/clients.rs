@@ -3,8 +3,8 @@
 use super::{Route, routes};
 use crate::{
     client_certificates, client_descriptions, client_keystores, client_nodes, client_policies, client_secret,
-    client_sessions, clients, composites, evaluate_scopes, initial_access, installation, protocol_mappers,
-    roles, scope_lists, scope_mappings, sessions, unbuilt,
+    client_sessions, clients, composites, evaluate_scopes, initial_access, installation,
+    management_permissions, protocol_mappers, roles, scope_lists, scope_mappings, sessions, unbuilt,
 };
 
 routes! {
@@ -47,8 +47,8 @@ routes! {
     GET "~/clients/{client-uuid}/evaluate-scopes/scope-mappings/{roleContainerId}/granted" ViewClients => evaluate_scopes::granted;
     GET "~/clients/{client-uuid}/evaluate-scopes/scope-mappings/{roleContainerId}/not-granted" ViewClients => evaluate_scopes::not_granted;
     GET "~/clients/{client-uuid}/installation/providers/{providerId}" ViewClients => installation::read;
-    GET "~/clients/{client-uuid}/management/permissions" ViewClients => unbuilt::feature_off;
-    PUT "~/clients/{client-uuid}/management/permissions" ManageClients => unbuilt::feature_off;
+    GET "~/clients/{client-uuid}/management/permissions" ViewClients => management_permissions::client;
+    PUT "~/clients/{client-uuid}/management/permissions" ManageClients => management_permissions::client;
     POST "~/clients/{client-uuid}/nodes" ManageClients => client_nodes::add;
     DELETE "~/clients/{client-uuid}/nodes/{node}" ManageClients => client_nodes::remove;
     GET "~/clients/{client-uuid}/offline-session-count" ViewClients => client_sessions::offline_count;
@@ -76,8 +76,8 @@ routes! {
     GET "~/clients/{client-uuid}/roles/{role-name}/composites/clients/{targetClientUuid}" ViewClients => composites::client;
     GET "~/clients/{client-uuid}/roles/{role-name}/composites/realm" ViewClients => composites::realm;
     GET "~/clients/{client-uuid}/roles/{role-name}/groups" ViewClients => roles::groups;
-    GET "~/clients/{client-uuid}/roles/{role-name}/management/permissions" ViewClients => unbuilt::feature_off;
-    PUT "~/clients/{client-uuid}/roles/{role-name}/management/permissions" ManageClients => unbuilt::feature_off;
+    GET "~/clients/{client-uuid}/roles/{role-name}/management/permissions" ViewClients => management_permissions::role;
+    PUT "~/clients/{client-uuid}/roles/{role-name}/management/permissions" ManageClients => management_permissions::role;
     GET "~/clients/{client-uuid}/roles/{role-name}/users" ViewClientRoleMembers => roles::users;
     GET "~/clients/{client-uuid}/scope-mappings" ViewClients => scope_mappings::all;
     GET "~/clients/{client-uuid}/scope-mappings/clients/{client}" ViewClients => scope_mappings::client;

@@ -58,7 +58,7 @@ fn count() -> Count {
         };
         let name = format!("{} {}", route.method, route.path);
         let (is_shown, is_silent) = (verified.contains(&*name), UNVERIFIABLE.contains(&&*name));
-        match (route.is_built(), is_shown, is_silent) {
+        match (route.is_available(), is_shown, is_silent) {
             (true, true, false) => count.verified += 1,
             (true, false, true) => count.unverifiable += 1,
             (true, false, false) => panic!("no client has read back what {name} did"),

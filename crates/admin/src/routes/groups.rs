@@ -1,7 +1,7 @@
 //! Operations on groups.
 
 use super::{Route, routes};
-use crate::{default_groups, groups, role_mappings, unbuilt};
+use crate::{default_groups, groups, management_permissions, role_mappings};
 
 routes! {
     GET "~/default-groups" ViewRealm => default_groups::list;
@@ -16,8 +16,8 @@ routes! {
     DELETE "~/groups/{group-id}" ManageUsers => groups::delete;
     GET "~/groups/{group-id}/children" ViewGroups => groups::children;
     POST "~/groups/{group-id}/children" ManageUsers => groups::add_child;
-    GET "~/groups/{group-id}/management/permissions" ViewGroups => unbuilt::feature_off;
-    PUT "~/groups/{group-id}/management/permissions" ManageUsers => unbuilt::feature_off;
+    GET "~/groups/{group-id}/management/permissions" ViewGroups => management_permissions::group;
+    PUT "~/groups/{group-id}/management/permissions" ManageUsers => management_permissions::group;
     GET "~/groups/{group-id}/members" ViewUsers => groups::members;
     GET "~/groups/{group-id}/role-mappings" ViewGroups => role_mappings::all;
     GET "~/groups/{group-id}/role-mappings/clients/{client-id}" ViewGroups => role_mappings::client;

@@ -1,7 +1,7 @@
 //! Operations on identity providers.
 
 use super::{Route, routes};
-use crate::{identity_providers, unbuilt};
+use crate::{identity_providers, management_permissions};
 
 routes! {
     POST "~/identity-provider/import-config" ManageIdentityProviders => identity_providers::import;
@@ -11,8 +11,8 @@ routes! {
     PUT "~/identity-provider/instances/{alias}" ManageIdentityProviders => identity_providers::update;
     DELETE "~/identity-provider/instances/{alias}" ManageIdentityProviders => identity_providers::delete;
     GET "~/identity-provider/instances/{alias}/export" ViewIdentityProviders => identity_providers::export;
-    GET "~/identity-provider/instances/{alias}/management/permissions" ViewIdentityProviders => unbuilt::feature_off;
-    PUT "~/identity-provider/instances/{alias}/management/permissions" ManageIdentityProviders => unbuilt::feature_off;
+    GET "~/identity-provider/instances/{alias}/management/permissions" ViewIdentityProviders => management_permissions::identity_provider;
+    PUT "~/identity-provider/instances/{alias}/management/permissions" ManageIdentityProviders => management_permissions::identity_provider;
     GET "~/identity-provider/instances/{alias}/mapper-types" ViewIdentityProviders => identity_providers::mapper_types;
     GET "~/identity-provider/instances/{alias}/mappers" ViewIdentityProviders => identity_providers::list_mappers;
     POST "~/identity-provider/instances/{alias}/mappers" ManageIdentityProviders => identity_providers::create_mapper;

@@ -1,7 +1,7 @@
 //! Operations on realm roles, and roles by id.
 
 use super::{Route, routes};
-use crate::{composites, roles, unbuilt};
+use crate::{composites, management_permissions, roles};
 
 routes! {
     GET "~/roles" ListRoles => roles::list;
@@ -14,8 +14,8 @@ routes! {
     DELETE "~/roles-by-id/{role-id}/composites" AnyAdmin => composites::remove;
     GET "~/roles-by-id/{role-id}/composites/clients/{clientUuid}" AnyAdmin => composites::client;
     GET "~/roles-by-id/{role-id}/composites/realm" AnyAdmin => composites::realm;
-    GET "~/roles-by-id/{role-id}/management/permissions" AnyAdmin => unbuilt::feature_off;
-    PUT "~/roles-by-id/{role-id}/management/permissions" AnyAdmin => unbuilt::feature_off;
+    GET "~/roles-by-id/{role-id}/management/permissions" AnyAdmin => management_permissions::role;
+    PUT "~/roles-by-id/{role-id}/management/permissions" AnyAdmin => management_permissions::role;
     GET "~/roles/{role-name}" ViewRealm => roles::read;
     PUT "~/roles/{role-name}" ManageRealm => roles::update;
     DELETE "~/roles/{role-name}" ManageRealm => roles::delete;
@@ -25,7 +25,7 @@ routes! {
     GET "~/roles/{role-name}/composites/clients/{targetClientUuid}" ViewRealm => composites::client;
     GET "~/roles/{role-name}/composites/realm" ViewRealm => composites::realm;
     GET "~/roles/{role-name}/groups" ViewRealm => roles::groups;
-    GET "~/roles/{role-name}/management/permissions" ViewRealm => unbuilt::feature_off;
-    PUT "~/roles/{role-name}/management/permissions" ManageRealm => unbuilt::feature_off;
+    GET "~/roles/{role-name}/management/permissions" ViewRealm => management_permissions::role;
+    PUT "~/roles/{role-name}/management/permissions" ManageRealm => management_permissions::role;
     GET "~/roles/{role-name}/users" ViewRoleMembers => roles::users;
 }

@@ -2,8 +2,8 @@
 
 use super::{Route, routes};
 use crate::{
-    attack_detection, credentials, emails, federated_identities, impersonation, profile, role_mappings,
-    unbuilt, user_groups, user_sessions, users,
+    attack_detection, credentials, emails, federated_identities, impersonation, management_permissions,
+    profile, role_mappings, user_groups, user_sessions, users,
 };
 
 routes! {
@@ -12,8 +12,8 @@ routes! {
     DELETE "~/attack-detection/brute-force/users/{userId}" ManageUsers => attack_detection::clear;
     GET "~/users" QueryUsers => users::list;
     POST "~/users" ManageUsers => users::create;
-    GET "~/users-management-permissions" ViewUsers => unbuilt::feature_off;
-    PUT "~/users-management-permissions" ManageUsers => unbuilt::feature_off;
+    GET "~/users-management-permissions" AnyAdmin => management_permissions::users;
+    PUT "~/users-management-permissions" AnyAdmin => management_permissions::users;
     GET "~/users/count" QueryUsers => users::count;
     GET "~/users/profile" ViewProfile => profile::read;
     PUT "~/users/profile" ManageRealm => profile::update;

@@ -151,6 +151,7 @@ async fn administered(
     name: &str,
 ) -> Result<(Arc<RealmView>, Actor), Error> {
     let realm = oidc.core.realm(name).await?.ok_or(Error::NotFound("realm"))?;
+    let realm = oidc.core.with_admin_permissions_client(realm).await;
     let actor = context::actor(&oidc.core, &req.origin, &session.principal, &realm).await?;
     let is_admin_elsewhere =
         || actor.may_create_realms() || actor.privileges().allows_anywhere(Permission::AnyAdmin);

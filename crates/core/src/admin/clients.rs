@@ -22,12 +22,14 @@ use serde_json::json;
 
 pub(crate) use rules::check_imported_urls;
 
+pub(crate) use build::new_client;
 pub use input::{ClientInput, ClientPatch};
 pub use keys::{ClientKeys, KeystoreInput};
 pub(crate) use read::masked;
 pub use read::{ClientSearch, VisibleClient, representation};
 
-use self::build::{changed_client, check_in_realm, default_client, new_client, origin};
+use self::build::{changed_client, check_in_realm, default_client, origin};
+use crate::admin::fine_grained::{Deleted, schema};
 use crate::{
     ClientView, Core, Error, RealmView,
     admin::{
@@ -283,6 +285,9 @@ impl Core {
         self.may_change(realm, current, actor).await?;
         let now = self.sessions.view().await?.now();
         let changed = change(current, now)?;
+        if changed.client_id != current.client_id || changed.authorization_services_enabled != Some(true) {
+            schema::refuse_admin_permissions_client(realm, &current.id)?;
+        }
         check_in_realm(realm, &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
         if sets_mappers {
@@ -358,7 +363,8 @@ impl Core {
         audit: &Audit,
     ) -> Result<(), Error> {
         self.require_changeable(realm, &view.client.id).await?;
-        if is_built_in(&view.client.client_id) {
+        if is_built_in(&view.client.client_id) || schema::is_admin_permissions_client(realm, &view.client.id)
+        {
             return Err(invalid("clientId", "Could not delete client"));
         }
         self.may_change(realm, &view.client, actor).await?;
@@ -367,6 +373,8 @@ impl Core {
             return Err(Error::Denied("a role of the client carries more authority than the caller has"));
         }
         let (of, id) = (&realm.id, &view.client.id);
+        let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
+        let deleted = Deleted::client(realm, id).and(schema::EntityType::Users, account);
         let was_there = self
             .delete_in_batches(audit, of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
             .await?;
@@ -378,7 +386,8 @@ impl Core {
                 keyraft_cluster::command::FenceScope::Client(of.clone(), id.clone()),
                 &[keyraft_cluster::session::Kind::Online, keyraft_cluster::session::Kind::Offline],
             )
-            .await
+            .await?;
+        self.remove_admin_permissions(realm, &deleted).await
     }
 
     /// Generates a new client secret and returns it.
@@ -435,6 +444,10 @@ impl Core {
         client: &Client,
         actor: &Actor,
     ) -> Result<bool, Error> {
+        // With this client's credentials, the protection API changes the resources of admin permissions.
+        if schema::is_admin_permissions_client(realm, &client.id) && !actor.has(Permission::ManageRealm) {
+            return Ok(false);
+        }
         let account = self.service_account(realm, &client.id).await?;
         Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account)))
     }

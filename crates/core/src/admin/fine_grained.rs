@@ -1,43 +1,132 @@
 //! Fine-grained admin permissions: what policies grant an administrator beyond their admin roles.
-#![allow(unused, clippy::todo, clippy::pedantic, reason = "SEAM")]
+//!
+//! Version 2 keeps its permissions in the resource server of the client `admin-permissions` (`schema.rs`, `v2.rs`), and
+//! version 1 in that of the realm's management client (`switches.rs`, `v1.rs`). In both, an admin role suffices, and a
+//! permission applies only to administrators who are users of the realm itself.
 
 mod check;
 mod editors;
+mod exchange;
+mod lifecycle;
 pub mod schema;
 mod switches;
 mod trial;
+mod v1;
+mod v2;
 
-pub use self::check::{
-    Check, ClientAction, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible,
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, PoisonError},
 };
-pub use self::switches::{ManagementPermissions, Protected};
+
+use keyraft_authz::{
+    PolicySet, Requester,
+    evaluation::{self, Context},
+};
+use keyraft_model::{ClientUuid, PolicyId, Realm, Role, authorization::Policy};
+use serde_json::Value;
+
+pub(crate) use self::lifecycle::Deleted;
+pub use self::{
+    check::{Check, ClientAction, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible},
+    switches::{ManagementPermissions, Protected},
+};
 use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    admin::actor::{AdminRoles, Principal},
+    Core, Error, RealmView,
+    admin::actor::{AdminRole, AdminRoles, MASTER, Permission, Principal},
+    authorization::requester,
+    features::AdminPermissions,
 };
 
-/// The policies that apply to one administrator in one realm, in either version.
+/// The policies that apply to one administrator in one realm, in either version. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Grants {}
+pub struct Grants {
+    version: AdminPermissions,
+    set: Arc<PolicySet>,
+    /// The administrator; `None` for one of another realm, who is granted nothing.
+    requester: Option<Arc<Requester>>,
+    /// The clients of the realm that hold admin roles.
+    management: Arc<[ClientUuid]>,
+    /// The results of the permissions evaluated so far. A list asks for the same ones for each entity.
+    results: Arc<Mutex<HashMap<PolicyId, bool>>>,
+}
 
 impl Grants {
     /// Whether an administrator with these roles passes the check, by a role or by a permission: the `can…` methods of
     /// Keycloak's evaluators. An evaluation that fails denies.
     pub fn allows(&self, realm: &RealmView, roles: AdminRoles, check: Check<'_>) -> bool {
-        todo!()
+        if let Check::Client(ClientAction::Manage | ClientAction::Configure, Some(client)) = check
+            && self.management.contains(client)
+        {
+            return false;
+        }
+        match self.version {
+            AdminPermissions::V1 => v1::allows(self, realm, roles, check),
+            AdminPermissions::V2 => v2::allows(self, realm, roles, check),
+        }
     }
 
     /// Returns the entities that a list shows. It agrees with [`Self::allows`] for the action `View`.
     pub fn visible(&self, realm: &RealmView, roles: AdminRoles, listing: Listing) -> Visible {
-        todo!()
+        let by_role = match listing {
+            Listing::Users => Permission::ViewUsers,
+            Listing::Groups => Permission::ViewGroups,
+            Listing::Clients => Permission::ViewClients,
+            Listing::Organizations => Permission::ViewOrganizations,
+        };
+        match self.version {
+            _ if by_role.allows(roles) => Visible { allows_all: true, ..Visible::default() },
+            AdminPermissions::V1 => v1::visible(self, realm, listing),
+            AdminPermissions::V2 => v2::visible(self, realm, listing),
+        }
     }
+
+    fn context<'a>(&'a self, realm: &'a RealmView) -> Option<Context<'a>> {
+        Some(Context { set: &self.set, realm, requester: self.requester.as_deref()? })
+    }
+
+    /// Whether the policies of a permission grant the administrator.
+    fn satisfies(&self, realm: &RealmView, permission: &Policy) -> bool {
+        let results = || self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = results().get(&permission.id) {
+            return *known;
+        }
+        let is_granted = self.context(realm).is_some_and(|context| satisfies(context, permission));
+        results().insert(permission.id.clone(), is_granted);
+        is_granted
+    }
+}
+
+fn satisfies(context: Context<'_>, permission: &Policy) -> bool {
+    evaluation::grants(context, permission).unwrap_or_else(|error| {
+        tracing::warn!(permission = permission.name, %error, "failed to evaluate an admin permission; it denies");
+        false
+    })
+}
+
+/// Whether a role is itself an admin role, given the realm's management clients.
+fn is_admin_role(realm: &Realm, management: &[ClientUuid], role: &Role) -> bool {
+    match &role.client {
+        Some(client) => management.contains(client) && AdminRole::from_name(&role.name).is_some(),
+        None => realm.name == MASTER && matches!(role.name.as_str(), "admin" | "create-realm"),
+    }
+}
+
+/// The permission that suffices for an action on users or groups, in both versions.
+fn permission_for_users(is_read: bool) -> Permission {
+    if is_read { Permission::ViewUsers } else { Permission::ManageUsers }
+}
+
+/// The permission to change the realm's or the client's roles.
+fn permission_for_container(role: &Role) -> Permission {
+    if role.client.is_some() { Permission::ManageClients } else { Permission::ManageRealm }
 }
 
 impl Core {
     /// Whether version 2 is in use in a realm.
-    pub fn admin_permissions_enabled(&self, realm: &keyraft_model::Realm) -> bool {
-        self.features().admin_permissions == Some(crate::features::AdminPermissions::V2)
-            && realm.extra.get(schema::SWITCH_FIELD).and_then(serde_json::Value::as_bool) == Some(true)
+    pub fn admin_permissions_enabled(&self, realm: &Realm) -> bool {
+        self.features().admin_permissions == Some(AdminPermissions::V2)
+            && realm.extra.get(schema::SWITCH_FIELD).and_then(Value::as_bool) == Some(true)
     }
 
     /// Returns an administrator's grants in `target`; `None` if no fine-grained permission can apply there.
@@ -46,39 +135,55 @@ impl Core {
         principal: &Principal,
         target: &RealmView,
     ) -> Result<Option<Grants>, Error> {
-        todo!()
+        let Some((version, set)) = self.admin_policies(target).await? else { return Ok(None) };
+        let is_own_realm = principal.realm.id == target.id;
+        // `user-impersonated` also restricts the administrators of `master`.
+        if !is_own_realm && (version == AdminPermissions::V2 || !v1::restricts_impersonation(&set)) {
+            return Ok(None);
+        }
+        Ok(Some(Grants {
+            version,
+            set,
+            requester: is_own_realm.then(|| Arc::new(requester::of_principal(principal))),
+            management: self.management_client_ids(target).await?.into(),
+            results: Arc::default(),
+        }))
     }
 
-    /// Whether `client` has the `token-exchange` permission of `target`: Keycloak's `ClientPermissions.canExchangeTo`.
-    pub async fn may_exchange_to_client(
+    /// Returns the resource server that holds the permissions in force in a realm, with their version.
+    async fn admin_policies(
         &self,
         realm: &RealmView,
-        client: &ClientView,
-        target: &ClientView,
-    ) -> Result<bool, Error> {
-        todo!()
+    ) -> Result<Option<(AdminPermissions, Arc<PolicySet>)>, Error> {
+        let Some(version) = self.features().admin_permissions else { return Ok(None) };
+        let client = match version {
+            AdminPermissions::V1 => self.own_management_client(realm).await?,
+            AdminPermissions::V2 if self.admin_permissions_enabled(realm) => schema::client_of(realm),
+            AdminPermissions::V2 => None,
+        };
+        Ok(self.resource_server_of(realm, client.as_ref()).await?.map(|set| (version, set)))
     }
 
-    /// Whether `client` has the `token-exchange` permission of an identity provider.
-    pub async fn may_exchange_with_provider(
+    async fn resource_server_of(
         &self,
         realm: &RealmView,
-        client: &ClientView,
-        alias: &str,
-    ) -> Result<bool, Error> {
-        todo!()
+        client: Option<&ClientUuid>,
+    ) -> Result<Option<Arc<PolicySet>>, Error> {
+        let Some(client) = client else { return Ok(None) };
+        let Some(client) = self.client_by_id(realm, client).await? else { return Ok(None) };
+        self.resource_server(realm, &client).await
     }
 
-    /// Whether `user` may be impersonated in a token exchange through `client`, by `impersonator` or else by the client
-    /// itself: Keycloak's `canImpersonate(user, client)` and `canClientImpersonate`. A user with admin permissions that
-    /// the impersonator lacks may not.
-    pub async fn may_impersonate_by_exchange(
-        &self,
-        realm: &RealmView,
-        impersonator: Option<&Principal>,
-        client: &ClientView,
-        user: &UserRecord,
-    ) -> Result<bool, Error> {
-        todo!()
+    /// Returns the client that holds a realm's admin roles for itself: `realm-management`, or `master-realm`.
+    async fn own_management_client(&self, realm: &RealmView) -> Result<Option<ClientUuid>, Error> {
+        let mut clients = self.management_clients(realm).await?.iter();
+        Ok(clients.find(|(administered, _)| *administered == realm.id).map(|(_, client)| client.clone()))
+    }
+
+    async fn management_client_ids(&self, realm: &RealmView) -> Result<Vec<ClientUuid>, Error> {
+        Ok(self.management_clients(realm).await?.iter().map(|(_, client)| client.clone()).collect())
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -8,6 +8,7 @@ use keyraft_store::{Tx, dependents::Owner, groups, realms};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::admin::fine_grained::Deleted;
 use crate::{
     Core, Error, RealmView,
     admin::{
@@ -260,6 +261,7 @@ impl Core {
         let was_there = self
             .delete_in_batches(&audit, of, Owner::Group(id), async |tx| groups::delete(&tx, of, id).await)
             .await?;
+        self.remove_admin_permissions(realm, &Deleted::groups(realm, id.as_str())).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("group")) }
     }
 

@@ -23,6 +23,7 @@ pub use self::{
     mappers::{find_mapper, mappers_of},
     providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
 };
+use crate::admin::fine_grained::Deleted;
 use crate::{
     Core, Error, RealmView,
     admin::{
@@ -333,6 +334,8 @@ impl Core {
             Ok(())
         })
         .await?;
+        let id = view.identity_provider(alias).and_then(|provider| provider.internal_id);
+        self.remove_admin_permissions(view, &Deleted::provider(id)).await?;
         // Delete those that were added in the meantime.
         self.remove_federated_identities(view, alias).await
     }

@@ -119,6 +119,7 @@ impl Core {
         }
         let (_, report) = created?;
         self.grant_roles_to_creator(&name, actor).await?;
+        self.prepare_admin_permissions(&name).await?;
         Ok(Report { realm: name, ..report })
     }
 
@@ -207,6 +208,7 @@ impl Core {
             return Err(invalid("enabled", "Can't disable master realm"));
         }
         check(&wanted, view)?;
+        self.check_admin_permissions_switch(view, &wanted).await?;
         check_password_policy(input.password_policy.as_deref()).await?;
         let default_groups = default_groups(view, input, actor)?;
         let id = &view.id;
@@ -229,7 +231,11 @@ impl Core {
                 Ok::<_, Error>(())
             })
             .await;
-        written.map_err(|error| taken(error, "realm", name))
+        written.map_err(|error| taken(error, "realm", name))?;
+        if self.admin_permissions_enabled(&wanted) {
+            self.prepare_admin_permissions(name).await?;
+        }
+        Ok(())
     }
 
     /// Drops everything that any node has cached of a realm. `cache` only decides the path of the admin event.

@@ -8,6 +8,7 @@ use keyraft_store::{dependents::Owner, roles};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::admin::fine_grained::{Deleted, schema::EntityType};
 use crate::{
     Core, Error, RealmView,
     admin::{
@@ -245,6 +246,7 @@ impl Core {
         let was_there = self
             .delete_in_batches(audit, of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await)
             .await?;
+        self.remove_admin_permissions(realm, &Deleted::of(EntityType::Roles, [id])).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound("role")) }
     }
 

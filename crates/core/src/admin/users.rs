@@ -25,6 +25,7 @@ pub use keyraft_store::{UserQuery, users::search};
 use serde_json::json;
 
 pub use self::input::{CredentialInput, UserInput, UserPatch};
+use crate::admin::fine_grained::{Deleted, schema::EntityType};
 use crate::{
     Core, Error, RealmView, UserRecord,
     admin::{
@@ -271,7 +272,8 @@ impl Core {
             Ok::<_, Error>(())
         })
         .await?;
-        self.sessions.end_of_user(of, id, actor.request().issuer.as_deref()).await
+        self.sessions.end_of_user(of, id, actor.request().issuer.as_deref()).await?;
+        self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, [id])).await
     }
 
     /// Sets a user's password. A temporary one must be changed at the next login.

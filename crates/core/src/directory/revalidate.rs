@@ -15,6 +15,7 @@ use super::{
     freshness::{Check, Freshness},
     providers::log_failure,
 };
+use crate::admin::fine_grained::{Deleted, schema::EntityType};
 use crate::{
     Core, Error, RealmView, UserRecord,
     realm::federation::{self, ENTRY_MISSING, LDAP_ID},
@@ -167,6 +168,7 @@ impl Core {
             tracing::info!(realm = realm.name, user = %id, "removed a user whose LDAP entry is gone");
             self.forget_check(realm, id);
             self.sessions.end_of_user(of, id, None).await?;
+            Box::pin(self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, [id]))).await?;
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 mod clients;
 mod coverage;
+mod fine_grained;
 mod flows;
 mod groups;
 mod organizations;

@@ -31,7 +31,7 @@ pub(super) fn default_client(client_id: &str, id: ClientUuid) -> Client {
     }
 }
 
-pub(super) fn new_client(
+pub(crate) fn new_client(
     realm: &RealmView,
     representation: &ClientInput,
     now: UnixMs,

@@ -93,7 +93,8 @@ impl Core {
     ) -> Result<VisibleClient, Error> {
         actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
         let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
-        let is_management = self.is_management(realm, &client.id).await?;
+        let is_management = self.is_management(realm, &client.id).await?
+            || crate::admin::fine_grained::schema::is_admin_permissions_client(realm, &client.id);
         Ok(VisibleClient { client: masked(client, may_read_secrets), is_management })
     }
 

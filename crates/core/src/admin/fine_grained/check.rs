@@ -90,3 +90,47 @@ pub struct Visible {
     /// The groups whose direct members are denied. Subgroups that inherit this are listed too.
     pub denied_groups: BTreeSet<GroupId>,
 }
+
+impl UserAction {
+    pub(super) fn scope(self) -> &'static str {
+        match self {
+            Self::View => "view",
+            Self::Manage => "manage",
+            Self::Impersonate => "impersonate",
+            Self::MapRoles => "map-roles",
+            Self::ManageGroupMembership => "manage-group-membership",
+            Self::ResetPassword => "reset-password",
+        }
+    }
+}
+
+impl GroupAction {
+    pub(super) fn scope(self) -> &'static str {
+        match self {
+            Self::View => "view",
+            Self::Manage => "manage",
+            Self::ViewMembers => "view-members",
+            Self::ManageMembers => "manage-members",
+            Self::ManageMembership => "manage-membership",
+        }
+    }
+}
+
+impl RoleAction {
+    pub(super) fn scope(self) -> &'static str {
+        match self {
+            Self::Map => "map-role",
+            Self::MapComposite => "map-role-composite",
+            Self::MapClientScope => "map-role-client-scope",
+        }
+    }
+
+    /// The scope on a client that allows this action for all its roles.
+    pub(super) fn scope_of_client(self) -> &'static str {
+        match self {
+            Self::Map => "map-roles",
+            Self::MapComposite => "map-roles-composite",
+            Self::MapClientScope => "map-roles-client-scope",
+        }
+    }
+}

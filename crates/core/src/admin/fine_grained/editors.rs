@@ -17,7 +17,7 @@ const GRANTABLE: [Permission; 4] = [
 ];
 
 /// Prevents privilege escalation: the editor of a policy of version 1 can make it grant anything to themselves.
-pub(super) fn require_grantable(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+fn require_grantable(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
     let has = |permission| actor.acts_in(realm) && actor.has(permission);
     if has(Permission::ManageRealm) || GRANTABLE.into_iter().all(has) {
         return Ok(());

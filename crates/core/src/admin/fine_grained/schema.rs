@@ -158,7 +158,7 @@ pub(super) fn ensure_resource(edit: &mut Edit, kind: EntityType, name: &str) -> 
 pub fn put_permission(edit: &mut Edit, mut permission: Policy, targets: &Targets) -> Result<(), Error> {
     let kind = targets.kind;
     if permission.rule != Rule::Scope {
-        return Err(invalid("type", "Policy type not supported by feature."));
+        return Err(invalid("type", "Policy type not supported by feature admin-fine-grained-authz:v2"));
     }
     if permission.scopes.is_empty() {
         return Err(invalid("scopes", "Scopes not provided."));
@@ -230,10 +230,7 @@ impl Core {
             if given == kind.name() {
                 continue;
             }
-            let Some((id, _)) = self.find_target(realm, kind, given).await? else {
-                let rule = format!("Resource [{given}] does not exist for type [{}]", kind.name());
-                return Err(invalid("resources", rule));
-            };
+            let (id, _) = self.require_target(realm, kind, given).await?;
             if !names.contains(&id) {
                 names.push(id);
             }
@@ -259,8 +256,21 @@ impl Core {
         Ok(found.map_or_else(|| kind.name().to_owned(), |(_, name)| name))
     }
 
+    /// Like [`Self::find_target`], but refuses a missing entity, and one whose id would stand for all entities of a type.
+    pub(super) async fn require_target(
+        &self,
+        realm: &RealmView,
+        kind: EntityType,
+        key: &str,
+    ) -> Result<(String, String), Error> {
+        let found = self.find_target(realm, kind, key).await?;
+        found.filter(|(id, _)| EntityType::from_name(id).is_none()).ok_or_else(|| {
+            invalid("resources", format!("Resource [{key}] does not exist for type [{}]", kind.name()))
+        })
+    }
+
     /// Returns the id and the name of an entity.
-    pub(super) async fn find_target(
+    async fn find_target(
         &self,
         realm: &RealmView,
         kind: EntityType,

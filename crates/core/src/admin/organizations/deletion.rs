@@ -8,6 +8,7 @@ use keyraft_store::{
 };
 
 use super::WHAT;
+use crate::admin::fine_grained::{Deleted, schema::EntityType};
 use crate::{
     Core, Error, RealmView,
     admin::{
@@ -50,12 +51,14 @@ impl Core {
             let step = &step;
             let (deleted, rest) =
                 self.write_audited(&audit, async |tx| run(&tx, realm, id, step).await).await?;
-            for user in deleted {
-                self.sessions.end_of_user(realm, &user, actor.request().issuer.as_deref()).await?;
+            for user in &deleted {
+                self.sessions.end_of_user(realm, user, actor.request().issuer.as_deref()).await?;
             }
+            self.remove_admin_permissions(view, &Deleted::of(EntityType::Users, deleted)).await?;
             next = rest;
         }
-        Ok(())
+        let deleted = Deleted::groups(view, id.as_str()).and(EntityType::Organizations, [id]);
+        self.remove_admin_permissions(view, &deleted).await
     }
 }
 

@@ -13,6 +13,7 @@ use super::{
     mapper::{GroupSettings, Mapper, Target},
     tree::{self, DirectoryGroup, Node, Plan},
 };
+use crate::admin::fine_grained::{Deleted, schema::EntityType};
 use crate::{Core, Error, RealmView, admin::audit::Audit, directory::SyncResult};
 
 /// The most groups or roles in one transaction.
@@ -90,6 +91,7 @@ impl Core {
                     groups::delete(&tx, of, id).await
                 })
                 .await?;
+                self.remove_admin_permissions(&realm, &Deleted::of(EntityType::Groups, [id])).await?;
             }
         }
         let updated = kept.len().saturating_sub(added);

@@ -23,6 +23,7 @@ enum Kind {
 fn field(attribute: &str) -> Option<(&str, Kind)> {
     Some(match attribute {
         "bruteForceProtected"
+        | "adminPermissionsEnabled"
         | "permanentLockout"
         | "offlineSessionMaxLifespanEnabled"
         | "organizationsEnabled" => (attribute, Kind::Boolean),

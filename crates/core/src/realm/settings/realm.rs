@@ -9,7 +9,6 @@ use super::{
 };
 
 const DISPLAY_NAME_HTML: &str = "pages show displayName as plain text";
-const ADMIN_PERMISSIONS: &str = "administrators have only the permissions that their roles give them";
 const NO_ENDPOINTS: &str = "its endpoints are not served";
 const CIBA: &str = "applies only to the CIBA grant, which is refused";
 const OBSOLETE: &str = "Keycloak no longer uses it";
@@ -204,8 +203,7 @@ pub const FIELDS: &[Settings] = &[
         IfTrue,
         "users cannot share resources, because authorization services are refused",
     ),
-    Settings::harmless(&["adminPermissionsEnabled"], IfTrue, ADMIN_PERMISSIONS),
-    Settings::harmless(&["adminPermissionsClient"], Never, ADMIN_PERMISSIONS),
+    Settings::run(&["adminPermissionsEnabled", "adminPermissionsClient"]),
     Settings::harmless(&["verifiableCredentialsEnabled", "scimApiEnabled"], IfTrue, NO_ENDPOINTS),
     Settings::harmless(
         &["otpSupportedApplications", "publicKey"],
@@ -285,7 +283,7 @@ pub const ATTRIBUTES: &[Settings] = &[
     Settings::harmless(&[realm_attribute::CIBA_USER_HINT], Unless(&["login_hint"]), CIBA),
     Settings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
-    Settings::harmless(&["adminPermissionsEnabled"], IfTrue, ADMIN_PERMISSIONS),
+    Settings::run(&["adminPermissionsEnabled"]),
     Settings::harmless(
         &["verifiableCredentialsEnabled", realm_attribute::SCIM_API_ENABLED],
         IfTrue,

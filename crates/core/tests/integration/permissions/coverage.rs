@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 /// The public operations of `core::admin` that take no actor. None of them changes anything for an administrator.
-const WITHOUT_ACTOR: [&str; 17] = [
+const WITHOUT_ACTOR: [&str; 24] = [
     // These build an actor.
     "administrator",
     "privileges",
@@ -23,6 +23,15 @@ const WITHOUT_ACTOR: [&str; 17] = [
     "management_clients",
     "mappers",
     "may_delete_own_account",
+    // Fine-grained admin permissions: lookups for operations that have checked their actor, and for token exchange.
+    "explain_admin_permission",
+    "may_exchange_to_client",
+    "may_exchange_with_provider",
+    "may_impersonate_by_exchange",
+    "resolve_targets",
+    "target_name",
+    // Completes what a stored setting of the realm asks for.
+    "with_admin_permissions_client",
     // Steps of a login, which the authentication flow authorizes.
     "accept_invitation",
     "add_credential",

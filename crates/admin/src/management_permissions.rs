@@ -1,0 +1,71 @@
+//! The switches of version 1 of fine-grained admin permissions: `management/permissions`.
+
+use keyraft_core::{
+    admin::{actor::Permission, fine_grained::Protected},
+    features::AdminPermissions,
+};
+use serde_json::{Value, json};
+
+use crate::{context::Context, error::Error, json::Object, reply::Reply, roles, unbuilt};
+
+fn is_off(cx: &Context) -> bool {
+    cx.core.features().admin_permissions != Some(AdminPermissions::V1)
+}
+
+/// Reads the permissions, after switching them if the request is a `PUT`.
+async fn answer(cx: &Context, protected: Protected<'_>) -> Result<Reply, Error> {
+    let permissions = if cx.writes {
+        let is_enabled =
+            cx.object("ManagementPermissionReference")?.get("enabled") == Some(&Value::Bool(true));
+        cx.core.switch_management_permissions(&cx.actor, &cx.realm, protected, is_enabled).await?
+    } else {
+        cx.core.management_permissions(&cx.actor, &cx.realm, protected).await?
+    };
+    let Some(permissions) = permissions else { return Ok(Reply::Json(json!({"enabled": false}))) };
+    let scopes = permissions.scope_permissions.iter().map(|(scope, id)| ((*scope).to_owned(), json!(id)));
+    let scopes: Object = scopes.collect();
+    Ok(Reply::Json(json!({"enabled": true, "resource": permissions.resource, "scopePermissions": scopes})))
+}
+
+/// `GET` and `PUT users-management-permissions`.
+pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
+    if is_off(&cx) {
+        cx.require(if cx.writes { Permission::ManageUsers } else { Permission::ViewUsers })?;
+        return unbuilt::feature_off(cx).await;
+    }
+    answer(&cx, Protected::Users).await
+}
+
+/// `GET` and `PUT groups/{group-id}/management/permissions`.
+pub(crate) async fn group(cx: Context) -> Result<Reply, Error> {
+    if is_off(&cx) {
+        return unbuilt::feature_off(cx).await;
+    }
+    answer(&cx, Protected::Group(&cx.group_from_path("group-id", "Could not find group by id")?.id)).await
+}
+
+/// `GET` and `PUT clients/{client-uuid}/management/permissions`.
+pub(crate) async fn client(cx: Context) -> Result<Reply, Error> {
+    if is_off(&cx) {
+        return unbuilt::feature_off(cx).await;
+    }
+    let client = cx.client().await?;
+    answer(&cx, Protected::Client(&client.client.id)).await
+}
+
+/// `GET` and `PUT management/permissions` of a role, by name or by id.
+pub(crate) async fn role(cx: Context) -> Result<Reply, Error> {
+    if is_off(&cx) {
+        return unbuilt::feature_off(cx).await;
+    }
+    let role = roles::find_role(&cx, cx.writes).await?;
+    answer(&cx, Protected::Role(&role.id)).await
+}
+
+/// `GET` and `PUT identity-provider/instances/{alias}/management/permissions`.
+pub(crate) async fn identity_provider(cx: Context) -> Result<Reply, Error> {
+    if is_off(&cx) {
+        return unbuilt::feature_off(cx).await;
+    }
+    answer(&cx, Protected::IdentityProvider(cx.parameter("alias"))).await
+}

@@ -1,0 +1,116 @@
+//! The permissions that version 1 of token exchange checks.
+//!
+//! Only version 1 of admin permissions has `token-exchange` permissions. Without it, only the role `impersonation` and
+//! the scope `impersonate` of version 2 allow anything.
+
+use keyraft_authz::{PolicySet, evaluation::Context};
+
+use super::{
+    Check, UserAction, is_admin_role,
+    v1::{self, Subject, TOKEN_EXCHANGE},
+};
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    admin::actor::{Permission, Principal},
+    authorization::requester,
+    features::AdminPermissions,
+    realm::authz,
+};
+
+impl Core {
+    /// Whether `client` has the `token-exchange` permission of `target`: Keycloak's `ClientPermissions.canExchangeTo`.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_exchange_to_client(
+        &self,
+        realm: &RealmView,
+        client: &ClientView,
+        target: &ClientView,
+    ) -> Result<bool, Error> {
+        self.client_is_granted(realm, client, Subject::Client(target.client.id.as_str()), TOKEN_EXCHANGE)
+            .await
+    }
+
+    /// Whether `client` has the `token-exchange` permission of an identity provider.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_exchange_with_provider(
+        &self,
+        realm: &RealmView,
+        client: &ClientView,
+        alias: &str,
+    ) -> Result<bool, Error> {
+        let Some(id) = realm.identity_provider(alias).and_then(|provider| provider.internal_id) else {
+            return Ok(false);
+        };
+        self.client_is_granted(realm, client, Subject::IdentityProvider(&id), TOKEN_EXCHANGE).await
+    }
+
+    /// Whether `user` may be impersonated in a token exchange through `client`, by `impersonator` or else by the client
+    /// itself: Keycloak's `canImpersonate(user, client)` and `canClientImpersonate`. A user with admin permissions that
+    /// the impersonator lacks may not.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_impersonate_by_exchange(
+        &self,
+        realm: &RealmView,
+        impersonator: Option<&Principal>,
+        client: &ClientView,
+        user: &UserRecord,
+    ) -> Result<bool, Error> {
+        let policies = self.admin_policies(realm).await?;
+        let of_version_1: Option<&PolicySet> =
+            policies.as_ref().filter(|(version, _)| *version == AdminPermissions::V1).map(|(_, set)| &**set);
+        let through = impersonator.map(|_| client);
+        if of_version_1.is_some_and(|set| !v1::is_impersonatable(set, realm, user, through)) {
+            return Ok(false);
+        }
+        let Some(principal) = impersonator else {
+            return Ok(self
+                .client_is_granted(realm, client, Subject::Users, UserAction::Impersonate.scope())
+                .await?
+                && self.client_has_admin_roles_of(realm, client, user).await?);
+        };
+        let actor = self.administrator(principal, realm).await?;
+        // Version 1 has checked the user above, with the client. In version 2, Keycloak evaluates the policies for the
+        // impersonated user, so that any user can become one whom they name. Here the impersonator must satisfy them.
+        let check = Check::User(UserAction::Impersonate, of_version_1.is_none().then_some(user));
+        let is_allowed = match self.grants(principal, realm).await? {
+            Some(grants) => grants.allows(realm, actor.roles(), check),
+            None => Permission::Impersonate.allows(actor.roles()),
+        };
+        Ok(is_allowed && actor.has_all_permissions_of_user(realm, user))
+    }
+
+    /// Whether a permission of version 1 grants a scope to a client, with the roles of its service account.
+    async fn client_is_granted(
+        &self,
+        realm: &RealmView,
+        client: &ClientView,
+        subject: Subject<'_>,
+        scope: &str,
+    ) -> Result<bool, Error> {
+        let Some((AdminPermissions::V1, set)) = self.admin_policies(realm).await? else { return Ok(false) };
+        let account = self.service_account(realm, &client.client.id).await?;
+        let requester = &requester::of_client(realm, client, account.as_deref());
+        Ok(v1::is_granted(Context { set: &set, realm, requester }, subject, &[scope]))
+    }
+
+    /// Prevents privilege escalation: whether the client's service account has every admin role of the user.
+    async fn client_has_admin_roles_of(
+        &self,
+        realm: &RealmView,
+        client: &ClientView,
+        user: &UserRecord,
+    ) -> Result<bool, Error> {
+        let management = self.management_client_ids(realm).await?;
+        let account = self.service_account(realm, &client.client.id).await?;
+        let held = account.as_deref().map(|account| authz::held_roles(realm, account)).unwrap_or_default();
+        let mut needed = authz::held_roles(realm, user);
+        needed.retain(|role| is_admin_role(realm, &management, role));
+        Ok(needed.iter().all(|role| held.iter().any(|own| own.id == role.id)))
+    }
+}
