@@ -1,1 +1,4 @@
 //! Authorization services, UMA and fine-grained admin permissions.
+
+mod admin_lifecycle;
+mod admin_matrix;

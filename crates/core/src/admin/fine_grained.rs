@@ -137,9 +137,13 @@ impl Core {
     ) -> Result<Option<Grants>, Error> {
         let Some((version, set)) = self.admin_policies(target).await? else { return Ok(None) };
         let is_own_realm = principal.realm.id == target.id;
-        // `user-impersonated` also restricts the administrators of `master`.
-        if !is_own_realm && (version == AdminPermissions::V2 || !v1::restricts_impersonation(&set)) {
-            return Ok(None);
+        // An administrator of `master` is granted nothing, but the restrictions on their roles apply.
+        if !is_own_realm {
+            let held = self.privileges(principal).await?;
+            let has = |permission| held.allows(&target.id, permission);
+            if !has(Permission::AnyAdmin) && !has(Permission::Impersonate) {
+                return Ok(None);
+            }
         }
         Ok(Some(Grants {
             version,

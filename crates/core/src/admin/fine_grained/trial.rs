@@ -29,6 +29,10 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] for an unknown type, entity or scope; [`Error::Unavailable`].
+    #[expect(
+        clippy::too_many_arguments,
+        reason = "the result borrows from the first three, and the rest is the request"
+    )]
     pub async fn explain_admin_permission<'a>(
         &self,
         realm: &'a RealmView,
