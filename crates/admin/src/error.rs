@@ -19,6 +19,9 @@ pub(crate) enum Error {
     /// `{"error":…,"error_description":…}`.
     #[error("{0}: {1}: {2}")]
     Described(StatusCode, &'static str, String),
+    /// Like `Described`, where it is the `error` that names the entity.
+    #[error("{0}: {1}: {2}")]
+    Named(StatusCode, String, &'static str),
     /// `{"errorMessage":…}`.
     #[error("{0}: {1}")]
     Message(StatusCode, String),
@@ -110,6 +113,9 @@ impl Error {
         match self {
             Self::Plain(status, error) => (*status, json!({"error": error})),
             Self::Described(status, error, description) => {
+                (*status, json!({"error": error, "error_description": description}))
+            }
+            Self::Named(status, error, description) => {
                 (*status, json!({"error": error, "error_description": description}))
             }
             Self::Message(status, sentence) => (*status, json!({"errorMessage": sentence})),

@@ -7,6 +7,7 @@
 
 mod attack_detection;
 mod authentication;
+mod authorization;
 mod branding;
 mod client_certificates;
 mod client_descriptions;

@@ -27,8 +27,12 @@ pub(crate) enum Reply {
     CreatedWith(String, Value),
     /// Like `CreatedWith`, with a `charset`.
     CreatedJson(String, Value),
+    /// 201 with the created resource and no `Location`.
+    CreatedEntity(Value),
     /// 204.
     NoContent,
+    /// Any status without a body.
+    Status(StatusCode),
 }
 
 impl Reply {
@@ -61,6 +65,12 @@ impl Reply {
                 set(&mut response, header::CONTENT_TYPE, "application/json;charset=UTF-8");
                 response
             }
+            Self::CreatedEntity(value) => {
+                let mut response = Self::Json(value).into_response();
+                *response.status_mut() = StatusCode::CREATED;
+                response
+            }
+            Self::Status(code) => status(code, Body::empty()),
             Self::NoContent => status(StatusCode::NO_CONTENT, Body::empty()),
         }
     }

@@ -224,8 +224,19 @@ const CACHED: [&str; 19] = [
 const AUTHENTICATION: &str = "~/authentication/";
 const REQUIRED_ACTION: &str = "~/authentication/required-actions/{alias}";
 
+/// The path of a client's resource server.
+pub(crate) const RESOURCE_SERVER: &str = "~/clients/{client-uuid}/authz/resource-server";
+
 /// Whether a route's responses have `Cache-Control: no-cache`.
 pub(crate) fn sends_no_cache(route: &Route) -> bool {
+    if let Some(path) = route.path.strip_prefix(RESOURCE_SERVER) {
+        return match route.method {
+            "GET" => !matches!(path, "" | "/settings"),
+            "POST" => path != "/import" && !path.ends_with("/evaluate"),
+            "PUT" => path.contains("{type}"),
+            _ => false,
+        };
+    }
     match route.method {
         "GET" => !CACHED.contains(&route.path),
         _ if route.path.starts_with(AUTHENTICATION) => route.path != REQUIRED_ACTION,

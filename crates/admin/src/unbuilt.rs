@@ -22,15 +22,3 @@ pub(crate) async fn feature_off(cx: Context) -> Result<Reply, Error> {
     let log = "For more on this error consult the server log.".to_owned();
     Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Feature not enabled", log))
 }
-
-/// Handles a client's authorization settings: 404 if they are disabled, 501 if they are enabled.
-pub(crate) async fn authorization(context: Context) -> Result<Reply, Error> {
-    let right = keyraft_core::admin::actor::Permission::ViewAuthorization;
-    let client = context.client().await?;
-    if client.client.authorization_services_enabled != Some(true) {
-        return Err(Error::no_path());
-    }
-    context.require(right)?;
-    let what = "Authorization services are not part of this release".to_owned();
-    Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what))
-}

@@ -59,7 +59,7 @@ pub async fn evaluate(
         return Err(Error::Internal("the claims of an example token are not an object".to_owned()));
     };
     let origin = Origin { ip: origin.client_ip.to_string(), user_agent: None, claims: input.attributes() };
-    oidc.core.evaluate_authorization(actor, realm, client, input, (&user, claims), &origin).await
+    oidc.core.evaluate_authorization(actor, realm, client, input, (&user, claims, &origin)).await
 }
 
 /// Adds a role to the `roles` of the object at `path`, unless a mapper has put something else there.

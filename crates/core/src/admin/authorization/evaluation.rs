@@ -243,8 +243,7 @@ impl Core {
         realm: &RealmView,
         client: &ClientView,
         input: &EvaluationInput,
-        (user, mut claims): (&UserRecord, JsonObject),
-        origin: &Origin,
+        (user, mut claims, origin): (&UserRecord, JsonObject, &Origin),
     ) -> Result<Evaluation, Error> {
         let set = self.view_resource_server(actor, realm, client).await?;
         let entries = input.resources.as_deref().unwrap_or_default();

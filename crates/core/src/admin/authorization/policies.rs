@@ -49,8 +49,8 @@ pub const POLICY_PROVIDERS: [PolicyProvider; 10] = [
     PolicyProvider { kind: "time", name: "Time", group: "Time Based" },
     PolicyProvider { kind: "user", name: "User", group: "Identity Based" },
     PolicyProvider { kind: "client-scope", name: "Client Scope", group: "Identity Based" },
-    PolicyProvider { kind: "aggregate", name: "Aggregated", group: "Others" },
     PolicyProvider { kind: "group", name: "Group", group: "Identity Based" },
+    PolicyProvider { kind: "aggregate", name: "Aggregated", group: "Others" },
 ];
 
 /// How policies are shown. The default is the typed form without resources and scopes.
@@ -112,9 +112,9 @@ fn echo(
     let stored = show_policy(set, realm, names, policy, PolicyForm::Typed);
     with_defaults(PolicyInput {
         id: stored.id,
-        policies: ids(typed.policies.is_some(), &policy.policies),
-        resources: ids(typed.resources.is_some(), &policy.resources),
-        scopes: ids(typed.scopes.is_some(), &policy.scopes),
+        policies: ids(input.policies.is_some(), &policy.policies).or_else(|| typed.policies.clone()),
+        resources: ids(input.resources.is_some(), &policy.resources).or_else(|| typed.resources.clone()),
+        scopes: ids(input.scopes.is_some(), &policy.scopes).or_else(|| typed.scopes.clone()),
         roles: input.roles.as_ref().and(stored.roles),
         groups: input.groups.as_ref().and(stored.groups),
         client_scopes: input.client_scopes.as_ref().and(stored.client_scopes),
@@ -235,7 +235,7 @@ impl Core {
                 resource.display_name.clone()
             };
             let (id, name) = (Some(id.to_string()), Some(resource.name.clone()));
-            resources.push(ResourceInput { id, name, display_name, ..ResourceInput::default() });
+            resources.push(ResourceInput { name, display_name, id, ..ResourceInput::default() });
         }
         let associated = policy.policies.iter().filter_map(|id| set.policy(id));
         let described =
@@ -351,7 +351,9 @@ impl Core {
         id: &PolicyId,
     ) -> Result<(), Error> {
         let set = self.manage_resource_server(actor, realm, client).await?;
-        let view = PolicyView { form: PolicyForm::Generic, with_targets: false };
+        let is_permission = set.policy(id).is_some_and(|policy| policy.rule.is_permission());
+        let form = if is_permission { PolicyForm::Typed } else { PolicyForm::Generic };
+        let view = PolicyView { form, with_targets: false };
         let shown =
             self.show_policies(realm, &set, set.policy(id).as_slice(), view).await?.pop().ok_or(MISSING)?;
         let path = format!("/policy/{id}");

@@ -11,7 +11,7 @@ use keyraft_model::{
 use super::{audit, policies::summaries};
 use crate::{
     ClientView, Core, Error, RealmView,
-    admin::actor::Actor,
+    admin::{actor::Actor, input::Input as _},
     authorization::representation::{
         self, OwnerInput, PolicyInput, ResourceInput, ResourceQuery, ScopeInput, mentioned, search_resources,
         show_resource, show_scope,
@@ -149,7 +149,7 @@ impl Core {
                 input.owner.clone().unwrap_or(OwnerInput { id: Some(server.to_string()), name: None });
             let recorded = ResourceInput { id: shown.id.clone(), owner: Some(owner), ..input.clone() };
             let audit = audit(actor, (realm, client), Operation::Create, AuthorizationResource, "/resource");
-            Ok((shown, audit.created(id).input(&recorded)))
+            Ok((shown, audit.created(id).verbatim(|| recorded.to_object().into())))
         })
         .await
     }
@@ -173,7 +173,7 @@ impl Core {
             edit.resource(id).ok_or(MISSING)?;
             representation::put_resource(edit, &names, &input)?;
             let audit = audit(actor, (realm, client), Operation::Update, AuthorizationResource, &path);
-            Ok(((), audit.input(&input)))
+            Ok(((), audit.verbatim(|| input.to_object().into())))
         })
         .await
     }
@@ -196,7 +196,7 @@ impl Core {
             edit.resource(id).ok_or(MISSING)?;
             edit.remove_resource(id);
             let audit = audit(actor, (realm, client), Operation::Delete, AuthorizationResource, &path);
-            Ok(((), audit.input(&shown)))
+            Ok(((), audit.verbatim(|| shown.to_object().into())))
         })
         .await
     }

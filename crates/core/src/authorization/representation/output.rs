@@ -88,7 +88,7 @@ pub fn show_policy(
     form: PolicyForm,
 ) -> PolicyInput {
     let is_export = form == PolicyForm::Export;
-    let settings = settings(realm, names, &policy.rule, is_export);
+    let settings = settings(realm, names, &policy.rule, form);
     let settings = if form == PolicyForm::Typed {
         PolicyInput {
             resource_type: policy.resource_type.clone(),
@@ -131,34 +131,32 @@ pub fn with_targets(shown: PolicyInput, set: &PolicySet, names: &Names, policy: 
 }
 
 /// Returns the typed fields of a rule, with ids or names.
-fn settings(realm: &RealmView, names: &Names, rule: &Rule, by_name: bool) -> PolicyInput {
+fn settings(realm: &RealmView, names: &Names, rule: &Rule, form: PolicyForm) -> PolicyInput {
+    let by_name = form == PolicyForm::Export;
     let pick = |id: &str, name: &str| (if by_name { name } else { id }).to_owned();
     let requirement =
         |id: String, required: bool| RequirementInput { id: Some(id), required: Some(required) };
     let mut shown = PolicyInput::default();
     match rule {
         Rule::Role { roles, fetch_roles } => {
-            let roles = roles.iter().filter_map(|role| {
+            let roles = in_order(roles, form, |role| role.id.as_str()).filter_map(|role| {
                 Some(requirement(pick(role.id.as_str(), &role_name(realm, names, &role.id)?), role.required))
             });
-            let mut roles: Vec<_> = roles.collect();
-            roles.sort_by(|a, b| a.id.cmp(&b.id));
-            (shown.roles, shown.fetch_roles) = (Some(List(roles)), *fetch_roles);
+            (shown.roles, shown.fetch_roles) = (Some(List(roles.collect())), *fetch_roles);
         }
         Rule::User { users } => {
             let users = users.iter().filter_map(|id| Some(pick(id.as_str(), names.username(id)?)));
             shown.users = Some(List(users.collect()));
         }
         Rule::Group { groups, groups_claim } => {
-            let groups = groups.iter().filter(|group| realm.groups.find(&group.id).is_some());
+            let groups = in_order(groups, form, |group| group.id.as_str())
+                .filter(|group| realm.groups.find(&group.id).is_some());
             let groups = groups.map(|group| GroupInput {
                 id: (!by_name).then(|| group.id.to_string()),
                 path: by_name.then(|| realm.groups.path(&group.id)),
                 extend_children: Some(group.extend_children),
             });
-            let mut groups: Vec<_> = groups.collect();
-            groups.sort_by(|a, b| (&a.id, &a.path).cmp(&(&b.id, &b.path)));
-            (shown.groups, shown.groups_claim) = (Some(List(groups)), groups_claim.clone());
+            (shown.groups, shown.groups_claim) = (Some(List(groups.collect())), groups_claim.clone());
         }
         Rule::Client { clients } => {
             let clients = clients.iter().filter_map(|id| Some(pick(id.as_str(), names.client_id(id)?)));
@@ -180,6 +178,15 @@ fn settings(realm: &RealmView, names: &Names, rule: &Rule, by_name: bool) -> Pol
         Rule::Aggregate | Rule::Resource | Rule::Scope | Rule::Uma | Rule::Other { .. } => {}
     }
     shown
+}
+
+/// Orders roles or groups as Keycloak does: by id, except in the generic form.
+fn in_order<T>(entries: &[T], form: PolicyForm, id: fn(&T) -> &str) -> impl Iterator<Item = &T> {
+    let mut entries: Vec<&T> = entries.iter().collect();
+    if form != PolicyForm::Generic {
+        entries.sort_by(|a, b| id(a).cmp(id(b)));
+    }
+    entries.into_iter()
 }
 
 fn role_name(realm: &RealmView, names: &Names, id: &RoleId) -> Option<String> {

@@ -1,0 +1,106 @@
+//! `clients/{id}/authz/resource-server`: the settings of a resource server, and what the handlers of its entities share.
+
+pub(crate) mod evaluation;
+pub(crate) mod policies;
+pub(crate) mod resources;
+pub(crate) mod scopes;
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use keyraft_authz::PolicySet;
+use keyraft_core::{ClientView, Error as CoreError, admin::actor::Permission};
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::{context::Context, error::Error, reply::Reply};
+
+/// Returns the client in the path and its resource server, if the caller may read it or, for a write, change it.
+async fn server(cx: &Context) -> Result<(Arc<ClientView>, Arc<PolicySet>), Error> {
+    server_for(cx, cx.writes).await
+}
+
+/// Like [`server`]. The permission depends on the client, so the route table cannot check it.
+async fn server_for(cx: &Context, is_write: bool) -> Result<(Arc<ClientView>, Arc<PolicySet>), Error> {
+    let client = match cx.client_from_path("client-uuid", "Could not find client").await {
+        // Prevents id enumeration.
+        Err(Error::Plain(..)) if !cx.actor.has(Permission::QueryClients) => return Err(Error::forbidden()),
+        client => client?,
+    };
+    cx.core.resource_server(&cx.realm, &client).await?.ok_or_else(Error::no_path)?;
+    let set = if is_write {
+        cx.core.manage_resource_server(&cx.actor, &cx.realm, &client).await
+    } else {
+        cx.core.view_resource_server(&cx.actor, &cx.realm, &client).await
+    };
+    Ok((client, set.map_err(refusal)?))
+}
+
+/// Chooses Keycloak's response for an error of an operation.
+fn refusal(error: CoreError) -> Error {
+    match error {
+        CoreError::NotFound(_) => Error::no_path(),
+        CoreError::Invalid { field, rule } => match field.as_str() {
+            "uris" | "owner" => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),
+            "scope" => Error::message(rule),
+            // Keycloak writes the reason for these only to its log.
+            "client" | "scopes" | "resources" | "resourceType" | "decisionStrategy" => {
+                Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule)
+            }
+            _ => Error::plain(rule),
+        },
+        other => other.into(),
+    }
+}
+
+/// Like [`refusal`], for the operations whose 404 has no body.
+fn or_bare_404(result: Result<Reply, CoreError>) -> Result<Reply, Error> {
+    match result {
+        Err(CoreError::NotFound(_)) => Ok(Reply::Status(StatusCode::NOT_FOUND)),
+        result => result.map_err(refusal),
+    }
+}
+
+fn to_json(shown: impl Serialize) -> Value {
+    serde_json::to_value(shown).unwrap_or_default()
+}
+
+fn json(shown: impl Serialize) -> Reply {
+    Reply::Json(to_json(shown))
+}
+
+/// Returns 200 with what was found, or 204.
+fn json_or_nothing(found: Option<impl Serialize>) -> Reply {
+    found.map_or(Reply::NoContent, json)
+}
+
+/// Returns a query parameter as a filter.
+fn filter(cx: &Context, name: &str) -> Option<String> {
+    cx.query.get(name).map(str::to_owned)
+}
+
+/// `GET …/resource-server`.
+pub(crate) async fn get(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    cx.core.get_resource_server(&cx.actor, &cx.realm, &client).await.map(json).map_err(refusal)
+}
+
+/// `PUT …/resource-server`.
+pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    cx.core.update_resource_server(&cx.actor, &cx.realm, &client, &cx.input()?).await.map_err(refusal)?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST …/resource-server/import`.
+pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    cx.core.import_resource_server(&cx.actor, &cx.realm, &client, &cx.input()?).await.map_err(refusal)?;
+    Ok(Reply::NoContent)
+}
+
+/// `GET …/resource-server/settings`: the export.
+pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server_for(&cx, true).await?;
+    cx.core.export_resource_server(&cx.actor, &cx.realm, &client).await.map(json).map_err(refusal)
+}

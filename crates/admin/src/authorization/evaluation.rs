@@ -1,0 +1,183 @@
+//! `…/resource-server/policy/evaluate`: the trial evaluation, as Keycloak's `PolicyEvaluationResponse`.
+
+use std::collections::{BTreeSet, HashSet};
+
+use keyraft_authz::PolicySet;
+use keyraft_core::{
+    admin::{
+        authorization::{Evaluation, EvaluationInput, PolicyVerdict, Verdict},
+        fine_grained::schema::EntityType,
+    },
+    authorization::representation::show_scope,
+};
+use keyraft_model::authorization::{Rule, Scope};
+use keyraft_oidc::example::trial;
+use serde_json::{Value, json};
+
+use super::{refusal, server_for, to_json};
+use crate::{context::Context, error::Error, nulls, reply::Reply};
+
+/// `POST …/policy/evaluate` and `POST …/permission/evaluate`.
+pub(crate) async fn evaluate(cx: Context) -> Result<Reply, Error> {
+    let (client, set) = server_for(&cx, false).await?;
+    let input: EvaluationInput = cx.input()?;
+    let evaluation = trial::evaluate(&cx.oidc, &cx.actor, &cx.realm, &client, &cx.origin, &input).await;
+    let evaluation = evaluation.map_err(refusal)?;
+    let mut response = if cx.core.has_authorization_schema(&cx.realm, &client.client.id) {
+        of_admin_permissions(&evaluation, &input)
+    } else {
+        of_resource_server(evaluation, &set, &client.client.client_id, &input)
+    };
+    nulls::strip_within(&mut response);
+    Ok(Reply::Json(response))
+}
+
+fn status(is_granted: bool) -> &'static str {
+    if is_granted { "PERMIT" } else { "DENY" }
+}
+
+/// Returns the scopes that a result shows: the granted ones or, if it denies, those that were asked for.
+fn shown_scopes(verdict: &Verdict) -> &[Scope] {
+    if verdict.is_granted { &verdict.granted_scopes } else { &verdict.scopes }
+}
+
+fn names(scopes: &[Scope]) -> Vec<&str> {
+    scopes.iter().map(|scope| scope.name.as_str()).collect()
+}
+
+fn brief(scopes: &[Scope]) -> Vec<Value> {
+    scopes.iter().map(|scope| json!({"id": scope.id, "name": scope.name})).collect()
+}
+
+/// Returns the result of a permission, or of a policy that it applies. Keycloak shows no deeper level.
+fn policy_result(verdict: &PolicyVerdict, is_permission: bool) -> Value {
+    let policy = &verdict.policy;
+    let description = match (&policy.rule, &policy.description) {
+        (Rule::Uma, Some(description)) => Some(format!("{description} (User-Managed Policy)")),
+        (Rule::Uma, None) => Some("User-Managed Policy".to_owned()),
+        (_, description) => description.clone(),
+    };
+    let applied = verdict.applied.iter().filter(|_| is_permission);
+    json!({
+        "policy": {
+            "id": policy.id,
+            "name": policy.name,
+            "description": description,
+            "type": policy.rule.type_name(),
+            "resources": verdict.resources,
+            "scopes": verdict.scopes,
+            "logic": policy.logic,
+            "decisionStrategy": policy.decision_strategy,
+            "config": {},
+        },
+        "status": status(verdict.is_granted),
+        "associatedPolicies": applied.map(|applied| policy_result(applied, false)).collect::<Vec<_>>(),
+        "scopes": if verdict.is_granted { &[] } else { verdict.scopes.as_slice() },
+    })
+}
+
+fn resource_result(verdict: &Verdict, set: &PolicySet) -> Value {
+    let scopes = shown_scopes(verdict);
+    let listed = names(scopes).join(", ");
+    let resource = match &verdict.resource {
+        Some((id, name)) if scopes.is_empty() => json!({"name": name, "_id": id}),
+        Some((id, name)) => json!({"name": format!("{name} with scopes [{listed}]"), "_id": id}),
+        None => json!({"name": format!("Any Resource with Scopes [{listed}]")}),
+    };
+    let stored = verdict.resource.as_ref().and_then(|(id, _)| set.resource(&id.as_str().into()));
+    let own = stored.iter().flat_map(|stored| &stored.scopes).filter_map(|id| Some(&set.scope(id)?.name));
+    let own: Vec<&String> = own.collect();
+    let permission = |permission: &PolicyVerdict| {
+        let mut result = policy_result(permission, true);
+        if permission.policy.rule == Rule::Resource {
+            result["policy"]["scopes"] = json!(own);
+        }
+        result
+    };
+    json!({
+        "resource": resource,
+        "scopes": brief(scopes),
+        "policies": verdict.permissions.iter().map(permission).collect::<Vec<_>>(),
+        "status": status(verdict.is_granted),
+        "allowedScopes": brief(if verdict.is_granted { scopes } else { &[] }),
+        "deniedScopes": [],
+    })
+}
+
+/// Returns an entry of an RPT's `permissions`.
+fn granted(verdict: &Verdict, input: &EvaluationInput) -> Value {
+    let (id, name) = verdict.resource.clone().unzip();
+    json!({
+        "scopes": Some(names(&verdict.granted_scopes)).filter(|scopes| !scopes.is_empty()),
+        "claims": Some(input.attributes()).filter(|claims| !claims.is_empty()),
+        "rsid": id,
+        "rsname": name,
+    })
+}
+
+fn of_resource_server(
+    evaluation: Evaluation,
+    set: &PolicySet,
+    audience: &str,
+    input: &EvaluationInput,
+) -> Value {
+    let Evaluation { mut results, claims: mut rpt } = evaluation;
+    // Keycloak has no result for a resource that is denied because no permission covers it.
+    results.retain(|verdict| verdict.is_granted || !verdict.permissions.is_empty());
+    let permissions =
+        results.iter().filter(|verdict| verdict.is_granted).map(|verdict| granted(verdict, input));
+    rpt.insert("authorization".to_owned(), json!({"permissions": permissions.collect::<Vec<_>>()}));
+    rpt.entry("realm_access").or_insert(json!({}));
+    if !rpt.get("aud").and_then(Value::as_array).is_some_and(|all| all.iter().any(|one| one == audience)) {
+        rpt.insert("aud".to_owned(), audience.into());
+    }
+    let is_granted = results.iter().all(|verdict| verdict.is_granted);
+    // Each resource is shown once, with a granting result if it has one.
+    results.sort_by_key(|verdict| !verdict.is_granted);
+    let mut seen = HashSet::new();
+    results.retain(|verdict| seen.insert(verdict.resource.clone()));
+    json!({
+        "results": results.iter().map(|verdict| resource_result(verdict, set)).collect::<Vec<_>>(),
+        "entitlements": false,
+        "status": status(is_granted),
+        "rpt": rpt,
+    })
+}
+
+fn of_admin_permissions(evaluation: &Evaluation, input: &EvaluationInput) -> Value {
+    let verdict = evaluation.results.first().filter(|verdict| !verdict.permissions.is_empty());
+    let Some(verdict) = verdict else {
+        return json!({"results": [], "entitlements": false, "status": "DENY"});
+    };
+    let scopes = shown_scopes(verdict);
+    let shown: BTreeSet<&str> = names(scopes).into_iter().collect();
+    let entries = input.resources.as_deref().unwrap_or_default();
+    let given =
+        entries.first().map(|entry| entry.scope_list().iter().filter_map(|scope| scope.name.as_deref()));
+    let mut asked: Vec<&str> = given.into_iter().flatten().collect();
+    if let Some(kind) =
+        input.resource_type.as_deref().and_then(EntityType::from_name).filter(|_| asked.is_empty())
+    {
+        asked.extend(kind.scopes());
+    }
+    let full: Vec<Value> = scopes.iter().map(|scope| to_json(show_scope(scope))).collect();
+    let (allowed, mut denied) = if verdict.is_granted { (full, Vec::new()) } else { (Vec::new(), full) };
+    denied.extend(asked.into_iter().filter(|name| !shown.contains(name)).map(|name| json!({"name": name})));
+    let permission = |permission: &PolicyVerdict| {
+        let mut result = policy_result(permission, true);
+        result["scopes"] = json!(permission.scopes);
+        result["resourceType"] = json!(permission.policy.resource_type);
+        result
+    };
+    let (id, name) = verdict.resource.clone().unwrap_or_default();
+    let name = format!("{name} with scopes [{}]", Vec::from_iter(shown).join(", "));
+    let result = json!({
+        "resource": {"name": name, "_id": id},
+        "scopes": brief(scopes),
+        "policies": verdict.permissions.iter().map(permission).collect::<Vec<_>>(),
+        "status": status(verdict.is_granted),
+        "allowedScopes": allowed,
+        "deniedScopes": denied,
+    });
+    json!({"results": [result], "entitlements": false, "status": status(verdict.is_granted)})
+}

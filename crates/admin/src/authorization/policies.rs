@@ -1,0 +1,230 @@
+//! `…/resource-server/policy` and `…/resource-server/permission`.
+//!
+//! Both trees reach the same entities. The segment after either is a type or an id, and a type may be followed by what
+//! may follow the tree. Policies have the generic form directly below `policy`, and their type's form elsewhere.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use keyraft_authz::PolicySet;
+use keyraft_core::{
+    ClientView, Error as CoreError,
+    admin::{
+        authorization::{POLICY_PROVIDERS, PolicyView},
+        input::Input as _,
+    },
+    authorization::representation::{PolicyForm, PolicyInput, PolicyQuery},
+};
+use keyraft_model::PolicyId;
+
+use super::{filter, json, json_or_nothing, refusal, server, to_json};
+use crate::{
+    context::Context,
+    error::Error,
+    query::{DEFAULT_MAX, Page},
+    reply::Reply,
+};
+
+/// The class of each type's representation.
+const CLASSES: [(&str, &str); 12] = [
+    ("aggregate", "AggregatePolicyRepresentation"),
+    // Keycloak's class has the name of the unrelated `ClientPolicyRepresentation`.
+    ("client", "ClientAuthzPolicyRepresentation"),
+    ("client-scope", "ClientScopePolicyRepresentation"),
+    ("group", "GroupPolicyRepresentation"),
+    ("js", "JSPolicyRepresentation"),
+    ("regex", "RegexPolicyRepresentation"),
+    ("resource", "ResourcePermissionRepresentation"),
+    ("role", "RolePolicyRepresentation"),
+    ("scope", "ScopePermissionRepresentation"),
+    ("time", "TimePolicyRepresentation"),
+    ("uma", "ScopePermissionRepresentation"),
+    ("user", "UserPolicyRepresentation"),
+];
+
+fn class_of(kind: &str) -> Option<&'static str> {
+    CLASSES.iter().find(|(known, _)| *known == kind).map(|(_, class)| *class)
+}
+
+/// A request in either tree.
+struct Request<'a> {
+    cx: &'a Context,
+    client: Arc<ClientView>,
+    set: Arc<PolicySet>,
+    is_permission_tree: bool,
+    /// The type in the path.
+    kind: Option<&'a str>,
+    /// The path's parameters after the type.
+    rest: Vec<&'a str>,
+}
+
+impl<'a> Request<'a> {
+    async fn of(cx: &'a Context, is_permission_tree: bool) -> Result<Self, Error> {
+        let (client, set) = server(cx).await?;
+        let mut rest: Vec<&str> = ["type", "id", "what"].map(|name| cx.parameter(name)).to_vec();
+        rest.retain(|segment| !segment.is_empty());
+        let kind = rest.first().copied().filter(|first| class_of(first).is_some());
+        if kind.is_some() {
+            rest.remove(0);
+        }
+        if kind == Some("resource") && cx.core.has_authorization_schema(&cx.realm, &client.client.id) {
+            return Err(Error::plain("Policy type not supported by feature admin-fine-grained-authz:v2"));
+        }
+        Ok(Self { cx, client, set, is_permission_tree, kind, rest })
+    }
+
+    fn view(&self) -> PolicyView {
+        let is_typed = self.is_permission_tree || self.kind.is_some();
+        PolicyView {
+            form: if is_typed { PolicyForm::Typed } else { PolicyForm::Generic },
+            with_targets: self.cx.query.get("fields") == Some("*"),
+        }
+    }
+
+    /// Returns the policy that a `PUT` or `DELETE` addresses.
+    fn id(&self) -> Result<PolicyId, Error> {
+        match self.rest[..] {
+            [] => Err(Error::wrong_method()),
+            [id] => Ok(id.into()),
+            _ => Err(Error::no_path()),
+        }
+    }
+
+    /// Reads the body in the form of a type, or in the generic form.
+    fn input(&self, kind: Option<&str>) -> Result<PolicyInput, Error> {
+        if let Some(class) = kind.and_then(class_of) {
+            let input = PolicyInput::from_object(self.cx.object(class)?)?;
+            return Ok(PolicyInput { kind: kind.map(str::to_owned), ..input });
+        }
+        let mut input: PolicyInput = self.cx.input()?;
+        input.config.get_or_insert_default();
+        Ok(input)
+    }
+
+    async fn read(&self) -> Result<Reply, Error> {
+        let (cx, client) = (self.cx, &self.client);
+        match self.rest[..] {
+            [] => self.list().await,
+            ["search"] => self.search().await,
+            ["providers"] => Ok(json(POLICY_PROVIDERS)),
+            [id] => {
+                let found =
+                    cx.core.get_authz_policy(&cx.actor, &cx.realm, client, &id.into(), self.view()).await;
+                found.map(json).map_err(refusal)
+            }
+            [id, what] => {
+                let related = cx.core.authz_policy_relations(&cx.actor, &cx.realm, client, &id.into()).await;
+                let related = related.map_err(refusal)?;
+                match what {
+                    "associatedPolicies" => Ok(json(related.associated)),
+                    "dependentPolicies" => Ok(json(related.dependents)),
+                    "resources" => Ok(json(related.resources)),
+                    "scopes" => Ok(json(related.scopes)),
+                    _ => Err(Error::no_path()),
+                }
+            }
+            _ => Err(Error::no_path()),
+        }
+    }
+
+    async fn list(&self) -> Result<Reply, Error> {
+        let cx = self.cx;
+        let Page { first, max } = cx.query.page(Some(DEFAULT_MAX))?;
+        let query = PolicyQuery {
+            id: filter(cx, "policyId"),
+            name: filter(cx, "name"),
+            kind: self.kind.map(str::to_owned).or_else(|| filter(cx, "type")),
+            resource_type: filter(cx, "resourceType"),
+            resource: filter(cx, "resource"),
+            scope: filter(cx, "scope"),
+            permission: if self.is_permission_tree { Some(true) } else { cx.query.flag("permission") },
+            owner: filter(cx, "owner"),
+            first,
+            max,
+        };
+        let found =
+            cx.core.list_authz_policies(&cx.actor, &cx.realm, &self.client, &query, self.view()).await;
+        found.map(json_or_nothing).map_err(refusal)
+    }
+
+    async fn search(&self) -> Result<Reply, Error> {
+        let cx = self.cx;
+        let Some(name) = cx.query.get("name") else { return Ok(Reply::Status(StatusCode::BAD_REQUEST)) };
+        let found = cx.core.find_authz_policy(&cx.actor, &cx.realm, &self.client, name, self.view()).await;
+        found.map(json_or_nothing).map_err(refusal)
+    }
+
+    async fn update(&self) -> Result<Reply, Error> {
+        let (cx, id) = (self.cx, self.id()?);
+        let kind = self.set.policy(&id).ok_or_else(Error::no_path)?.rule.type_name();
+        let input = self.input(Some(kind).filter(|_| self.view().form == PolicyForm::Typed))?;
+        cx.core
+            .update_authz_policy(&cx.actor, &cx.realm, &self.client, &id, &input)
+            .await
+            .map_err(refusal)?;
+        Ok(Reply::Status(StatusCode::CREATED))
+    }
+}
+
+/// `GET …/policy` and everything below it.
+pub(crate) async fn read_policies(cx: Context) -> Result<Reply, Error> {
+    Request::of(&cx, false).await?.read().await
+}
+
+/// `GET …/permission` and everything below it.
+pub(crate) async fn read_permissions(cx: Context) -> Result<Reply, Error> {
+    Request::of(&cx, true).await?.read().await
+}
+
+/// `GET …/policy/search`.
+pub(crate) async fn search_policies(cx: Context) -> Result<Reply, Error> {
+    Request::of(&cx, false).await?.search().await
+}
+
+/// `GET …/permission/search`.
+pub(crate) async fn search_permissions(cx: Context) -> Result<Reply, Error> {
+    Request::of(&cx, true).await?.search().await
+}
+
+/// `GET …/providers`, in either tree.
+pub(crate) async fn providers(cx: Context) -> Result<Reply, Error> {
+    server(&cx).await?;
+    Ok(json(POLICY_PROVIDERS))
+}
+
+/// `POST` to either tree, in the generic form, or to a type in it.
+pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
+    let request = Request::of(&cx, false).await?;
+    // Like a Keycloak without the feature `scripts`, this server has no endpoint that uploads one.
+    if !request.rest.is_empty() || request.kind == Some("js") {
+        return Err(Error::no_path());
+    }
+    let input = request.input(request.kind)?;
+    match cx.core.create_authz_policy(&cx.actor, &cx.realm, &request.client, &input).await {
+        Err(CoreError::Conflict { what: "policy", name }) => {
+            let error = format!("Policy with name [{name}] already exists");
+            Err(Error::Named(StatusCode::CONFLICT, error, "Conflicting policy"))
+        }
+        created => Ok(Reply::CreatedEntity(to_json(created.map_err(refusal)?))),
+    }
+}
+
+/// `PUT …/policy/{id}` and `PUT …/policy/{type}/{id}`.
+pub(crate) async fn update_policy(cx: Context) -> Result<Reply, Error> {
+    Request::of(&cx, false).await?.update().await
+}
+
+/// `PUT …/permission/{id}` and `PUT …/permission/{type}/{id}`.
+pub(crate) async fn update_permission(cx: Context) -> Result<Reply, Error> {
+    Request::of(&cx, true).await?.update().await
+}
+
+/// `DELETE` of a policy or permission, in either tree.
+pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
+    let request = Request::of(&cx, false).await?;
+    cx.core
+        .delete_authz_policy(&cx.actor, &cx.realm, &request.client, &request.id()?)
+        .await
+        .map_err(refusal)?;
+    Ok(Reply::NoContent)
+}

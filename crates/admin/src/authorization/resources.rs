@@ -1,0 +1,105 @@
+//! `…/resource-server/resource`.
+
+use http::StatusCode;
+use keyraft_core::{Error as CoreError, authorization::representation::ResourceQuery};
+use keyraft_model::ResourceId;
+
+use super::{filter, json, json_or_nothing, or_bare_404, refusal, server, to_json};
+use crate::{
+    context::Context,
+    error::Error,
+    query::{DEFAULT_MAX, Page},
+    reply::Reply,
+};
+
+fn id(cx: &Context) -> ResourceId {
+    cx.parameter("resource-id").into()
+}
+
+/// `GET …/resource`.
+pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    let Page { first, max } = cx.query.page(Some(DEFAULT_MAX))?;
+    let query = ResourceQuery {
+        id: filter(&cx, "_id"),
+        name: filter(&cx, "name"),
+        exact_name: cx.query.flag("exactName").unwrap_or_default(),
+        uri: filter(&cx, "uri"),
+        matching_uri: cx.query.flag("matchingUri").unwrap_or_default(),
+        owner: filter(&cx, "owner"),
+        kind: filter(&cx, "type"),
+        scope: filter(&cx, "scope"),
+        first,
+        max,
+    };
+    let is_deep = cx.query.flag("deep").unwrap_or(true);
+    cx.core
+        .list_authz_resources(&cx.actor, &cx.realm, &client, &query, is_deep)
+        .await
+        .map(json)
+        .map_err(refusal)
+}
+
+/// `GET …/resource/search`.
+pub(crate) async fn search(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    let Some(name) = cx.query.get("name") else { return Ok(Reply::Status(StatusCode::BAD_REQUEST)) };
+    cx.core
+        .find_authz_resource(&cx.actor, &cx.realm, &client, name)
+        .await
+        .map(json_or_nothing)
+        .map_err(refusal)
+}
+
+/// `POST …/resource`.
+pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    match cx.core.create_authz_resource(&cx.actor, &cx.realm, &client, &cx.input()?).await {
+        Err(CoreError::Conflict { what: "resource", name }) => {
+            let description = format!("Resource with name [{name}] already exists.");
+            Err(Error::Described(StatusCode::CONFLICT, "invalid_request", description))
+        }
+        created => Ok(Reply::CreatedEntity(to_json(created.map_err(refusal)?))),
+    }
+}
+
+/// `GET …/resource/{resource-id}`.
+pub(crate) async fn get(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    cx.core.get_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx)).await.map(json).map_err(refusal)
+}
+
+/// `PUT …/resource/{resource-id}`.
+pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    let updated = cx.core.update_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx), &cx.input()?).await;
+    updated.map(|()| Reply::NoContent).map_err(refusal)
+}
+
+/// `DELETE …/resource/{resource-id}`.
+pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    cx.core.delete_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx)).await.map_err(refusal)?;
+    Ok(Reply::NoContent)
+}
+
+/// `GET …/resource/{resource-id}/attributes`.
+pub(crate) async fn attributes(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    let resource = cx.core.get_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    or_bare_404(resource.map(|resource| json(resource.attributes.unwrap_or_default())))
+}
+
+/// `GET …/resource/{resource-id}/scopes`.
+pub(crate) async fn scopes(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    let related = cx.core.authz_resource_relations(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    or_bare_404(related.map(|related| json(related.scopes)))
+}
+
+/// `GET …/resource/{resource-id}/permissions`.
+pub(crate) async fn permissions(cx: Context) -> Result<Reply, Error> {
+    let (client, _) = server(&cx).await?;
+    let related = cx.core.authz_resource_relations(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    or_bare_404(related.map(|related| json(related.permissions)))
+}
