@@ -81,7 +81,7 @@ pub(crate) struct Deleted {
 }
 
 impl Deleted {
-    /// Users, roles or organizations. A group or client takes other entities with it, and has a function of its own.
+    /// These entities alone. [`Self::groups`] and [`Self::client`] include those that are deleted with them.
     pub(crate) fn of(kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         Self::default().and(kind, ids)
     }
@@ -210,6 +210,11 @@ impl Core {
         let (of, new) = (&realm.id, &build_client(realm)?);
         self.write(async |tx| {
             let mut found = realms::find(&tx, of).await?.ok_or(Error::NotFound("realm"))?;
+            if let Some(named) = schema::client_of(&found.value)
+                && clients::find(&tx, of, &named).await?.is_some()
+            {
+                return Ok(named);
+            }
             let id = match clients::find_by_client_id(&tx, of, CLIENT_ID).await? {
                 Some(stored) if is_imported(&found.value) => stored.value.id,
                 Some(_) => return Err(name_taken()),
@@ -218,10 +223,8 @@ impl Core {
                     new.id.clone()
                 }
             };
-            if !schema::is_admin_permissions_client(&found.value, &id) {
-                found.value.extra.insert(CLIENT_FIELD.to_owned(), json!({"id": id, "clientId": CLIENT_ID}));
-                realms::update(&tx, &found.value, found.ver).await?;
-            }
+            found.value.extra.insert(CLIENT_FIELD.to_owned(), json!({"id": id, "clientId": CLIENT_ID}));
+            realms::update(&tx, &found.value, found.ver).await?;
             Ok::<_, Error>(id)
         })
         .await
