@@ -12,7 +12,17 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-from admin_matrix_cases import CLIENTS, GROUPS, ROLES, Grant, Json, Step, calls, cases, realm
+from admin_matrix_cases import (
+    CLIENTS,
+    GROUPS,
+    ROLES,
+    Grant,
+    Json,
+    Step,
+    calls,
+    cases,
+    realm,
+)
 
 SERVER = "/clients/{{server}}/authz/resource-server"
 POLICIES = {True: "is-admin", False: "is-not-admin"}
@@ -97,8 +107,12 @@ def steps_of(version: str, grants: list[Grant]) -> tuple[list[Step], list[Step]]
 
 def run(admin: Caller, name: str, steps: list[Step], variables: dict[str, str]) -> None:
     """Runs steps. A variable that takes an object stands for its fields, as `variable.field`."""
+
+    def fill(match: re.Match[str]) -> str:
+        return variables[match[1]]
+
     for step in steps:
-        method, path, body, keep = json.loads(re.sub(r"\{\{([\w.-]+)\}\}", lambda m: variables[m[1]], json.dumps(step)))
+        method, path, body, keep = json.loads(re.sub(r"\{\{([\w.-]+)\}\}", fill, json.dumps(step)))
         status, answer = admin.call(method, f"/{name}{path}", body)
         if status >= 300:
             sys.exit(f"{method} {path}: {status} {answer}")
