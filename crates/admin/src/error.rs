@@ -129,14 +129,9 @@ impl Error {
 }
 
 fn unreadable(fault: &Fault) -> Value {
-    let cannot = |error: &str| json!({"error": error, "error_description": "Cannot parse the JSON"});
-    match fault {
-        Fault::Unrecognized { class, field, line, column } => json!({"error": format!(
-            "Invalid json representation for {class}. Unrecognized field \"{field}\" at line {line} column {column}."
-        )}),
-        Fault::Mismatch => cannot("unknown_error"),
-        Fault::TooLarge => cannot("HTTP 400 Bad Request"),
-        Fault::Broken | Fault::Empty => cannot("invalid_request"),
+    match fault.response_fields() {
+        (error, Some(description)) => json!({"error": error, "error_description": description}),
+        (error, None) => json!({"error": error}),
     }
 }
 

@@ -4,3 +4,4 @@ pub mod representation;
 pub mod requester;
 pub mod requests;
 mod resource_servers;
+pub mod sharing;

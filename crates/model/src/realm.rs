@@ -150,6 +150,11 @@ impl Realm {
         self.is_on("organizationsEnabled")
     }
 
+    /// Whether users may share their resources through their account (UMA).
+    pub fn user_managed_access_allowed(&self) -> bool {
+        self.is_on("userManagedAccessAllowed")
+    }
+
     /// Whether a field of `rest` is `true`.
     pub(crate) fn is_on(&self, field: &str) -> bool {
         self.extra.get(field).and_then(Value::as_bool) == Some(true)

@@ -12,6 +12,7 @@ mod rule;
 mod search;
 mod transfer;
 
+pub(crate) use self::search::Like;
 pub use self::{
     input::{
         GroupInput, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput, ScopeInput,

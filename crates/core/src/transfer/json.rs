@@ -43,6 +43,27 @@ pub enum Fault {
     Empty,
 }
 
+impl Fault {
+    /// Returns `error` and `error_description` of Keycloak's 400 response.
+    pub fn response_fields(&self) -> (String, Option<&'static str>) {
+        let cannot_parse = |error: &str| (error.to_owned(), Some("Cannot parse the JSON"));
+        match self {
+            Self::Unrecognized { class, field, line, column } => {
+                let place = format!("at line {line} column {column}");
+                (
+                    format!(
+                        "Invalid json representation for {class}. Unrecognized field \"{field}\" {place}."
+                    ),
+                    None,
+                )
+            }
+            Self::Mismatch => cannot_parse("unknown_error"),
+            Self::TooLarge => cannot_parse("HTTP 400 Bad Request"),
+            Self::Broken | Self::Empty => cannot_parse("invalid_request"),
+        }
+    }
+}
+
 /// Reads an object of `class`, a name in `json/shapes.txt`.
 ///
 /// # Errors

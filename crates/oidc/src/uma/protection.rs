@@ -3,13 +3,19 @@
 //! A bearer token selects the resource server: it is that of the client which the token was issued to. As in Keycloak,
 //! the API sends no CORS headers.
 
+mod common;
+mod policies;
+mod resource_set;
+mod tickets;
+
 use std::{borrow::Cow, sync::Arc};
 
 use axum::{
     Router,
+    body::Bytes,
     extract::{FromRequestParts, Request},
     response::{IntoResponse, Response},
-    routing::MethodRouter,
+    routing::{MethodRouter, delete, get, post},
 };
 use http::{StatusCode, header, request::Parts};
 use keyraft_authz::PolicySet;
@@ -34,8 +40,22 @@ const MAX_BODY_BYTES: usize = 1024 * 1024;
 
 /// Returns the routes. Keycloak also accepts a trailing slash.
 pub(crate) fn router() -> Router<Oidc> {
-    let routes: Vec<(&str, MethodRouter<Oidc>)> =
-        vec![("/permission", axum::routing::post(super::ticket::create))];
+    let routes: Vec<(&str, MethodRouter<Oidc>)> = vec![
+        ("/resource_set", get(resource_set::list).post(resource_set::create)),
+        (
+            "/resource_set/{id}",
+            get(resource_set::read).put(resource_set::update).delete(resource_set::delete),
+        ),
+        ("/permission", post(super::ticket::create)),
+        ("/permission/ticket", get(tickets::list).post(tickets::create).put(tickets::update)),
+        ("/permission/ticket/count", get(tickets::count)),
+        ("/permission/ticket/{id}", delete(tickets::delete)),
+        ("/uma-policy", get(policies::list)),
+        (
+            "/uma-policy/{id}",
+            get(policies::read).post(policies::create).put(policies::update).delete(policies::delete),
+        ),
+    ];
     routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         let path = format!("/realms/{{realm}}/authz/protection{path}");
         router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
@@ -104,8 +124,8 @@ impl FromRequestParts<Oidc> for Protection {
     }
 }
 
-/// Reads a JSON body.
-pub(crate) async fn json_body<T: DeserializeOwned>(request: Request) -> Result<T, UmaError> {
+/// Reads the bytes of a JSON body.
+async fn json_bytes(request: Request) -> Result<Bytes, UmaError> {
     let kind = request.headers().get(header::CONTENT_TYPE).map(|kind| kind.to_str().unwrap_or_default());
     let is_json = |kind: &str| {
         kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json")
@@ -114,10 +134,15 @@ pub(crate) async fn json_body<T: DeserializeOwned>(request: Request) -> Result<T
         let text = "The content-type header value did not match the value in @Consumes";
         return Err(UmaError::bare(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    let body = keyraft_web::body::read(request, MAX_BODY_BYTES).await.map_err(|_| {
+    keyraft_web::body::read(request, MAX_BODY_BYTES).await.map_err(|_| {
         let text = format!("The body must be complete and have at most {MAX_BODY_BYTES} bytes");
         UmaError::new(StatusCode::PAYLOAD_TOO_LARGE, "invalid_request", text)
-    })?;
+    })
+}
+
+/// Reads a JSON body.
+pub(crate) async fn json_body<T: DeserializeOwned>(request: Request) -> Result<T, UmaError> {
+    let body = json_bytes(request).await?;
     // Keycloak reads an empty body as `null`.
     serde_json::from_slice(if body.is_empty() { &b"null"[..] } else { &body[..] }).map_err(|error| {
         let code = if error.is_data() { "unknown_error" } else { "invalid_request" };

@@ -74,14 +74,14 @@ pub struct PolicyQuery {
 }
 
 /// A filter on a part of a text.
-struct Like(Option<String>);
+pub(crate) struct Like(Option<String>);
 
 impl Like {
-    fn new(filter: Option<&String>) -> Self {
+    pub(crate) fn new(filter: Option<&String>) -> Self {
         Self(filled(filter).map(str::to_lowercase))
     }
 
-    fn matches(&self, text: Option<&str>) -> bool {
+    pub(crate) fn matches(&self, text: Option<&str>) -> bool {
         let Some(filter) = &self.0 else { return true };
         let Some(text) = text.map(str::to_lowercase) else { return false };
         filter.split('*').try_fold(text.as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()

@@ -198,12 +198,7 @@ pub const FIELDS: &[Settings] = &[
         "the admin console uses Keyraft's own design",
     ),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
-    Settings::harmless(
-        &["userManagedAccessAllowed"],
-        IfTrue,
-        "users cannot share resources, because authorization services are refused",
-    ),
-    Settings::run(&["adminPermissionsEnabled", "adminPermissionsClient"]),
+    Settings::run(&["userManagedAccessAllowed", "adminPermissionsEnabled", "adminPermissionsClient"]),
     Settings::harmless(&["verifiableCredentialsEnabled", "scimApiEnabled"], IfTrue, NO_ENDPOINTS),
     Settings::harmless(
         &["otpSupportedApplications", "publicKey"],

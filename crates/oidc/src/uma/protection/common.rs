@@ -1,0 +1,101 @@
+//! The parameters, bodies and responses that the protection API's resources, tickets and policies have in common.
+
+use axum::{
+    extract::Request,
+    response::{IntoResponse as _, Response},
+};
+use http::{HeaderValue, StatusCode, header};
+use keyraft_core::{
+    admin::input::Input,
+    authorization::sharing::{Caller, SharingError},
+    transfer::json::{self, Fault},
+};
+use keyraft_web::Fields;
+use serde_json::Value;
+
+use super::{Protection, UmaError, json_bytes};
+
+/// The size of a page without `max`.
+const DEFAULT_MAX: usize = 100;
+
+impl Protection {
+    pub(super) fn caller(&self) -> Caller {
+        Caller {
+            realm: self.req.realm.clone(),
+            client: self.bearer.client.clone(),
+            user: self.bearer.user.clone(),
+            ip: self.req.ip(),
+        }
+    }
+}
+
+/// Reads a body as a representation of `class`, which rejects unknown fields.
+pub(super) async fn read<I: Input>(request: Request, class: &str) -> Result<I, UmaError> {
+    let object = json::object(&json_bytes(request).await?, class)?;
+    I::from_object(object).map_err(|_| Fault::Mismatch.into())
+}
+
+/// Returns a boolean parameter. As in Java, any text but `true` is false.
+pub(super) fn flag(query: &Fields, name: &str) -> Option<bool> {
+    query.filled(name).map(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// Returns `first` and `max`. A negative `max` selects all results.
+pub(super) fn page(query: &Fields) -> Result<(usize, Option<usize>), UmaError> {
+    let number = |name| query.filled(name).map(str::parse::<i32>).transpose().map_err(|_| not_found());
+    let first = number("first")?.and_then(|first| usize::try_from(first).ok()).unwrap_or(0);
+    Ok((first, number("max")?.map_or(Some(DEFAULT_MAX), |max| usize::try_from(max).ok())))
+}
+
+pub(super) fn not_found() -> UmaError {
+    UmaError::bare(StatusCode::NOT_FOUND, "HTTP 404 Not Found")
+}
+
+pub(super) fn respond(status: StatusCode, body: &Value) -> Response {
+    (status, [(header::CONTENT_TYPE, "application/json;charset=UTF-8")], body.to_string()).into_response()
+}
+
+pub(super) fn no_cache(mut response: Response) -> Response {
+    response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+    response
+}
+
+impl From<Fault> for UmaError {
+    fn from(fault: Fault) -> Self {
+        let (error, description) = fault.response_fields();
+        Self {
+            status: StatusCode::BAD_REQUEST,
+            error: error.into(),
+            description: description.map(Into::into),
+        }
+    }
+}
+
+impl From<SharingError> for UmaError {
+    fn from(refusal: SharingError) -> Self {
+        use SharingError as E;
+        let (status, error) = match refusal {
+            E::Failure(error) => return error.into(),
+            E::PolicyExists(_) => {
+                return Self::new(StatusCode::CONFLICT, refusal.to_string(), "Conflicting policy");
+            }
+            E::RemoteResourcesDisabled => (StatusCode::BAD_REQUEST, "not_supported"),
+            E::RemotePoliciesDisabled(_) => (StatusCode::FORBIDDEN, "request_not_supported"),
+            E::ResourceNotFound => (StatusCode::NOT_FOUND, "not_found"),
+            E::NotResourceOwner => (StatusCode::FORBIDDEN, "forbidden"),
+            E::ResourceExists(_) => (StatusCode::CONFLICT, "invalid_request"),
+            E::NotOwnerManaged | E::InvalidTicket(_) => (StatusCode::BAD_REQUEST, "invalid_permission"),
+            E::UnknownResource(_) | E::ForeignScope { .. } => {
+                (StatusCode::BAD_REQUEST, "invalid_resource_id")
+            }
+            E::UnknownScope(_) => (StatusCode::BAD_REQUEST, "invalid_scope"),
+            E::NotTicketOwner { .. } => (StatusCode::FORBIDDEN, "not_authorised"),
+            E::PolicyNotFound(_) => (StatusCode::NOT_FOUND, "invalid_request"),
+            E::Conflict => (StatusCode::CONFLICT, "conflict"),
+            E::TicketNotFound | E::AmbiguousUser | E::Invalid(_) => {
+                (StatusCode::BAD_REQUEST, "invalid_request")
+            }
+        };
+        Self::new(status, error, refusal.to_string())
+    }
+}

@@ -1,0 +1,87 @@
+//! `uma-policy`: the permissions that the owner of a resource manages. It needs no role.
+
+use axum::{
+    extract::{Path, Request, State},
+    response::{IntoResponse as _, Response},
+};
+use http::StatusCode;
+use keyraft_core::{
+    admin::input::Input as _,
+    authorization::{representation::PolicyQuery, sharing::UmaPolicyInput},
+};
+use keyraft_web::Query;
+
+use super::{
+    Protection, UmaError,
+    common::{self, no_cache, respond},
+};
+use crate::Oidc;
+
+/// `GET uma-policy`.
+pub(super) async fn list(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Query(query): Query,
+) -> Result<Response, UmaError> {
+    let text = |name| query.get(name).map(str::to_owned);
+    let (caller, (first, max)) = (api.caller(), common::page(&query)?);
+    let (name, resource, scope) = (text("name"), text("resource"), text("scope"));
+    let search = PolicyQuery { name, resource, scope, first, max, ..PolicyQuery::default() };
+    let Some(found) = caller.find_policies(&api.set, search) else {
+        return Ok(no_cache(StatusCode::NO_CONTENT.into_response()));
+    };
+    let mut body = Vec::new();
+    for policy in found {
+        body.push(oidc.core.uma_policy_representation(&caller, &api.set, policy).await?);
+    }
+    Ok(no_cache(respond(StatusCode::OK, &body.into())))
+}
+
+/// `POST uma-policy/{resource}`.
+pub(super) async fn create(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, resource)): Path<(String, String)>,
+    request: Request,
+) -> Result<Response, UmaError> {
+    let input: UmaPolicyInput = common::read(request, UmaPolicyInput::CLASS).await?;
+    let created = Box::pin(oidc.core.create_uma_policy(&api.caller(), &api.set, &resource, &input)).await?;
+    Ok(respond(StatusCode::OK, &created))
+}
+
+/// `GET uma-policy/{id}`.
+pub(super) async fn read(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+) -> Result<Response, UmaError> {
+    let caller = api.caller();
+    let (policy, _) = caller.policy(&api.set, &id)?;
+    Ok(respond(StatusCode::OK, &oidc.core.uma_policy_representation(&caller, &api.set, policy).await?))
+}
+
+/// `PUT uma-policy/{id}`. Keycloak answers 201.
+pub(super) async fn update(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+    request: Request,
+) -> Result<StatusCode, UmaError> {
+    let unreadable = |error: UmaError| match error.status {
+        StatusCode::BAD_REQUEST => UmaError::bad_request("invalid_request", "Failed to parse representation"),
+        _ => error,
+    };
+    let input: UmaPolicyInput = common::read(request, UmaPolicyInput::CLASS).await.map_err(unreadable)?;
+    Box::pin(oidc.core.update_uma_policy(&api.caller(), &api.set, &id, &input)).await?;
+    Ok(StatusCode::CREATED)
+}
+
+/// `DELETE uma-policy/{id}`.
+pub(super) async fn delete(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+) -> Result<StatusCode, UmaError> {
+    Box::pin(oidc.core.delete_uma_policy(&api.caller(), &id)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,101 @@
+//! `resource_set`: the resource registration endpoint.
+
+use axum::{
+    extract::{Path, Request, State},
+    response::Response,
+};
+use http::StatusCode;
+use keyraft_core::authorization::{
+    representation::{ResourceInput, ResourceQuery},
+    sharing::SharingError,
+};
+use keyraft_web::Query;
+use serde_json::json;
+
+use super::{
+    Protection, UmaError,
+    common::{self, flag, no_cache, respond},
+};
+use crate::Oidc;
+
+const CLASS: &str = "UmaResourceRepresentation";
+
+/// `GET resource_set`.
+pub(super) async fn list(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Query(query): Query,
+) -> Result<Response, UmaError> {
+    api.require_role()?;
+    let text = |name| query.get(name).map(str::to_owned);
+    let is_on = |name| flag(&query, name) == Some(true);
+    let (first, max) = common::page(&query)?;
+    let search = ResourceQuery {
+        id: text("_id"),
+        name: text("name"),
+        exact_name: is_on("exactName"),
+        uri: text("uri"),
+        matching_uri: is_on("matchingUri"),
+        owner: text("owner"),
+        kind: text("type"),
+        scope: text("scope"),
+        first,
+        max,
+    };
+    let found = oidc.core.find_registered_resources(&api.caller(), &api.set, search, is_on("deep")).await?;
+    Ok(no_cache(respond(StatusCode::OK, &found)))
+}
+
+/// `POST resource_set`.
+pub(super) async fn create(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    request: Request,
+) -> Result<Response, UmaError> {
+    api.require_role()?;
+    let input: ResourceInput = common::read(request, CLASS).await?;
+    let created = Box::pin(oidc.core.register_resource(&api.caller(), input)).await?;
+    Ok(respond(StatusCode::CREATED, &json!(created)))
+}
+
+/// `GET resource_set/{id}`.
+pub(super) async fn read(
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+) -> Result<Response, UmaError> {
+    api.require_role()?;
+    let found = api.caller().registered_resource(&api.set, &id).map_err(|error| refusal(&api, error))?;
+    Ok(respond(StatusCode::OK, &json!(found)))
+}
+
+/// `PUT resource_set/{id}`.
+pub(super) async fn update(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+    request: Request,
+) -> Result<StatusCode, UmaError> {
+    api.require_role()?;
+    let input: ResourceInput = common::read(request, CLASS).await?;
+    let updated = Box::pin(oidc.core.update_registered_resource(&api.caller(), &id, &input)).await;
+    updated.map(|()| StatusCode::NO_CONTENT).map_err(|error| refusal(&api, error))
+}
+
+/// `DELETE resource_set/{id}`.
+pub(super) async fn delete(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+) -> Result<StatusCode, UmaError> {
+    api.require_role()?;
+    let deleted = Box::pin(oidc.core.delete_registered_resource(&api.caller(), &id)).await;
+    deleted.map(|()| StatusCode::NO_CONTENT).map_err(|error| refusal(&api, error))
+}
+
+/// Keycloak describes a missing resource to a user, but not to the resource server.
+fn refusal(api: &Protection, error: SharingError) -> UmaError {
+    match error {
+        SharingError::ResourceNotFound if api.user().is_none() => common::not_found(),
+        error => error.into(),
+    }
+}

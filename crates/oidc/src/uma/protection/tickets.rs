@@ -1,0 +1,91 @@
+//! `permission/ticket`: the stored requests for access, and the access that owners have granted.
+
+use axum::{
+    extract::{Path, Request, State},
+    response::Response,
+};
+use http::StatusCode;
+use keyraft_core::{
+    admin::input::Input as _,
+    authorization::sharing::{TicketFilter, TicketInput},
+};
+use keyraft_web::{Fields, Query};
+
+use super::{
+    Protection, UmaError,
+    common::{self, flag, respond},
+};
+use crate::Oidc;
+
+/// `GET permission/ticket`.
+pub(super) async fn list(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Query(query): Query,
+) -> Result<Response, UmaError> {
+    api.require_role()?;
+    let (caller, with_names) = (api.caller(), flag(&query, "returnNames") == Some(true));
+    let (first, max) = common::page(&query)?;
+    let found = oidc.core.find_tickets(&caller, &api.set, filter(&query)).await?;
+    let mut body = Vec::new();
+    for ticket in found.into_iter().skip(first).take(max.unwrap_or(usize::MAX)) {
+        body.push(oidc.core.ticket_representation(&caller, &api.set, ticket, with_names).await?);
+    }
+    Ok(respond(StatusCode::OK, &body.into()))
+}
+
+/// `GET permission/ticket/count`.
+pub(super) async fn count(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Query(query): Query,
+) -> Result<Response, UmaError> {
+    api.require_role()?;
+    let found = oidc.core.find_tickets(&api.caller(), &api.set, filter(&query)).await?;
+    Ok(respond(StatusCode::OK, &found.len().into()))
+}
+
+/// `POST permission/ticket`.
+pub(super) async fn create(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    request: Request,
+) -> Result<Response, UmaError> {
+    api.require_role()?;
+    let input: TicketInput = common::read(request, TicketInput::CLASS).await?;
+    let created = Box::pin(oidc.core.create_ticket(&api.caller(), &input)).await?;
+    Ok(respond(StatusCode::OK, &created))
+}
+
+/// `PUT permission/ticket`.
+pub(super) async fn update(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    request: Request,
+) -> Result<StatusCode, UmaError> {
+    api.require_role()?;
+    let input: TicketInput = common::read(request, TicketInput::CLASS).await?;
+    Box::pin(oidc.core.decide_ticket(&api.caller(), &input)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// `DELETE permission/ticket/{id}`.
+pub(super) async fn delete(
+    State(oidc): State<Oidc>,
+    api: Protection,
+    Path((_, id)): Path<(String, String)>,
+) -> Result<StatusCode, UmaError> {
+    api.require_role()?;
+    Box::pin(oidc.core.delete_ticket(&api.caller(), &id)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn filter(query: &Fields) -> TicketFilter<'_> {
+    TicketFilter {
+        resource: query.filled("resourceId"),
+        scope: query.filled("scopeId"),
+        owner: query.filled("owner"),
+        requester: query.filled("requester"),
+        granted: flag(query, "granted"),
+    }
+}
