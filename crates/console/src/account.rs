@@ -17,6 +17,7 @@ mod pages;
 mod place;
 mod profile;
 mod referrer;
+mod resources;
 mod rest;
 mod security;
 mod service;
@@ -58,6 +59,7 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/account/security", both(Place::Security))
         .route("/realms/{realm}/account/devices", both(Place::Devices))
         .route("/realms/{realm}/account/revoke", submit(Place::Applications))
+        .route("/realms/{realm}/account/share", submit(Place::Resources))
         .route("/realms/{realm}/account/activity", show(Place::Activity))
         .route("/realms/{realm}/account/data", both(Place::Data))
         .route("/realms/{realm}/account/{*rest}", any(serve_below))
@@ -93,7 +95,14 @@ async fn serve_below(
         return dispatch::serve(oidc, request, Place::Applications, None).await;
     }
     if is_link && let Ok(Some(realm)) = oidc.core.realm(&request.realm).await {
-        let (realm, path) = (request.origin.realm_path(&realm.settings), Place::closest_to(&rest).path());
+        let place = match Place::closest_to(&rest) {
+            Place::Resources if !oidc.core.allows_sharing(&realm) => Place::Profile,
+            Place::Resources if rest == "resources" => {
+                return dispatch::serve(oidc, request, Place::Resources, None).await;
+            }
+            place => place,
+        };
+        let (realm, path) = (request.origin.realm_path(&realm.settings), place.path());
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         let path = if path.is_empty() { "/" } else { path };
         return page::redirect(StatusCode::FOUND, &format!("{realm}/account{path}{query}"));

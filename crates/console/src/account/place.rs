@@ -8,6 +8,7 @@ pub(super) enum Place {
     Security,
     Devices,
     Applications,
+    Resources,
     Profile,
     Activity,
     Data,
@@ -15,8 +16,15 @@ pub(super) enum Place {
 
 impl Place {
     /// The pages in the order of their tabs.
-    pub(super) const ALL: [Self; 6] =
-        [Self::Security, Self::Devices, Self::Applications, Self::Profile, Self::Activity, Self::Data];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Security,
+        Self::Devices,
+        Self::Applications,
+        Self::Resources,
+        Self::Profile,
+        Self::Activity,
+        Self::Data,
+    ];
 
     /// Returns the page that replaces a path of Keycloak's account console, current or earlier.
     pub(super) fn closest_to(path: &str) -> Self {
@@ -44,6 +52,7 @@ impl Place {
             Self::Security => "/security",
             Self::Devices => "/devices",
             Self::Applications => "/applications",
+            Self::Resources => "/resources",
             Self::Profile => "",
             Self::Activity => "/activity",
             Self::Data => "/data",
@@ -56,6 +65,7 @@ impl Place {
             Self::Security => "tabSecurity",
             Self::Devices => "tabDevices",
             Self::Applications => "tabApplications",
+            Self::Resources => "tabResources",
             Self::Profile => "tabProfile",
             Self::Activity => "tabActivity",
             Self::Data => "tabData",

@@ -8,6 +8,7 @@ mod applications;
 mod credentials;
 mod links;
 mod profile;
+mod resources;
 mod sessions;
 
 use axum::body::Bytes;
@@ -51,6 +52,8 @@ struct ApiContext {
 enum Reply {
     Json(Value),
     UncachedJson(Value),
+    /// An uncached page of a list, with its `Link` headers.
+    Page(Value, Vec<String>),
     NoContent,
     UncachedNothing,
 }
@@ -61,6 +64,8 @@ enum ApiError {
     Plain(StatusCode, String),
     /// A status with a custom body.
     Body(StatusCode, Value),
+    /// A status without a body.
+    Empty(StatusCode),
     /// An error from `core`.
     Failure(Error),
 }
@@ -177,10 +182,7 @@ async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
         ("GET" | "HEAD", ["groups"]) => profile::groups(cx).await,
         ("GET" | "HEAD", ["organizations"]) => profile::organizations(cx),
         ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(cx)),
-        ("GET" | "HEAD", ["resources"]) => {
-            let message = json!({ "errorMessage": "User-managed access not enabled" });
-            Err(ApiError::Body(StatusCode::FORBIDDEN, message))
-        }
+        (_, ["resources", below @ ..]) => Box::pin(resources::route(cx, below)).await,
         ("GET" | "HEAD" | "POST" | "PUT" | "DELETE", _) => Err(ApiError::not_found()),
         _ => Err(ApiError::status(StatusCode::METHOD_NOT_ALLOWED)),
     }
@@ -190,6 +192,13 @@ fn respond(reply: Reply) -> Response {
     let (body, cached) = match reply {
         Reply::Json(body) => (Some(body), true),
         Reply::UncachedJson(body) => (Some(body), false),
+        Reply::Page(body, links) => {
+            let mut response = respond(Reply::UncachedJson(body));
+            for link in links.into_iter().filter_map(|link| HeaderValue::try_from(link).ok()) {
+                response.headers_mut().append(header::LINK, link);
+            }
+            return response;
+        }
         Reply::NoContent => (None, true),
         Reply::UncachedNothing => (None, false),
     };
@@ -210,6 +219,7 @@ fn error_response(api_error: ApiError) -> Response {
     let (status, body) = match api_error {
         ApiError::Plain(status, error) => (status, json!({ "error": error })),
         ApiError::Body(status, body) => (status, body),
+        ApiError::Empty(status) => return status.into_response(),
         ApiError::Failure(error) => {
             tracing::error!(%error, "account API request failed");
             let unavailable = matches!(error, Error::Unavailable(_) | Error::Busy);

@@ -8,6 +8,7 @@ pub(super) mod applications;
 pub(super) mod credentials;
 mod links;
 pub(super) mod profile;
+mod resources;
 
 use std::sync::Arc;
 

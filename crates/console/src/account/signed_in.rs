@@ -92,11 +92,16 @@ impl SignedInUser<'_> {
 
     /// Redirects to this page, which then reports `outcome`.
     pub(super) fn redirect(&self, outcome: Option<Outcome>) -> Response {
+        self.redirect_to(&self.url(self.place.path()), outcome)
+    }
+
+    /// Redirects to an account page, which then reports `outcome`.
+    pub(super) fn redirect_to(&self, url: &str, outcome: Option<Outcome>) -> Response {
         let mut cookies = self.cookies.clone();
         if let Some(outcome) = outcome {
             outcome.store(&mut cookies);
         }
-        let mut response = page::redirect(StatusCode::SEE_OTHER, &self.url(self.place.path()));
+        let mut response = page::redirect(StatusCode::SEE_OTHER, url);
         cookies.apply(response.headers_mut());
         response
     }
@@ -154,11 +159,14 @@ impl SignedInUser<'_> {
             href: referrer.url.clone(),
             current: false,
         });
+        let is_shown = |place: &Place| {
+            account.may(place.roles()) && (*place != Place::Resources || account.has_sharing())
+        };
         NavBar {
             person: account.email().unwrap_or(&account.user.user.username).to_owned(),
             sign_out: format!("{}/protocol/openid-connect/logout?client_id={CLIENT}", self.realm_path()),
             back,
-            tabs: Place::ALL.into_iter().filter(|place| account.may(place.roles())).map(tab).collect(),
+            tabs: Place::ALL.into_iter().filter(is_shown).map(tab).collect(),
         }
     }
 }
