@@ -53,10 +53,18 @@ async fn account_pages_are_accessible_in_english_and_arabic() -> Result<()> {
     let settings = json!({
         "internationalizationEnabled": true, "supportedLocales": ["en", "ar"], "eventsEnabled": true,
         "resetPasswordAllowed": true, "webAuthnPolicyPasswordlessPasskeysEnabled": true,
+        "userManagedAccessAllowed": true,
     });
     let realm = keyraft.realm("pages", settings).await?;
     let alice = realm.person_with_otp("alice").await?;
     realm.client("wiki", json!({ "alwaysDisplayInConsole": true, "baseUrl": "https://wiki.test/" })).await?;
+    let photos = json!({ "serviceAccountsEnabled": true, "authorizationServicesEnabled": true });
+    let resources =
+        format!("/clients/{}/authz/resource-server/resource", realm.client("photos", photos).await?);
+    let diary =
+        json!({ "name": "Diary", "owner": "alice", "ownerManagedAccess": true, "scopes": ["view", "edit"] });
+    keyraft.admin(http::Method::POST, &realm.path(&resources), Some(diary)).await?;
+    realm.person("bob").await?;
     let Some(browser) = Browser::open(Window { size: (320, 640), ..Window::default() }).await? else {
         return Ok(());
     };
@@ -76,6 +84,18 @@ async fn account_pages_are_accessible_in_english_and_arabic() -> Result<()> {
         browser.fill("#label", " ").await?;
         browser.press("#save-label").await?;
         browser.find("#input-error-label").await?;
+        check().await?;
+
+        browser.go(&format!("{home}/resources")).await?;
+        check().await?;
+        browser.press("a[href*='resource=']").await?;
+        browser.fill("#username", "bob").await?;
+        browser.press("#share").await?;
+        browser.find("#input-error-scope").await?;
+        check().await?;
+        browser.tick("form.form [name=scope]").await?;
+        browser.press("#share").await?;
+        browser.find("[role=status]").await?;
         check().await?;
     }
     Ok(())

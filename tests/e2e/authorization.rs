@@ -2,3 +2,6 @@
 
 mod admin_lifecycle;
 mod admin_matrix;
+mod photos;
+mod protection;
+mod sharing;
