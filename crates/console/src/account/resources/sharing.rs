@@ -210,10 +210,10 @@ fn choices<'a>(
     scopes: &[Option<&'a Scope>],
     is_checked: impl Fn(Option<&'a Scope>) -> bool,
 ) -> Vec<Choice> {
-    let choice = |&scope: &Option<&'a Scope>| Choice {
+    let choice = |scope: Option<&'a Scope>| Choice {
         value: scope.map(|scope| scope.name.clone()).unwrap_or_default(),
         label: scope.map_or(title(owned), label).to_owned(),
         checked: is_checked(scope),
     };
-    scopes.iter().map(choice).collect()
+    scopes.iter().copied().map(choice).collect()
 }
