@@ -39,7 +39,12 @@ async fn keycloak_admin_client_for_node_manages_the_server() -> Result<()> {
     };
     let source = folder().join("clients/node");
     let packages = node_modules("clients", &source)?;
-    for file in ["keycloak_admin.js", "keycloak_sweep.js", "keycloak_sweep_clients.js"] {
+    for file in [
+        "keycloak_admin.js",
+        "keycloak_sweep.js",
+        "keycloak_sweep_authorization.js",
+        "keycloak_sweep_clients.js",
+    ] {
         std::fs::copy(source.join(file), packages.join(file))?;
     }
     let keyraft = Keyraft::start(KEYRAFT).await?;

@@ -1,5 +1,6 @@
 //! Authorization services, UMA and fine-grained admin permissions.
 
+mod admin_api;
 mod admin_lifecycle;
 mod admin_matrix;
 mod photos;

@@ -29,7 +29,9 @@ impl Entities {
         let name = |what: &str| format!("{what}-of-{}", realm.name());
         let mut things = BTreeMap::new();
         let user = realm.person(&name("user")).await?;
-        let shop = Shop::open(realm, &name("client")).await?;
+        let protected = json!({ "serviceAccountsEnabled": true, "authorizationServicesEnabled": true });
+        let shop = Shop::open_with(realm, &name("client"), protected).await?;
+        Self::lay_out_resource_server(realm, &mut things, &shop.uuid).await?;
         shop.sign_in(&user).await?;
         let scope = json!({ "name": name("scope"), "protocol": "openid-connect" });
         let scope = realm.create("/client-scopes", scope).await?;
@@ -73,6 +75,22 @@ impl Entities {
         things.insert("image", upload(realm, image).await?);
         things.extend([("user", user.id), ("client", shop.uuid), ("scope", scope)]);
         Ok(Self(things))
+    }
+
+    /// A resource, a scope and a policy of a client.
+    async fn lay_out_resource_server(
+        realm: &Realm<'_>,
+        things: &mut BTreeMap<&'static str, String>,
+        client: &str,
+    ) -> Result<()> {
+        for (what, path, id) in
+            [("resource", "resource", "_id"), ("authz scope", "scope", "id"), ("policy", "policy/time", "id")]
+        {
+            let path = realm.path(&format!("/clients/{client}/authz/resource-server/{path}"));
+            let made = realm.keyraft().admin(Method::POST, &path, Some(json!({ "name": "one" }))).await?;
+            things.insert(what, text(&made.json().await?, id)?);
+        }
+        Ok(())
     }
 
     /// A flow with a step that has a configuration, and a provider with a mapper.
@@ -162,6 +180,11 @@ fn text(value: &Value, member: &str) -> Result<String> {
 fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str, &'static str>> {
     let is_of_client = path.starts_with("~/clients/");
     Ok(Ok(match (before, variable) {
+        (_, "resource-id") => "resource",
+        (_, "scope-id") => "authz scope",
+        (_, "type") if path.contains("/authz/") && path.contains("{id}") => return Ok(Err("time")),
+        (_, "type" | "id") if path.contains("/authz/") => "policy",
+        (_, "what") => return Ok(Err("scopes")),
         ("consents", "client") => "client name",
         ("users" | "members" | "organizations", "user-id" | "userId" | "member-id")
         | ("{kind}" | "{type}", "id")
@@ -287,6 +310,7 @@ async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
         format!("/organizations/{organization}/invitations"),
         format!("/clients/{}/client-secret", things.get("client")?),
         format!("/clients/{}/roles", things.get("client")?),
+        format!("/clients/{}/authz/resource-server/settings", things.get("client")?),
         "/clients-initial-access".to_owned(),
     ] {
         seen.push(realm.keyraft().read(&realm.path(&path)).await?);

@@ -1,6 +1,7 @@
 //! Further writes through the crate. Each is made between two reads of its resource, so that the recording proxy can
 //! see its effect.
 
+mod authorization;
 mod clients;
 mod people;
 mod realm;
@@ -25,6 +26,7 @@ use changes;
 
 /// Runs all writes, which end by deleting the entities.
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
+    authorization::all(admin, it).await?;
     people::all(admin, it, realm, smtp).await?;
     clients::all(admin, it).await?;
     realm::all(admin, it, realm).await

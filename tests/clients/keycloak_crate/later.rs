@@ -1,4 +1,4 @@
-//! Reads of authorization, organizations and workflows, each into the type that the crate has for the answer.
+//! Reads of organizations and workflows, each into the type that the crate has for the answer.
 
 use keycloak::KeycloakAdmin;
 
@@ -8,25 +8,6 @@ use super::{Entities, ReadResults, reads};
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, found: &mut ReadResults) {
     reads! { admin, found;
         realm_client_types_get(&it.realm);
-        realm_clients_with_client_uuid_authz_resource_server_get(&it.realm, &it.client);
-        realm_clients_with_client_uuid_authz_resource_server_permission_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_permission_providers_get(&it.realm, &it.client);
-        realm_clients_with_client_uuid_authz_resource_server_permission_search_get(&it.realm, &it.client, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_policy_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_policy_providers_get(&it.realm, &it.client);
-        realm_clients_with_client_uuid_authz_resource_server_policy_search_get(&it.realm, &it.client, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_resource_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_resource_search_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_resource_with_resource_id_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None, "none");
-        realm_clients_with_client_uuid_authz_resource_server_resource_with_resource_id_attributes_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None, "none");
-        realm_clients_with_client_uuid_authz_resource_server_resource_with_resource_id_permissions_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None, "none");
-        realm_clients_with_client_uuid_authz_resource_server_resource_with_resource_id_scopes_get(&it.realm, &it.client, None, None, None, None, None, None, None, None, None, None, None, "none");
-        realm_clients_with_client_uuid_authz_resource_server_scope_get(&it.realm, &it.client, None, None, None, None);
-        realm_clients_with_client_uuid_authz_resource_server_scope_search_get(&it.realm, &it.client, None);
-        realm_clients_with_client_uuid_authz_resource_server_scope_with_scope_id_get(&it.realm, &it.client, "none");
-        realm_clients_with_client_uuid_authz_resource_server_scope_with_scope_id_permissions_get(&it.realm, &it.client, "none");
-        realm_clients_with_client_uuid_authz_resource_server_scope_with_scope_id_resources_get(&it.realm, &it.client, "none");
-        realm_clients_with_client_uuid_authz_resource_server_settings_get(&it.realm, &it.client);
         realm_organizations_get(&it.realm, None, None, None, None, None, None, None);
         realm_organizations_count_get(&it.realm, None, None, None, None);
         realm_organizations_members_with_member_id_organizations_get(&it.realm, &it.user, None);

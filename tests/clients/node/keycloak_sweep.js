@@ -1,5 +1,6 @@
 // Every method of `@keycloak/keycloak-admin-client`, with real arguments; what is made is read back.
 import assert from 'node:assert/strict'
+import { authorization } from './keycloak_sweep_authorization.js'
 import { clients } from './keycloak_sweep_clients.js'
 
 const has = (things, value, key = 'name') =>
@@ -19,6 +20,7 @@ export const sweep = async (admin, told) => {
   await flows(admin)
   await providers(admin, told)
   await organizations(admin, told)
+  await authorization(admin)
   await refusals(admin, told)
   const again = `${told.realm}-again`
   await admin.realms.create({ realm: again })

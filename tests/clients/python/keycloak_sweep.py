@@ -1,5 +1,6 @@
 """Every method of `python-keycloak`'s administrator, with real arguments; what is made is read back."""
 
+import keycloak_authorization
 from keycloak import KeycloakOpenID
 
 CERTIFICATE = """-----BEGIN CERTIFICATE-----
@@ -46,7 +47,8 @@ def sweep(admin, told):
     flows(admin)
     providers(admin, alice)
     organizations(admin, alice)
-    unbuilt(admin, shop, alice)
+    keycloak_authorization.sweep(admin)
+    unbuilt(admin, shop)
     last(admin, told)
 
 
@@ -415,42 +417,19 @@ def organizations(admin, alice):
     same(admin.get_organizations(), [])
 
 
-def unbuilt(admin, shop, alice):
+def unbuilt(admin, shop):
     """Methods that lead to what a server may not have; each is asked, and what it answers is noted by the caller."""
-    admin.update_client(shop, {"authorizationServicesEnabled": True})
     calls = {
-        "create_client_authz_client_policy": ({"name": "p", "clients": [shop]}, shop),
-        "create_client_authz_policy": (shop, {"name": "q", "type": "user", "users": [alice]}),
-        "create_client_authz_resource": (shop, {"name": "r"}),
-        "create_client_authz_resource_based_permission": (shop, {"name": "s", "resources": []}),
-        "create_client_authz_role_based_policy": (shop, {"name": "t", "roles": []}),
-        "create_client_authz_scope_permission": ({"name": "u"}, shop),
-        "create_client_authz_scopes": (shop, {"name": "v"}),
-        "import_client_authz_config": (shop, {}),
-        "get_client_authz_settings": (shop,),
         "get_client_management_permissions": (shop,),
         "update_client_management_permissions": ({"enabled": True}, shop),
         "group_set_permissions": (admin.get_group_by_path("/staff")["id"], True),
         "sync_users": ("none", "triggerFullSync"),
     }
-    for name in sorted(admin.methods - admin.called - {"delete_realm", "import_realm"} - set(calls)):
-        if "authz" in name:
-            calls[name] = None
     for name, arguments in calls.items():
         try:
-            call = getattr(admin, name)
-            call(*(arguments if arguments is not None else invented(admin, name, shop, alice)))
-        except (RuntimeError, TypeError):
+            getattr(admin, name)(*arguments)
+        except RuntimeError:
             pass
-
-
-def invented(admin, name, shop, alice):
-    """Arguments for a method that works on what an unbuilt one would have made."""
-    import inspect
-
-    known = {"client_id": shop, "user_id": alice, "payload": {}}
-    parameters = inspect.signature(getattr(admin._client, name)).parameters.values()
-    return [known.get(one.name, "none") for one in parameters if one.default is inspect.Parameter.empty]
 
 
 def last(admin, told):

@@ -16,8 +16,10 @@ use super::{Exchange, operations::Operations};
 const SECRET: [&str; 5] = ["credentials", "value", "temporary", "secret", "clientSecret"];
 
 /// Operations whose only result is their response.
-const ANSWERS: [&str; 10] = [
+const ANSWERS: [&str; 12] = [
     "POST ~/client-description-converter",
+    "POST ~/clients/{client-uuid}/authz/resource-server/permission/evaluate",
+    "POST ~/clients/{client-uuid}/authz/resource-server/policy/evaluate",
     "POST ~/clients/{client-uuid}/certificates/{attr}/download",
     "POST ~/clients/{client-uuid}/certificates/{attr}/generate-and-download",
     "POST ~/clients/{client-uuid}/push-revocation",

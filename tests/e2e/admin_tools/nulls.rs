@@ -13,7 +13,8 @@ use self::cases::Case;
 use super::{read, write};
 
 /// The fields whose values are random or the current time.
-const VOLATILE: [&str; 10] = [
+const VOLATILE: [&str; 11] = [
+    "rpt",
     "createdTimestamp",
     "createdDate",
     "timestamp",

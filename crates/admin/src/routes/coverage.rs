@@ -24,9 +24,10 @@ const VERIFIED: [&str; 3] = [
 ];
 
 /// The implemented operations that none of those libraries can verify.
-const UNVERIFIABLE: [&str; 8] = [
-    // No library sends the body that it expects.
+const UNVERIFIABLE: [&str; 9] = [
+    // No library sends the body that they expect.
     "POST ~/client-description-converter",
+    "POST ~/clients/{client-uuid}/authz/resource-server/permission",
     // No library can observe which keys a node has cached.
     "GET ~/identity-provider/instances/{alias}/reload-keys",
     // These return no data, here and in Keycloak with its default features.

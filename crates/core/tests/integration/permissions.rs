@@ -1,5 +1,6 @@
 //! Calls every administrative operation with actors that lack its permission.
 
+mod authorization;
 mod clients;
 mod coverage;
 mod fine_grained;

@@ -48,7 +48,14 @@ pub(super) fn realm() -> Value {
         "organizationsEnabled": true,
         "passwordPolicy": "hashAlgorithm(pbkdf2-sha256) and hashIterations(1)",
         "users": [{"id": "probe", "username": "probe", "enabled": true}],
-        "clients": [{"id": "probe", "clientId": "probe", "protocolMappers": mappers}],
+        "clients": [{"id": "probe", "clientId": "probe", "protocolMappers": mappers}, {
+            "id": "api", "clientId": "api", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true,
+            "authorizationSettings": {
+                "scopes": [{"id": "probe", "name": "probe"}],
+                "resources": [{"_id": "probe", "name": "probe"}],
+                "policies": [{"id": "probe", "name": "probe", "type": "user", "config": {"users": "[]"}}],
+            },
+        }],
         "clientScopes": [{"id": "probe", "name": "probe", "protocol": "openid-connect", "protocolMappers": mappers}],
         "groups": [{"id": "probe", "name": "probe"}],
         "roles": {
@@ -212,7 +219,41 @@ fn path_of(template: &str) -> String {
     segments.collect::<Vec<_>>().join("/")
 }
 
+/// The case of a route that ends with `below`, after the resource server of the client `api`.
+fn resource_server_case(method: Method, below: &str, last: &str) -> Option<Case> {
+    let name = if method == Method::PUT { "probe" } else { "n$N" };
+    let is_id = method == Method::PUT && below.ends_with("{type}");
+    let (class, body) = match last {
+        "resource-server" | "import" => (
+            "ResourceServerRepresentation",
+            json!({"policyEnforcementMode": "PERMISSIVE", "allowRemoteResourceManagement": false, "scopes": [{"name": "i$N"}]}),
+        ),
+        "evaluate" => {
+            ("PolicyEvaluationRequest", json!({"userId": "probe", "resources": [{"name": "probe"}]}))
+        }
+        "resource" => (
+            "ResourceRepresentation",
+            json!({"name": name, "uris": ["/$N"], "scopes": [{"name": "probe"}], "attributes": {"a": ["$N"]}}),
+        ),
+        "scope" => ("ScopeRepresentation", json!({"name": name, "displayName": "$N"})),
+        "policy" if is_id => {
+            ("PolicyRepresentation", json!({"name": name, "config": {"users": "[\"probe\"]"}}))
+        }
+        "policy" | "permission" => {
+            ("UserPolicyRepresentation", json!({"name": name, "logic": "NEGATIVE", "users": ["probe"]}))
+        }
+        _ => return None,
+    };
+    let server = format!("{REALMS}/$REALM/clients/api/authz/resource-server");
+    let path = format!("{server}{}", path_of(&below.replace("{type}", if is_id { "probe" } else { "user" })));
+    let state = Some(format!("{server}/settings"));
+    Some(Case { method, path, class: class.to_owned(), body, is_list: false, state, is_refused: false })
+}
+
 fn case(method: Method, template: &str, last: &str, schema: &Value) -> Option<Case> {
+    if let Some((_, below)) = template.split_once("/authz/resource-server") {
+        return resource_server_case(method, below, last);
+    }
     let (path, is_list) = (path_of(template), schema["type"] == "array" || last == "role-mapping-delete");
     let described =
         schema.get("items").unwrap_or(schema)["$ref"].as_str().and_then(|name| name.rsplit('/').next());
