@@ -1,9 +1,16 @@
 //! Validates changes to a resource server, and collects them for the store.
-#![allow(unused, clippy::todo, clippy::pedantic, reason = "SEAM")]
+
+mod check;
+mod removal;
+#[cfg(test)]
+mod tests;
+mod tickets;
+
+use std::collections::BTreeSet;
 
 use keyraft_model::{
-    AuthzScopeId, PolicyId, ResourceId, TicketId,
-    authorization::{Entity, EntityId, Policy, Resource, ResourceServer, Scope, Ticket},
+    AuthzScopeId,
+    authorization::{Entity, EntityId, Policy, Resource, ResourceServer, Scope},
 };
 
 use crate::PolicySet;
@@ -39,9 +46,13 @@ pub struct Changes {
 }
 
 /// A resource server that is being changed. It reads like a [`PolicySet`] that has the changes so far.
-#[derive(Debug)]
+///
+/// A change that is refused leaves it as it was.
+#[derive(Clone, Debug)]
 pub struct Edit {
     set: PolicySet,
+    original: PolicySet,
+    touched: BTreeSet<EntityId>,
 }
 
 impl std::ops::Deref for Edit {
@@ -53,52 +64,110 @@ impl std::ops::Deref for Edit {
 }
 
 impl Edit {
+    /// The most scopes, resources, policies and tickets of one resource server, taken together.
+    pub const MAX_ENTITIES: usize = 500_000;
+
     /// Begins to change a copy of `set`.
     pub fn of(set: &PolicySet) -> Self {
-        todo!()
+        Self { set: set.clone(), original: set.clone(), touched: BTreeSet::new() }
     }
-    /// Returns the changed resource server and the changes.
+
+    /// Returns the changed resource server and the changes. An entity that ends as it began is not among them.
     pub fn finish(self) -> (PolicySet, Changes) {
-        todo!()
+        let mut changes = Changes::default();
+        for id in self.touched {
+            match (entity(&self.original, &id), entity(&self.set, &id)) {
+                (before, Some(after)) if before.as_ref() != Some(&after) => changes.put.push(after),
+                (Some(_), None) => changes.removed.push(id),
+                _ => {}
+            }
+        }
+        (self.set, changes)
     }
-    /// Replaces the settings.
+
+    /// Replaces the settings, except for the id.
     pub fn put_server(&mut self, server: ResourceServer) {
-        todo!()
+        self.set.server = ResourceServer { id: self.set.server.id.clone(), ..server };
     }
+
     /// Adds or replaces a scope.
+    ///
+    /// # Errors
+    /// Its name is taken, or it exceeds a limit.
     pub fn put_scope(&mut self, scope: Scope) -> Result<(), EditError> {
-        todo!()
+        check::scope(&self.set, &scope)?;
+        self.put(Entity::Scope(scope));
+        Ok(())
     }
+
     /// Returns the id of the scope with that name, which is added if it is missing.
+    ///
+    /// # Errors
+    /// As [`Self::put_scope`].
     pub fn ensure_scope(&mut self, name: &str) -> Result<AuthzScopeId, EditError> {
-        todo!()
+        if let Some(scope) = self.scope_by_name(name) {
+            return Ok(scope.id.clone());
+        }
+        let id = AuthzScopeId::random();
+        self.put_scope(Scope { id: id.clone(), name: name.to_owned(), ..Scope::default() })?;
+        Ok(id)
     }
+
     /// Adds or replaces a resource. Tickets for scopes that it loses are removed.
-    pub fn put_resource(&mut self, resource: Resource) -> Result<(), EditError> {
-        todo!()
+    ///
+    /// # Errors
+    /// Its owner has another resource of that name or changes, a scope is missing, or it exceeds a limit.
+    pub fn put_resource(&mut self, mut resource: Resource) -> Result<(), EditError> {
+        deduplicate(&mut resource.uris);
+        deduplicate(&mut resource.scopes);
+        check::resource(&self.set, &resource)?;
+        let before = self.resource(&resource.id).map(|before| before.scopes.iter());
+        let lost: Vec<_> =
+            before.into_iter().flatten().filter(|id| !resource.scopes.contains(id)).cloned().collect();
+        if !lost.is_empty() {
+            let tickets = self.tickets_for(&resource.id);
+            let void = tickets.filter(|ticket| ticket.scope.as_ref().is_some_and(|id| lost.contains(id)));
+            self.remove_tickets(void.map(|ticket| ticket.id.clone()).collect());
+        }
+        self.put(Entity::Resource(resource));
+        Ok(())
     }
-    /// Adds or replaces a policy or permission. A cycle is refused.
-    pub fn put_policy(&mut self, policy: Policy) -> Result<(), EditError> {
-        todo!()
+
+    /// Adds or replaces a policy or permission.
+    ///
+    /// # Errors
+    /// Its name is taken, it refers to a missing entity, closes a cycle, has invalid settings or exceeds a limit.
+    pub fn put_policy(&mut self, mut policy: Policy) -> Result<(), EditError> {
+        deduplicate(&mut policy.resources);
+        deduplicate(&mut policy.scopes);
+        deduplicate(&mut policy.policies);
+        check::policy(&self.set, &policy)?;
+        self.put(Entity::Policy(Box::new(policy)));
+        Ok(())
     }
-    /// Adds or replaces a ticket, and keeps the user-managed permission of granted tickets in step.
-    pub fn put_ticket(&mut self, ticket: Ticket) -> Result<(), EditError> {
-        todo!()
+
+    fn put(&mut self, entity: Entity) {
+        self.touched.insert(entity.id());
+        self.set.put(entity);
     }
-    /// Removes a scope, with Keycloak's effects on what refers to it.
-    pub fn remove_scope(&mut self, id: &AuthzScopeId) {
-        todo!()
+
+    fn remove(&mut self, id: EntityId) {
+        self.set.remove(&id);
+        self.touched.insert(id);
     }
-    /// Removes a resource, with Keycloak's effects on what refers to it.
-    pub fn remove_resource(&mut self, id: &ResourceId) {
-        todo!()
+}
+
+fn entity(set: &PolicySet, id: &EntityId) -> Option<Entity> {
+    match id {
+        EntityId::Scope(id) => set.scope(id).cloned().map(Entity::Scope),
+        EntityId::Resource(id) => set.resource(id).cloned().map(Entity::Resource),
+        EntityId::Policy(id) => set.policy(id).cloned().map(Box::new).map(Entity::Policy),
+        EntityId::Ticket(id) => set.ticket(id).cloned().map(Entity::Ticket),
     }
-    /// Removes a policy or permission, with Keycloak's effects on what refers to it.
-    pub fn remove_policy(&mut self, id: &PolicyId) {
-        todo!()
-    }
-    /// Removes a ticket, and the access that it granted.
-    pub fn remove_ticket(&mut self, id: &TicketId) {
-        todo!()
-    }
+}
+
+/// Keeps the first of equal entries.
+fn deduplicate<T: Clone + Ord>(list: &mut Vec<T>) {
+    let mut seen = BTreeSet::new();
+    list.retain(|entry| seen.insert(entry.clone()));
 }

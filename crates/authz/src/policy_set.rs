@@ -190,6 +190,15 @@ impl PolicySet {
         self.tickets.with(TicketKey::Resource(resource.clone()))
     }
 
+    /// Returns a requester's tickets for a resource.
+    pub fn tickets_on(
+        &self,
+        resource: &ResourceId,
+        requester: &UserId,
+    ) -> impl Iterator<Item = &Ticket> + use<'_> {
+        self.tickets.with(TicketKey::Pair(resource.clone(), requester.clone()))
+    }
+
     /// Returns the tickets of a requester.
     pub fn tickets_of(&self, requester: &UserId) -> impl Iterator<Item = &Ticket> + use<'_> {
         self.tickets.with(TicketKey::Requester(requester.clone()))

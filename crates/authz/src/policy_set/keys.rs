@@ -87,6 +87,7 @@ impl Row for Policy {
 pub(super) enum TicketKey {
     Resource(ResourceId),
     Requester(UserId),
+    Pair(ResourceId, UserId),
 }
 
 impl Row for Ticket {
@@ -98,6 +99,10 @@ impl Row for Ticket {
     }
 
     fn keys(&self) -> Vec<TicketKey> {
-        vec![TicketKey::Resource(self.resource.clone()), TicketKey::Requester(self.requester.clone())]
+        vec![
+            TicketKey::Resource(self.resource.clone()),
+            TicketKey::Requester(self.requester.clone()),
+            TicketKey::Pair(self.resource.clone(), self.requester.clone()),
+        ]
     }
 }
