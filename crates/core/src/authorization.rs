@@ -5,3 +5,4 @@ pub mod requester;
 pub mod requests;
 mod resource_servers;
 pub mod sharing;
+pub(crate) mod resource_servers;

@@ -58,6 +58,8 @@ pub struct Parts {
     pub caches: Arc<Caches>,
     /// The LDAP providers with their connections.
     pub(crate) directories: directory::Directories,
+    /// The cache of resource servers.
+    pub(crate) policy_sets: authorization::resource_servers::PolicySets,
     /// The cache of branding images.
     pub(crate) images: storage::images::ImageCache,
     /// The running requests and cached keys of identity providers.
@@ -122,6 +124,7 @@ impl Core {
             outbound,
             caches,
             directories: directory::Directories::default(),
+            policy_sets: authorization::resource_servers::PolicySets::new(),
             images: storage::images::ImageCache::new(),
             upstreams: broker::upstream::ProviderStates::default(),
             disk_cache,

@@ -122,7 +122,8 @@ pub enum Entity {
 }
 
 /// The id of an [`Entity`].
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 #[expect(missing_docs, reason = "each variant is named after its entity")]
 pub enum EntityId {
     Scope(AuthzScopeId),

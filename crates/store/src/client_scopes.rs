@@ -7,7 +7,9 @@ use keyraft_model::{ClientScope, ClientUuid, RealmId, ScopeId};
 use crate::{
     Error, Source, Tx, Versioned, bulk,
     changes::Kind,
-    doc, role_lists,
+    doc,
+    resource_servers::cleanups::{self, Deleted},
+    role_lists,
     role_lists::RolesOf,
     source::{Row, args},
     sql::{Sql, statements},
@@ -118,6 +120,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Erro
     for sql in [DELETE_ROLES, REALM_REMOVE] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
+    cleanups::record(tx, realm, &Deleted::ClientScope(id.clone())).await?;
     touch(tx, realm);
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }

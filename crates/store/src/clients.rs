@@ -6,7 +6,9 @@ use crate::{
     Error, RolesOf, Source, Tx, Versioned, bulk,
     changes::Kind,
     dependents::Rows,
-    doc, role_lists,
+    doc,
+    resource_servers::cleanups::{self, Deleted},
+    role_lists,
     source::{Arg, Row, args},
     sql::{Sql, statements},
 };
@@ -169,7 +171,8 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
     Ok(ver)
 }
 
-/// Deletes a client with its roles, consents, scope mappings and service account. Returns whether it existed.
+/// Deletes a client with its roles, consents, scope mappings, service account and resource server. Returns whether it
+/// existed.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -181,6 +184,8 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
         crate::users::delete(tx, realm, &account.value.id).await?;
     }
     Rows::Consents.delete_all(tx, realm, id.as_str()).await?;
+    crate::resource_servers::delete(tx, realm, id).await?;
+    cleanups::record(tx, realm, &Deleted::Client(id.clone())).await?;
     for sql in [DELETE_SCOPE_MAPPINGS, DELETE_USES] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }

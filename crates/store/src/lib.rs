@@ -53,6 +53,7 @@ pub mod realm_lists;
 pub mod realm_parts;
 pub mod realms;
 pub mod required_actions;
+pub mod resource_servers;
 pub mod revisions;
 pub mod role_lists;
 pub mod roles;
@@ -105,6 +106,9 @@ pub fn statements() -> Vec<Sql> {
         realm_parts::ALL,
         realms::ALL,
         required_actions::ALL,
+        resource_servers::ALL,
+        resource_servers::cleanups::ALL,
+        resource_servers::entities::ALL,
         revisions::ALL,
         role_lists::ALL,
         roles::ALL,

@@ -53,6 +53,7 @@ const FILES: &[(&str, &str)] = &[
     ("0015", include_str!("../../../migrations/0015_broker_logins.sql")),
     ("0016", include_str!("../../../migrations/0016_broker_tokens.sql")),
     ("0017", include_str!("../../../migrations/0017_directory_sync.sql")),
+    ("0018", include_str!("../../../migrations/0018_authorization.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

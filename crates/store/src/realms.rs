@@ -62,6 +62,13 @@ statements! {
     SWEEP_REVISION = sweep!("revision", "id");
     SWEEP_BRANDING_IMAGE = sweep!("branding_image", "id");
     SWEEP_BROKER_LOGIN = sweep!("broker_login", "id");
+    SWEEP_AUTHZ_SCOPE = sweep!("authz_scope", "client_id", "id");
+    SWEEP_AUTHZ_RESOURCE = sweep!("authz_resource", "client_id", "id");
+    SWEEP_AUTHZ_POLICY = sweep!("authz_policy", "client_id", "id");
+    SWEEP_AUTHZ_TICKET = sweep!("authz_ticket", "client_id", "id");
+    SWEEP_AUTHZ_REMOVAL = sweep!("authz_removal", "client_id", "rev");
+    SWEEP_AUTHZ_CLEANUP = sweep!("authz_cleanup", "client_id", "rev");
+    SWEEP_AUTHZ_SERVER = sweep!("authz_server", "id");
     /// Its key is the user id at the end of `name`. A range, because SQLite would read the whole table for `IN`.
     SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 AND name >= ('sign-in/' || $1 || '/' || $2) \
                      AND name <= (SELECT max(name) FROM (SELECT name FROM server_state WHERE doc = $1 \
@@ -70,7 +77,14 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 27] = [
+const SWEEPS: [Sql; 34] = [
+    SWEEP_AUTHZ_SERVER,
+    SWEEP_AUTHZ_SCOPE,
+    SWEEP_AUTHZ_RESOURCE,
+    SWEEP_AUTHZ_POLICY,
+    SWEEP_AUTHZ_TICKET,
+    SWEEP_AUTHZ_REMOVAL,
+    SWEEP_AUTHZ_CLEANUP,
     SWEEP_USER,
     SWEEP_SHORTLIST,
     SWEEP_NAMING,

@@ -9,6 +9,7 @@ use crate::{
     Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     doc, organizations,
+    resource_servers::cleanups::{self, Deleted},
     source::{Arg, Row, args},
     sql::{Sql, statements},
 };
@@ -248,6 +249,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     }
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
     crate::revisions::delete_of_user(tx, realm, id).await?;
+    cleanups::record(tx, realm, &Deleted::User(id.clone())).await?;
     tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
     Ok(true)
 }

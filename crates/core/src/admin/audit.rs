@@ -186,6 +186,23 @@ impl Audit {
         self
     }
 
+    /// Returns a copy with a second event at the same path. `value` must contain no secret.
+    pub(crate) fn followed_by(&self, operation: Operation, resource: ResourceType, value: &Value) -> Self {
+        let second = self.events.first().map(|first| AdminEvent {
+            id: keyraft_crypto::random::uuid(),
+            operation_type: operation.to_string(),
+            resource_type: resource.to_string(),
+            representation: self.with_representation.then(|| value.to_string()),
+            ..first.clone()
+        });
+        Self {
+            events: self.events.iter().cloned().chain(second).collect(),
+            with_representation: self.with_representation,
+            is_written: AtomicBool::new(false),
+            stage: self.stage.clone(),
+        }
+    }
+
     fn is_pending(&self) -> bool {
         !self.events.is_empty() && !self.is_written.load(Ordering::Relaxed)
     }

@@ -149,8 +149,11 @@ impl Core {
             return Err(invalid_metadata("client_secret is not the client's current secret"));
         }
         let is_metadata = metadata.is_some();
-        let (input, effects) =
+        let (mut input, effects) =
             self.apply_registration_policies(actor, realm, Some(stored), registration).await?;
+        // As in Keycloak, an update neither creates nor deletes the client's resource server.
+        input.authorization_services_enabled = None;
+        input.extra.shift_remove(crate::authorization::resource_servers::settings::FIELD);
         if is_metadata {
             self.replace_client_metadata(actor, realm, &view, &input).await?;
         } else {

@@ -4,6 +4,7 @@
 //! may not grant those roles may not change or regenerate the client's credentials.
 
 pub(crate) mod access;
+mod authorization;
 mod build;
 mod input;
 mod keys;
@@ -28,6 +29,7 @@ pub use keys::{ClientKeys, KeystoreInput};
 pub(crate) use read::masked;
 pub use read::{ClientSearch, VisibleClient, representation};
 
+use self::authorization::Switch;
 use self::build::{changed_client, check_in_realm, default_client, origin};
 use crate::admin::fine_grained::{Deleted, schema};
 use crate::{
@@ -198,7 +200,11 @@ impl Core {
         if self.client(realm, &client.client_id).await?.is_some() {
             return Err(Error::Conflict { what: "client", name: client.client_id });
         }
-        let audit = audit(&client.id);
+        let (audit, switch) = (audit(&client.id), Switch::of(actor, realm, None, &client)?);
+        let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
+        // As in Keycloak, client registration takes no policies.
+        let settings =
+            authorization::settings_of(representation).filter(|_| source != UrlSource::Registration);
         let (of, client_ref) = (&realm.id, &client);
         let default_role = &realm.default_role;
         let written = self
@@ -207,7 +213,10 @@ impl Core {
                 if client_ref.service_accounts_enabled {
                     add_service_account(&tx, realm, client_ref, default_role, now).await?;
                 }
-                Ok::<_, keyraft_store::Error>(())
+                if let Some(switch) = switch {
+                    switch.write(&tx, realm, client_ref, settings).await?;
+                }
+                Ok::<_, Error>(())
             })
             .await;
         written.map_err(|error| taken(error, "client row", &client.client_id))?;
@@ -302,15 +311,24 @@ impl Core {
         }
         let (of, id) = (&realm.id, &current.id);
         let default_role = &realm.default_role;
+        let with_switch =
+            Switch::of(actor, realm, Some(current), &changed)?.map(|switch| switch.audit(audit, &changed));
         let written = self
-            .write_audited(audit, async |tx| {
+            .write_audited(with_switch.as_ref().unwrap_or(audit), async |tx| {
                 let found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound("client"))?;
-                let changed = change(&found.value, now)?;
+                let mut changed = change(&found.value, now)?;
+                let switch = Switch::of(actor, realm, Some(&found.value), &changed)?;
+                if switch.is_some() {
+                    changed.extra.shift_remove(crate::authorization::resource_servers::settings::FIELD);
+                }
                 // Two changes that are valid alone can be invalid together.
                 check_in_realm(realm, &changed)?;
                 clients::update(&tx, of, &changed, found.ver).await?;
                 access::follow_client(&tx, actor, realm, &found.value.client_id, &changed).await?;
                 sync_service_account(&tx, realm, &changed, default_role, now).await?;
+                if let Some(switch) = switch {
+                    switch.write(&tx, realm, &changed, None).await?;
+                }
                 Ok::<_, Error>(())
             })
             .await;

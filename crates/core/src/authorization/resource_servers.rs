@@ -1,12 +1,30 @@
 //! Reads and changes resource servers. Callers check permissions.
-#![allow(unused, clippy::todo, clippy::pedantic, reason = "SEAM")]
+//!
+//! A change is computed on the cached revision, and stored only if that revision is still the current one.
 
-use std::sync::Arc;
+mod cache;
+mod revision;
+pub(crate) mod settings;
 
-use keyraft_authz::{Edit, EditError, PolicySet};
-use keyraft_model::{ClientUuid, UserId};
+use std::{sync::Arc, time::Duration};
 
-use crate::{ClientView, Core, Error, RealmView, admin::audit::Audit};
+use futures::{FutureExt as _, future::BoxFuture};
+use keyraft_authz::{Changes, Edit, EditError, PolicySet};
+use keyraft_model::{ClientUuid, RealmId};
+use keyraft_store::{
+    Error as StoreError, clients,
+    resource_servers::{self as rows, Update, cleanups},
+};
+use tokio::time::{Instant, sleep, timeout_at};
+
+pub(crate) use self::cache::PolicySets;
+use self::{cache::Key, revision::Revision};
+use crate::{
+    ClientView, Core, Error, RealmView, admin::audit::Audit, services::spans, storage::unavailable::or_cached,
+};
+
+/// The time for which a change waits for its turn among those of this node and of others.
+const MAX_WAIT: Duration = Duration::from_secs(30);
 
 impl From<EditError> for Error {
     fn from(error: EditError) -> Self {
@@ -19,25 +37,48 @@ impl From<EditError> for Error {
 
 impl Core {
     /// Returns a client's resource server; `None` if it has none, or if authorization services are switched off.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the current revision is not cached and cannot be read.
     pub async fn resource_server(
         &self,
         realm: &RealmView,
         client: &ClientView,
     ) -> Result<Option<Arc<PolicySet>>, Error> {
-        todo!()
+        let current = self.current_revision(realm, &client.client.id).await?;
+        Ok(current.map(|revision| Arc::clone(&revision.set)))
     }
 
     /// Changes a client's resource server in one transaction with the admin event that `change` returns.
     ///
     /// `change` sees the current state, and runs again if another writer came first. The change is visible on every node
-    /// when this returns. Fails with [`Error::NotFound`] if the client has no resource server.
+    /// when this returns. Fails with [`Error::NotFound`] if the client has no resource server, and with [`Error::Busy`]
+    /// if it does not get its turn within 30 seconds.
     pub(crate) async fn edit_resource_server<T: Send>(
         &self,
         realm: &RealmView,
         client: &ClientUuid,
         change: impl Fn(&mut Edit) -> Result<(T, Audit), Error> + Send + Sync,
     ) -> Result<T, Error> {
-        todo!()
+        let (key, deadline) = ((realm.id.clone(), client.clone()), Instant::now() + MAX_WAIT);
+        let _turn =
+            timeout_at(deadline, self.policy_sets.writers.lock(&key)).await.map_err(|_| Error::Busy)?;
+        let mut current = self.current_revision(realm, client).await?;
+        loop {
+            let base = current.ok_or(Error::NotFound("resource server"))?;
+            let mut edit = base.edit();
+            let (value, audit) = change(&mut edit)?;
+            if self.store_revision(&key, &base, edit, &audit).await? {
+                return Ok(value);
+            }
+            if Instant::now() >= deadline {
+                return Err(Error::Busy);
+            }
+            // Jitter, so that the same node does not lose again and again.
+            sleep(Duration::from_millis(u64::from(keyraft_crypto::random::bytes::<1>()[0] % 8))).await;
+            // The other writer's change may not have been published yet.
+            current = self.read_revision(key.clone()).await?;
+        }
     }
 
     /// Gives a client an empty resource server unless it has one, without a service account or default entities.
@@ -46,14 +87,164 @@ impl Core {
         realm: &RealmView,
         client: &ClientUuid,
     ) -> Result<(), Error> {
-        todo!()
+        if self.current_revision(realm, client).await?.is_some() {
+            return Ok(());
+        }
+        let of = &realm.id;
+        self.write(async |tx| {
+            let mut found = clients::find(&tx, of, client).await?.ok_or(Error::NotFound("client"))?;
+            if !settings::is_enabled(&found.value) {
+                found.value.authorization_services_enabled = Some(true);
+                found.value.extra.shift_remove(settings::FIELD);
+                clients::update(&tx, of, &found.value, found.ver).await?;
+                settings::install_empty(&tx, of, client).await?;
+            }
+            Ok::<_, Error>(())
+        })
+        .await
     }
 
     /// Returns the realm's resource servers, each with its client.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
     pub async fn resource_servers(
         &self,
         realm: &RealmView,
     ) -> Result<Vec<(Arc<ClientView>, Arc<PolicySet>)>, Error> {
-        todo!()
+        let mut all = Vec::new();
+        for client in
+            clients::containing(&self.store, &realm.id, r#""authorizationServicesEnabled":true"#).await?
+        {
+            if let Some(view) = self.client_by_id(realm, &client.id).await?
+                && let Some(set) = self.resource_server(realm, &view).await?
+            {
+                all.push((view, set));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the current revision. The client is looked up again, because the caller's copy may predate a change.
+    async fn current_revision(
+        &self,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<Option<Arc<Revision>>, Error> {
+        if !self.features().authorization {
+            return Ok(None);
+        }
+        let view = self.client_by_id(realm, client).await?;
+        let Some(view) = view.filter(|view| settings::is_enabled(&view.client)) else { return Ok(None) };
+        let key = (realm.id.clone(), client.clone());
+        match self.cached_revision(&key, view.ver) {
+            Some(revision) => Ok(Some(revision)),
+            None => self.load_revision(realm, key, view.ver).await,
+        }
+    }
+
+    fn cached_revision(&self, key: &Key, client_ver: i64) -> Option<Arc<Revision>> {
+        self.policy_sets.current(key, (client_ver, self.caches.generation(&key.0)))
+    }
+
+    /// Reads a revision that is not cached, once for all callers. Settings that an earlier release stored are migrated.
+    fn load_revision<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        key: Key,
+        client_ver: i64,
+    ) -> BoxFuture<'a, Result<Option<Arc<Revision>>, Error>> {
+        Box::pin(async move {
+            let (cached, read) =
+                (|| self.cached_revision(&key, client_ver), || self.read_revision(key.clone()));
+            let shared = self.policy_sets.loads.get(key.clone(), self.caches.read_start(), &cached, &read);
+            if let Some(revision) = or_cached(shared.boxed(), std::future::ready(None).boxed()).await? {
+                return Ok(Some(revision));
+            }
+            let _turn = self.policy_sets.migrations.lock(&key).await;
+            settings::migrate(&self.store, realm, &key.1).await?;
+            Ok(self.read_revision(key.clone()).await?)
+        })
+    }
+
+    /// Brings the cached revision up to date with the database.
+    fn read_revision(&self, key: Key) -> BoxFuture<'static, Result<Option<Arc<Revision>>, StoreError>> {
+        let core = self.clone();
+        Box::pin(async move {
+            let (generation, known) = (core.caches.generation(&key.0), core.policy_sets.last(&key));
+            let (realm, client, known) = (&key.0, &key.1, known.as_ref());
+            // Most changes of a client leave its resource server as it is, and this node knows its own.
+            if let Some(known) = known
+                && let Some(found) = rows::find(&core.store, realm, client).await?
+                && found.value == known.head
+            {
+                core.policy_sets.put(&key, known, Some((found.ver, generation)));
+                return Ok(Some(Arc::clone(known)));
+            }
+            let known = known.map(Arc::as_ref);
+            let found = core.store.read(async |tx| Revision::read(&tx, realm, client, known).await).await?;
+            let Some(found) = found else {
+                core.policy_sets.remove(&key);
+                return Ok(None);
+            };
+            let revision = Arc::new(found.value);
+            core.policy_sets.put(&key, &revision, Some((found.ver, generation)));
+            if !revision.cleanups.is_empty() {
+                spans::spawn(core.clone().store_cleanups(realm.clone(), client.clone()));
+            }
+            Ok(Some(revision))
+        })
+    }
+
+    /// Stores the effect of the pending cleanups, so that the rows of a deleted user do not wait for the next change.
+    fn store_cleanups(self, realm: RealmId, client: ClientUuid) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Ok(Some(view)) = self.realm_by_id(&realm).await else { return };
+            if let Err(error) =
+                self.edit_resource_server(&view, &client, |_| Ok(((), Audit::default()))).await
+            {
+                tracing::debug!(%error, %realm, %client, "failed to clean up a resource server; its next change will");
+            }
+        })
+    }
+
+    /// Stores an edit of `base` with its admin event. Returns `false` if another writer came first.
+    fn store_revision<'a>(
+        &'a self,
+        key: &'a Key,
+        base: &'a Revision,
+        edit: Edit,
+        audit: &'a Audit,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(async move {
+            let (set, Changes { put, removed }) = edit.finish();
+            if put.is_empty()
+                && removed.is_empty()
+                && set.server == base.head.server
+                && base.cleanups.is_empty()
+            {
+                return self.write_audit(audit).await.map(|()| true);
+            }
+            let (realm, client) = (&key.0, &key.1);
+            let update = Update { server: &set.server, put: &put, removed: &removed };
+            let written = self.write_audited(audit, async |tx| {
+                let head = rows::update(&tx, realm, &base.head, update).await?;
+                if !base.cleanups.is_empty() {
+                    cleanups::finish(&tx, realm, client, head.rev).await?;
+                }
+                if head.is_converted {
+                    settings::drop_json(&tx, realm, client).await?;
+                }
+                Ok::<_, StoreError>(head)
+            });
+            match written.await {
+                Ok(head) => {
+                    self.policy_sets.put(key, &Arc::new(Revision::new(head, set, Vec::new())), None);
+                    Ok(true)
+                }
+                Err(Error::Conflict { .. }) => Ok(false),
+                Err(error) => Err(error),
+            }
+        })
     }
 }

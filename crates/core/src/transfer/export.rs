@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Permission, Resource},
+    authorization::resource_servers::settings,
     realm::branding,
     transfer::realm_data::{ClientData, RealmData, Representation, UserData},
 };
@@ -85,7 +86,7 @@ impl Core {
         if clients {
             actor.require(realm, Permission::ViewClients, Resource::Realm)?;
         }
-        let data = read_without_users(&self.store, &realm.name).await?;
+        let data = read_with(&self.store, &realm.name, UserScope::ServiceAccounts, clients).await?;
         // The name may belong to another realm by now.
         let data = data.filter(|data| data.parts.realm.id == realm.id);
         let options = Options { users: false, clients, roles_and_groups, secrets: Secrets::Masked };
@@ -98,15 +99,15 @@ impl Core {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn read(store: &Db, name: &str) -> Result<Option<RealmData>, Error> {
-    read_with(store, name, UserScope::All).await
+    read_with(store, name, UserScope::All, true).await
 }
 
-/// As [`read`], but without users other than service accounts.
+/// As [`read`], but without resource servers, and without users other than service accounts.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
 pub(crate) async fn read_without_users(store: &Db, name: &str) -> Result<Option<RealmData>, Error> {
-    read_with(store, name, UserScope::ServiceAccounts).await
+    read_with(store, name, UserScope::ServiceAccounts, false).await
 }
 
 /// Reads a realm with no users but its service accounts and `federatedUsers`, in a transaction from which [`Pages`] then reads the users.
@@ -114,7 +115,7 @@ pub(crate) async fn read_without_users(store: &Db, name: &str) -> Result<Option<
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn read_in(tx: &Tx, name: &str) -> Result<Option<RealmData>, Error> {
-    let mut data = read_realm(tx, name, UserScope::ServiceAccounts).await?;
+    let mut data = read_realm(tx, name, UserScope::ServiceAccounts, true).await?;
     if let Some(data) = &mut data {
         data.users.extend(pages::external_users(tx, &data.parts.realm.id).await?);
     }
@@ -128,13 +129,27 @@ enum UserScope {
     ServiceAccounts,
 }
 
-async fn read_with(store: &Db, name: &str, scope: UserScope) -> Result<Option<RealmData>, Error> {
-    Ok(store.read(async |tx| read_realm(&tx, name, scope).await).await?)
+async fn read_with(
+    store: &Db,
+    name: &str,
+    scope: UserScope,
+    with_resource_servers: bool,
+) -> Result<Option<RealmData>, Error> {
+    Ok(store.read(async |tx| read_realm(&tx, name, scope, with_resource_servers).await).await?)
 }
 
-async fn read_realm(tx: &Tx, name: &str, scope: UserScope) -> Result<Option<RealmData>, StoreError> {
+async fn read_realm(
+    tx: &Tx,
+    name: &str,
+    scope: UserScope,
+    with_resource_servers: bool,
+) -> Result<Option<RealmData>, StoreError> {
     let Some(parts) = realm_parts::load_by_name(tx, name).await? else { return Ok(None) };
-    Ok(Some(read_rest(tx, parts, scope).await?))
+    let mut data = read_rest(tx, parts, scope).await?;
+    if with_resource_servers {
+        settings::attach(tx, &mut data).await?;
+    }
+    Ok(Some(data))
 }
 
 async fn read_rest(tx: &Tx, parts: RealmParts, scope: UserScope) -> Result<RealmData, StoreError> {

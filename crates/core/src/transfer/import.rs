@@ -19,6 +19,7 @@ use keyraft_store::{
 use crate::{
     Error,
     auth::passwords,
+    authorization::resource_servers::settings,
     realm::policies::password::PasswordPolicy,
     transfer::{
         realm_data::{RealmData, Representation, UserData},
@@ -103,16 +104,19 @@ pub(crate) async fn create_realm_with(
     purge_deleted_realm(store, &prepared).await?;
     let result = store
         .write_long(Isolation::ReadCommitted, async |tx| {
-            write(&tx, &prepared, IfRealmExists::Refuse, &progress).await
+            write(&tx, &prepared, IfRealmExists::Refuse, &progress).await?;
+            settings::install_imported(&tx, &id, &prepared.data.clients).await
         })
         .await;
     match result {
-        Ok(_) => {
-            prepared.report.log();
-            Ok((id, prepared.report))
+        Ok(problems) => {
+            let mut report = prepared.report;
+            report.add_unbuilt(problems);
+            report.log();
+            Ok((id, report))
         }
-        Err(StoreError::Conflict { .. }) => Err(Error::Conflict { what: "realm", name }),
-        Err(error) => Err(error.into()),
+        Err(Error::Conflict { .. }) => Err(Error::Conflict { what: "realm", name }),
+        Err(error) => Err(error),
     }
 }
 

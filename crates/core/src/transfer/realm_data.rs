@@ -4,7 +4,10 @@ use keyraft_crypto::Secret;
 use keyraft_model::{Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, UnixMs, User};
 use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::NewUser};
 
-use crate::{realm::branding::Image, storage::images, transfer::import::Progress};
+use crate::{
+    authorization::resource_servers::settings, realm::branding::Image, storage::images,
+    transfer::import::Progress,
+};
 
 /// The number of users per insert batch.
 pub(crate) const USER_BATCH: usize = 1024;
@@ -55,15 +58,19 @@ pub struct UserData {
 }
 
 impl RealmData {
-    /// Inserts the realm with all its contents. Its id and name must be free.
+    /// Inserts the realm with all its contents except resource servers. Its id and name must be free.
     ///
     /// # Errors
     /// [`Error::Conflict`] when the id or name is taken; [`Error::Unavailable`].
     pub async fn insert(&self, tx: &Tx, progress: &Progress) -> Result<(), Error> {
         let (parts, realm) = (&self.parts, &self.parts.realm.id);
         realm_parts::insert(tx, parts).await?;
-        let all: Vec<_> =
-            self.clients.iter().map(|entry| (&entry.client, entry.scope_mappings.as_slice())).collect();
+        let stored: Vec<_> = self.clients.iter().map(|entry| settings::without_json(&entry.client)).collect();
+        let all: Vec<(&Client, &[RoleId])> = stored
+            .iter()
+            .zip(&self.clients)
+            .map(|(client, entry)| (&**client, entry.scope_mappings.as_slice()))
+            .collect();
         clients::insert_all(tx, realm, &all).await?;
         for (image, used) in &self.images {
             images::insert(tx, realm, image, "", *used).await?;

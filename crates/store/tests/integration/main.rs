@@ -10,6 +10,7 @@ mod faults;
 mod invitations;
 mod migrations;
 mod plans;
+mod resource_servers;
 mod rows;
 mod server;
 mod sessions;

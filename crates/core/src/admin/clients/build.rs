@@ -4,7 +4,8 @@ use keyraft_crypto::random;
 use keyraft_model::{Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute};
 
 use super::{
-    ClientInput, SECRET_LENGTH, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, access, levels, rules, session_limits,
+    ClientInput, SECRET_LENGTH, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, access, authorization, levels, rules,
+    session_limits,
 };
 use crate::{
     Error, RealmView,
@@ -51,7 +52,7 @@ pub(crate) fn new_client(
         (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
     }
     client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), "false".to_owned());
-    client.authorization_services_enabled.take_if(|enabled| !*enabled);
+    authorization::apply(&mut client, None, representation);
     if let Some(attributes) = &representation.attributes {
         attributes.merge_dropping_empty(&mut client.attributes);
     }
@@ -166,7 +167,7 @@ pub(super) fn changed_client(
     // An update cannot change whether this is a realm management client.
     let is_of_realm = current.attributes.get(client_attribute::REALM_CLIENT).map_or("false", String::as_str);
     client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), is_of_realm.to_owned());
-    client.authorization_services_enabled.take_if(|enabled| !*enabled);
+    authorization::apply(&mut client, Some(current), representation);
     set_flow_overrides(realm, &mut client, representation)?;
     if let Some(mappers) = &representation.protocol_mappers {
         client.protocol_mappers = mappers_of(mappers)?;

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     Error,
+    authorization::resource_servers::settings,
     transfer::{realm_data::RealmData, realm_defaults::MASTER},
 };
 
@@ -126,6 +127,10 @@ impl<'a> Batch<'a> {
                                     stream.write(&tx, &prepared.data, self.hasher, progress).await?;
                                 report.add_streamed(&prepared.data, findings);
                             }
+                            let RealmData { parts, clients, .. } = &prepared.data;
+                            report.add_unbuilt(
+                                settings::install_imported(&tx, &parts.realm.id, clients).await?,
+                            );
                             report
                         }
                     });

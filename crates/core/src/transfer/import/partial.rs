@@ -187,11 +187,14 @@ impl Core {
         let audit = actor.audit(view, Operation::Create, ResourceType::Realm, "partialImport");
         let audit = audit.for_each(done.iter().filter_map(admin_event));
         let written = self.write_audited(&audit, async |tx| write::all(&tx, view, &plan, &built).await).await;
-        written.map_err(|error: Error| match error {
+        let problems = written.map_err(|error: Error| match error {
             Error::Conflict { what: "row", .. } => conflict("Duplicate resource error".to_owned()),
             other => other,
         })?;
         masked::log(&view.name, &masks);
+        for problem in problems {
+            tracing::warn!(realm = view.name, problem, "authorization settings were not fully imported");
+        }
         Ok(done)
     }
 }

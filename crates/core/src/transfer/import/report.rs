@@ -141,6 +141,13 @@ impl Report {
         self.add(data, findings);
     }
 
+    /// Adds lines about what is refused.
+    pub(super) fn add_unbuilt(&mut self, found: Vec<String>) {
+        let mut lines = Lines::default();
+        lines.extend(found);
+        lines.append_to(&mut self.unbuilt);
+    }
+
     fn add(&mut self, data: &RealmData, findings: Findings) {
         findings.unbuilt.append_to(&mut self.unbuilt);
         findings.kept.append_to(&mut self.kept);

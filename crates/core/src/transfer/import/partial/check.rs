@@ -7,6 +7,7 @@ use crate::{
     Core, Error, RealmView,
     admin::{
         actor::{Actor, MASTER},
+        fine_grained::schema,
         groups::{may_delete, may_join},
     },
 };
@@ -31,6 +32,7 @@ impl Core {
                 actor.has_all_permissions_of(view, view.roles.of(Some(id)).map(|role| &role.id));
             if !covers_roles
                 || self.is_management(view, id).await?
+                || schema::is_admin_permissions_client(view, id)
                 || !self.has_all_permissions_of_client(view, &found.client, actor).await?
             {
                 return Err(Error::Denied("a replaced client has more authority than the caller"));

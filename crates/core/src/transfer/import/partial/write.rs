@@ -10,6 +10,7 @@ use super::{Built, Plan, Planned};
 use crate::{
     Error, RealmView,
     admin::identity_providers,
+    authorization::resource_servers::settings,
     transfer::{
         import::{
             clients::{self, RealmScopes},
@@ -122,7 +123,8 @@ pub(super) fn build(
     })
 }
 
-pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -> Result<(), Error> {
+/// Writes the entities, and returns what was not imported of their resource servers.
+pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -> Result<Vec<String>, Error> {
     let of = &view.id;
     for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
         user_rows::delete(tx, of, id).await?;
@@ -148,7 +150,7 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
         realms::invalidate(tx, of);
     }
     for entry in &built.clients {
-        client_rows::insert(tx, of, &entry.client).await?;
+        client_rows::insert(tx, of, &settings::without_json(&entry.client)).await?;
     }
     let users: Vec<_> = built.users.iter().map(UserData::as_new).collect();
     user_rows::insert_all(tx, of, &users, !view.duplicate_emails_allowed).await?;
@@ -157,5 +159,5 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
         identity_providers::put(&mut found.value, &built.identity_providers, &built.idp_mappers);
         realms::update(tx, &found.value, found.ver).await?;
     }
-    Ok(())
+    settings::install_imported(tx, of, &built.clients).await
 }

@@ -1,4 +1,4 @@
-//! Reports clients whose protocol, authenticator or authorization services are not built.
+//! Reports clients whose protocol or authenticator is not built.
 
 use std::collections::HashMap;
 
@@ -21,9 +21,6 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
         if !client.is_openid_connect() {
             let protocol = client.protocol.as_deref().unwrap_or_default();
             unbuilt.push(format!("client {name:?}: the protocol {protocol:?} is not built"));
-        }
-        if client.authorization_services_enabled == Some(true) {
-            unbuilt.push(format!("client {name:?}: authorization services are not built"));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reports fields that Keyraft does not know, and only stores and exports.
 
 use crate::{
+    authorization::resource_servers::settings,
     realm::settings::{Settings, realm::FIELDS},
     transfer::realm_data::RealmData,
 };
@@ -13,7 +14,9 @@ pub(super) fn unread(data: &RealmData, kept: &mut Vec<String>) {
         }
     }
     let mut note = |place: &str, extra: &keyraft_model::JsonObject| {
-        kept.extend(extra.keys().map(|name| format!("{place}.{name}")));
+        kept.extend(
+            extra.keys().filter(|name| *name != settings::FIELD).map(|name| format!("{place}.{name}")),
+        );
     };
     for entry in &data.clients {
         let place = format!("$.clients[{:?}]", entry.client.client_id);

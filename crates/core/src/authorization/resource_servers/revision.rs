@@ -1,0 +1,72 @@
+//! One revision of a resource server, and how it is read.
+
+use std::sync::Arc;
+
+use keyraft_authz::{Edit, PolicySet};
+use keyraft_model::{ClientUuid, RealmId};
+use keyraft_store::{
+    Error, Tx, Versioned,
+    resource_servers::{
+        self as rows, Head,
+        cleanups::{self, Deleted},
+        entities,
+    },
+};
+
+/// A resource server at one revision.
+pub(super) struct Revision {
+    pub(super) head: Head,
+    /// Its contents, after the cleanups.
+    pub(super) set: Arc<PolicySet>,
+    /// Its rows.
+    stored: PolicySet,
+    /// The deletions that its rows do not reflect yet.
+    pub(super) cleanups: Vec<Deleted>,
+}
+
+impl Revision {
+    pub(super) fn new(head: Head, stored: PolicySet, cleanups: Vec<Deleted>) -> Self {
+        let set = Arc::new(cleaned(&stored, &cleanups).finish().0);
+        Self { head, set, stored, cleanups }
+    }
+
+    /// Begins an edit of the rows that includes the cleanups.
+    pub(super) fn edit(&self) -> Edit {
+        cleaned(&self.stored, &self.cleanups)
+    }
+
+    /// Reads the current revision, with the version of its client: only what changed since `known`, if that is possible.
+    pub(super) async fn read(
+        tx: &Tx,
+        realm: &RealmId,
+        client: &ClientUuid,
+        known: Option<&Self>,
+    ) -> Result<Option<Versioned<Self>>, Error> {
+        let Some(Versioned { value: head, ver }) = rows::find(tx, realm, client).await? else {
+            return Ok(None);
+        };
+        let (mut stored, mut since) = (PolicySet::default(), 0);
+        if let Some(known) = known.filter(|known| head.follows(&known.head)) {
+            (stored, since) = (known.stored.clone(), known.head.rev);
+            for id in entities::removed_since(tx, realm, client, since).await? {
+                stored.remove(&id);
+            }
+        }
+        entities::written_since(tx, realm, client, since, &mut |entity| stored.put(entity)).await?;
+        stored.server = head.server.clone();
+        let pending = cleanups::pending(tx, realm, client).await?;
+        Ok(Some(Versioned { value: Self::new(head, stored, pending), ver }))
+    }
+}
+
+fn cleaned(stored: &PolicySet, cleanups: &[Deleted]) -> Edit {
+    let mut edit = Edit::of(stored);
+    for deleted in cleanups {
+        match deleted {
+            Deleted::User(id) => edit.forget_user(id),
+            Deleted::Client(id) => edit.forget_client(id),
+            Deleted::ClientScope(id) => edit.forget_client_scope(id),
+        }
+    }
+    edit
+}

@@ -1,0 +1,248 @@
+//! Converts between a client's `authorizationSettings` and the rows of its resource server, inside a transaction.
+//!
+//! The field arrives in imports and new clients. Earlier releases stored it with the client, and still do during an
+//! upgrade. The stored field is read only while the client has no resource server.
+
+use std::borrow::Cow;
+
+use futures::future::BoxFuture;
+use keyraft_authz::{Edit, PolicySet};
+use keyraft_model::{
+    Client, ClientUuid, RealmId, UserId,
+    authorization::{Entity, ResourceServer},
+    text,
+};
+use keyraft_store::{
+    Db, Error as StoreError, Isolation, Tx, clients, realm_parts,
+    resource_servers::{self as rows, FIRST_REV, Head},
+    users,
+};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::revision::Revision;
+use crate::{
+    Error, RealmView,
+    admin::{input::Input as _, merge::invalid},
+    authorization::representation::{self, ImportMode, Mentioned, Names, ResourceServerInput, mentioned},
+    storage::read::is_unstorable,
+    transfer::realm_data::{ClientData, RealmData},
+};
+
+/// The field of a client's representation.
+pub(crate) const FIELD: &str = "authorizationSettings";
+
+/// Whether authorization services are switched on for a client.
+pub(crate) fn is_enabled(client: &Client) -> bool {
+    client.authorization_services_enabled == Some(true)
+}
+
+/// Returns an imported client as it is stored: without the settings, which [`install_imported`] converts.
+pub(crate) fn without_json(client: &Client) -> Cow<'_, Client> {
+    if !is_enabled(client) || !client.extra.contains_key(FIELD) {
+        return Cow::Borrowed(client);
+    }
+    let mut client = client.clone();
+    client.extra.shift_remove(FIELD);
+    Cow::Owned(client)
+}
+
+/// The result of a conversion.
+struct Converted {
+    server: ResourceServer,
+    entities: Vec<Entity>,
+    /// What was not converted as it is described, as sentences.
+    problems: Vec<String>,
+    is_converted: bool,
+}
+
+impl Converted {
+    fn empty(client: &ClientUuid) -> Self {
+        let server = ResourceServer {
+            id: client.clone(),
+            allow_remote_resource_management: true,
+            ..ResourceServer::default()
+        };
+        Self { server, entities: Vec::new(), problems: Vec::new(), is_converted: true }
+    }
+
+    async fn of(
+        tx: &Tx,
+        realm: &RealmView,
+        client: &ClientUuid,
+        json: &Value,
+        mode: ImportMode,
+    ) -> Result<Self, Error> {
+        let input =
+            ResourceServerInput::deserialize(json).map_err(|error| invalid(FIELD, error.to_string()))?;
+        let names = names_in(tx, &realm.id, mentioned(realm, &input).and_client(client)).await?;
+        let mut edit = Edit::of(&PolicySet::new(Self::empty(client).server));
+        let problems = representation::import(&mut edit, realm, &names, &input, mode)?;
+        let (set, changes) = edit.finish();
+        let problems = problems.iter().map(ToString::to_string).collect();
+        Ok(Self { server: set.server, entities: changes.put, problems, is_converted: true })
+    }
+
+    /// Converts what it can. Settings that cannot be converted give a resource server that denies everything.
+    async fn leniently(tx: &Tx, realm: &RealmView, client: &Client) -> Result<Self, Error> {
+        let mut empty = Self::empty(&client.id);
+        let Some(json) = client.extra.get(FIELD).filter(|json| !json.is_null()) else { return Ok(empty) };
+        match Self::of(tx, realm, &client.id, json, ImportMode::Lenient).await {
+            Err(cause @ (Error::Invalid { .. } | Error::Conflict { .. })) => {
+                empty.server.allow_remote_resource_management = false;
+                let problem = format!(
+                    "{FIELD} cannot be converted ({cause}). They are kept, and every request is denied."
+                );
+                Ok(Self { problems: vec![problem], is_converted: false, ..empty })
+            }
+            other => other,
+        }
+    }
+
+    async fn store(&self, tx: &Tx, realm: &RealmId) -> Result<(), StoreError> {
+        let (server, epoch) = (self.server.clone(), keyraft_crypto::random::uuid());
+        let head = Head { server, epoch, rev: FIRST_REV, is_converted: self.is_converted };
+        rows::replace(tx, realm, &head, &self.entities).await
+    }
+}
+
+/// Gives a client a resource server without entities, in place of any that it has.
+pub(crate) async fn install_empty(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), StoreError> {
+    Converted::empty(client).store(tx, realm).await
+}
+
+/// Gives a new client the resource server that `json` describes, or fails for anything that it cannot resolve.
+pub(crate) fn install<'a>(
+    tx: &'a Tx,
+    realm: &'a RealmId,
+    client: &'a ClientUuid,
+    json: &'a Value,
+) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        let view = view_in(tx, realm).await?;
+        Ok(Converted::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, realm).await?)
+    })
+}
+
+/// Gives imported clients their resource servers, after all that policies may name has been written. Returns the lines
+/// for the import report.
+pub(crate) fn install_imported<'a>(
+    tx: &'a Tx,
+    realm: &'a RealmId,
+    imported: &'a [ClientData],
+) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+    Box::pin(async move {
+        let mut lines = Vec::new();
+        if !imported.iter().any(|entry| is_enabled(&entry.client)) {
+            return Ok(lines);
+        }
+        let view = view_in(tx, realm).await?;
+        for ClientData { client, .. } in imported {
+            if !is_enabled(client) {
+                continue;
+            }
+            let converted = Converted::leniently(tx, &view, client).await?;
+            converted.store(tx, realm).await?;
+            if !converted.is_converted
+                && let Some(found) = clients::find(tx, realm, &client.id).await?
+            {
+                clients::update(tx, realm, client, found.ver).await?;
+            }
+            lines.extend(
+                converted.problems.iter().map(|problem| format!("client {:?}: {problem}", client.client_id)),
+            );
+        }
+        Ok(lines)
+    })
+}
+
+/// Gives a client the resource server that an earlier release has stored or switched on, unless it has one.
+///
+/// The stored field stays until the first change, so that nodes of that release still export it.
+pub(super) async fn migrate(store: &Db, realm: &RealmView, client: &ClientUuid) -> Result<(), Error> {
+    let of = &realm.id;
+    let written = store.write_long(Isolation::Serializable, async |tx| {
+        if rows::find(&tx, of, client).await?.is_some() {
+            return Ok(Vec::new());
+        }
+        let found = clients::find(&tx, of, client).await?.filter(|found| is_enabled(&found.value));
+        let Some(found) = found else { return Ok(Vec::new()) };
+        let converted = Converted::leniently(&tx, &view_in(&tx, of).await?, &found.value).await?;
+        converted.store(&tx, of).await?;
+        Ok::<_, Error>(converted.problems)
+    });
+    let problems = match written.await {
+        // Another node came first.
+        Err(Error::Conflict { .. }) => Vec::new(),
+        other => other?,
+    };
+    for problem in problems {
+        tracing::warn!(realm = realm.name, %client, problem, "stored authorization settings were not fully migrated");
+    }
+    Ok(())
+}
+
+/// Removes the field from a stored client, because it does not describe the resource server after a change.
+pub(super) async fn drop_json(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), StoreError> {
+    if let Some(mut found) = clients::find(tx, realm, client).await?
+        && found.value.extra.shift_remove(FIELD).is_some()
+    {
+        clients::update(tx, realm, &found.value, found.ver).await?;
+    }
+    Ok(())
+}
+
+/// Sets the field of each client to be exported. Settings that have not been converted are exported as they came.
+pub(crate) fn attach<'a>(tx: &'a Tx, data: &'a mut RealmData) -> BoxFuture<'a, Result<(), StoreError>> {
+    Box::pin(async move {
+        if !data.clients.iter().any(|entry| is_enabled(&entry.client)) {
+            return Ok(());
+        }
+        let realm = RealmView::of(data.parts.clone());
+        for ClientData { client, .. } in &mut data.clients {
+            let found = if is_enabled(client) {
+                Revision::read(tx, &realm.id, &client.id, None).await?
+            } else {
+                None
+            };
+            let Some(revision) = found.map(|found| found.value) else { continue };
+            if revision.head.is_converted || revision.set.size() > 0 {
+                let names = names_in(tx, &realm.id, mentioned(&realm, revision.set.as_ref())).await?;
+                let exported = representation::export(&revision.set, &realm, &names);
+                client.extra.insert(FIELD.to_owned(), exported.to_object().into());
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Returns the realm with what the transaction has written.
+async fn view_in(tx: &Tx, realm: &RealmId) -> Result<RealmView, Error> {
+    realm_parts::load(tx, realm).await?.map(RealmView::of).ok_or(Error::NotFound("realm"))
+}
+
+/// Looks up the mentioned users and clients, including those that the transaction has written.
+async fn names_in(tx: &Tx, realm: &RealmId, mut mentioned: Mentioned) -> Result<Names, StoreError> {
+    let mut names = Names::default();
+    mentioned.users.retain(|user| !is_unstorable(user));
+    mentioned.clients.retain(|client| !is_unstorable(client));
+    for user in mentioned.users {
+        let found = match users::find(tx, realm, &UserId::from(user.as_str())).await? {
+            Some(found) => Some(found),
+            None => users::find_by_username(tx, realm, &text::lower(&user)).await?,
+        };
+        if let Some(found) = found {
+            names.add_user(&found.value.id, &found.value.username);
+        }
+    }
+    for client in mentioned.clients {
+        let found = match clients::find_by_client_id(tx, realm, &client).await? {
+            Some(found) => Some(found),
+            None => clients::find(tx, realm, &ClientUuid::from(client)).await?,
+        };
+        if let Some(found) = found {
+            names.add_client(&found.value.id, &found.value.client_id);
+        }
+    }
+    Ok(names)
+}

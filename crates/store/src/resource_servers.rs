@@ -1,0 +1,141 @@
+//! Stores the resource servers of authorization services.
+//!
+//! Each change increases a resource server's revision, and stamps the rows that it writes with it, so that a node reads
+//! only what changed. It also increases the version of the client, which is how the other nodes learn of it.
+
+pub mod cleanups;
+pub mod entities;
+
+use keyraft_model::{
+    ClientUuid, RealmId,
+    authorization::{Entity, EntityId, ResourceServer},
+};
+
+use crate::{Error, Source, Tx, Versioned, changes::Kind, doc, source::args, sql::statements};
+
+statements! {
+    FIND = "SELECT s.doc, s.epoch, s.rev, s.converted, c.ver FROM authz_server s \
+            JOIN client c ON c.realm_id = s.realm_id AND c.id = s.id WHERE s.realm_id = $1 AND s.id = $2 LIMIT 1";
+    INSERT = "INSERT INTO authz_server (realm_id, id, epoch, rev, converted, doc) \
+              SELECT realm_id, id, CAST($3 AS TEXT), CAST($4 AS BIGINT), CAST($5 AS BOOLEAN), CAST($6 AS TEXT) \
+              FROM client WHERE realm_id = $1 AND id = $2";
+    UPDATE = "UPDATE authz_server SET rev = $5, doc = $6 WHERE realm_id = $1 AND id = $2 AND epoch = $3 AND rev = $4";
+    DELETE = "DELETE FROM authz_server WHERE realm_id = $1 AND id = $2";
+}
+
+/// The revision of a new resource server.
+pub const FIRST_REV: i64 = 1;
+/// The number of revisions whose removals are kept. A node that is further behind reads everything again.
+const KEPT_REVS: i64 = 1_000;
+/// The most removals that are kept for one revision.
+const KEPT_REMOVALS: usize = 2_000;
+
+/// The row of a resource server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Head {
+    /// Its settings.
+    pub server: ResourceServer,
+    /// A random value that tells it from earlier resource servers of its client.
+    pub epoch: String,
+    /// Its revision.
+    pub rev: i64,
+    /// Whether its rows hold all that the client's `authorizationSettings` held.
+    pub is_converted: bool,
+}
+
+impl Head {
+    /// Whether the changes since `earlier` can be read.
+    pub fn follows(&self, earlier: &Self) -> bool {
+        self.epoch == earlier.epoch && (0..=KEPT_REVS).contains(&(self.rev - earlier.rev))
+    }
+}
+
+/// What a revision changes.
+#[derive(Clone, Copy, Debug)]
+pub struct Update<'a> {
+    /// The new settings.
+    pub server: &'a ResourceServer,
+    /// The entities that are added or replaced.
+    pub put: &'a [Entity],
+    /// The entities that are removed.
+    pub removed: &'a [EntityId],
+}
+
+/// Finds a client's resource server. The version is the client's.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(
+    on: &impl Source,
+    realm: &RealmId,
+    client: &ClientUuid,
+) -> Result<Option<Versioned<Head>>, Error> {
+    let Some(row) = on.row(FIND, args![realm.as_str(), client.as_str()]).await? else { return Ok(None) };
+    let head = Head {
+        server: doc::read(FIND, &row, 0)?,
+        epoch: row.text(FIND, 1)?,
+        rev: row.int(FIND, 2)?,
+        is_converted: row.bool(FIND, 3)?,
+    };
+    Ok(Some(Versioned { value: head, ver: row.int(FIND, 4)? }))
+}
+
+/// Gives a client a new resource server in place of any that it has.
+///
+/// # Errors
+/// [`Error::Conflict`] if the client does not exist, or another transaction did the same.
+pub async fn replace(tx: &Tx, realm: &RealmId, head: &Head, contents: &[Entity]) -> Result<(), Error> {
+    let client = &head.server.id;
+    tx.exec(DELETE, args![realm.as_str(), client.as_str()]).await?;
+    // An earlier release that deleted a client with this id has left its entities.
+    entities::purge(tx, realm, client).await?;
+    let doc = doc::write(&head.server)?;
+    if tx
+        .exec(INSERT, args![realm.as_str(), client.as_str(), &head.epoch, head.rev, head.is_converted, doc])
+        .await?
+        == 0
+    {
+        return Err(Error::stale(INSERT));
+    }
+    entities::put(tx, realm, client, head.rev, contents).await?;
+    touch(tx, realm, client);
+    Ok(())
+}
+
+/// Writes the revision after `head` and returns it.
+///
+/// # Errors
+/// [`Error::Conflict`] if `head` is not the current revision.
+pub async fn update(tx: &Tx, realm: &RealmId, head: &Head, update: Update<'_>) -> Result<Head, Error> {
+    let (client, Update { server, put, removed }) = (&head.server.id, update);
+    // Skipping revisions makes every other node read everything again.
+    let is_logged = removed.len() <= KEPT_REMOVALS;
+    let rev = head.rev + if is_logged { 1 } else { KEPT_REVS + 1 };
+    let args = args![realm.as_str(), client.as_str(), &head.epoch, head.rev, rev, doc::write(server)?];
+    if tx.exec(UPDATE, args).await? == 0 {
+        return Err(Error::stale(UPDATE));
+    }
+    entities::remove(tx, realm, client, removed).await?;
+    if is_logged && !removed.is_empty() {
+        entities::log_removals(tx, realm, client, rev, removed).await?;
+    }
+    entities::put(tx, realm, client, rev, put).await?;
+    touch(tx, realm, client);
+    Ok(Head { server: server.clone(), rev, ..head.clone() })
+}
+
+/// Deletes a client's resource server with its entities, if it has one.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), Error> {
+    if tx.exec(DELETE, args![realm.as_str(), client.as_str()]).await? > 0 {
+        entities::purge(tx, realm, client).await?;
+        touch(tx, realm, client);
+    }
+    Ok(())
+}
+
+fn touch(tx: &Tx, realm: &RealmId, client: &ClientUuid) {
+    tx.changed(Kind::Client, realm.as_str(), client.as_str(), None);
+}

@@ -1,0 +1,91 @@
+//! Records that a user, client or client scope to which a resource server refers was deleted.
+//!
+//! The transaction that deletes it adds a row and a revision, whatever the size of the resource server. Readers apply
+//! the pending cleanups to what they read, and the next writer stores the result.
+
+use keyraft_model::{ClientUuid, RealmId, ScopeId, UserId};
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, Source as _, Tx, doc, source::args, sql::statements, users::search::substring_pattern};
+
+statements! {
+    /// Up to `$4` resource servers after `$3` with a resource or ticket of the subject `$2`.
+    SERVERS_OF_SUBJECT = "SELECT client_id FROM authz_resource WHERE realm_id = $1 AND subject = $2 AND client_id > $3 \
+        UNION SELECT client_id FROM authz_ticket WHERE realm_id = $1 AND subject = $2 AND client_id > $3 \
+        ORDER BY client_id LIMIT $4";
+    /// The same with a policy of the type `$2` that matches `$5`.
+    SERVERS_OF_POLICY = "SELECT DISTINCT client_id FROM authz_policy WHERE realm_id = $1 AND subject = $2 \
+        AND client_id > $3 AND doc LIKE $5 ESCAPE '!' ORDER BY client_id LIMIT $4";
+    NEXT_REV = "UPDATE authz_server SET rev = rev + 1 WHERE realm_id = $1 AND id = $2 RETURNING rev";
+    INSERT = "INSERT INTO authz_cleanup (realm_id, client_id, rev, doc) VALUES ($1, $2, $3, $4)";
+    PENDING = "SELECT doc, rev FROM authz_cleanup WHERE realm_id = $1 AND client_id = $2 AND rev > $3 \
+               ORDER BY rev LIMIT $4";
+}
+
+/// The number of rows that one statement reads.
+const PAGE: u16 = 500;
+
+/// An entity of the realm that was deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Deleted {
+    /// A user, who may own resources and have tickets.
+    User(UserId),
+    /// A client, which policies may name.
+    Client(ClientUuid),
+    /// A client scope, which policies may name.
+    ClientScope(ScopeId),
+}
+
+/// Adds a cleanup to each resource server that may refer to a deleted entity.
+pub(crate) async fn record(tx: &Tx, realm: &RealmId, deleted: &Deleted) -> Result<(), Error> {
+    let (sql, subject, mentioned) = match deleted {
+        Deleted::User(id) => (SERVERS_OF_SUBJECT, id.as_str(), None),
+        Deleted::Client(id) => (SERVERS_OF_POLICY, "client", Some(doc::write(id)?)),
+        Deleted::ClientScope(id) => (SERVERS_OF_POLICY, "client-scope", Some(doc::write(id)?)),
+    };
+    let mut after = Some(ClientUuid::default());
+    while let Some(from) = after.take() {
+        let mut args = args![realm.as_str(), subject, from.as_str(), i64::from(PAGE)];
+        args.extend(mentioned.as_deref().map(|id| substring_pattern(id).into()));
+        let rows = tx.rows(sql, args).await?;
+        let clients = rows.iter().map(|row| row.id(sql, 0)).collect::<Result<Vec<ClientUuid>, _>>()?;
+        for client in &clients {
+            let Some(row) = tx.row(NEXT_REV, args![realm.as_str(), client.as_str()]).await? else { continue };
+            tx.exec(
+                INSERT,
+                args![realm.as_str(), client.as_str(), row.int(NEXT_REV, 0)?, doc::write(deleted)?],
+            )
+            .await?;
+            super::touch(tx, realm, client);
+        }
+        after = clients.get(usize::from(PAGE) - 1).cloned();
+    }
+    Ok(())
+}
+
+/// Returns the pending cleanups of a resource server, oldest first.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Corrupt`].
+pub async fn pending(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<Vec<Deleted>, Error> {
+    let (mut all, mut after) = (Vec::new(), 0_i64);
+    loop {
+        let rows = tx.rows(PENDING, args![realm.as_str(), client.as_str(), after, i64::from(PAGE)]).await?;
+        for row in &rows {
+            all.push(doc::read(PENDING, row, 0)?);
+            after = row.int(PENDING, 1)?;
+        }
+        if rows.len() < PAGE.into() {
+            return Ok(all);
+        }
+    }
+}
+
+/// Deletes the cleanups up to revision `rev`, in the transaction that stores their effect.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn finish(tx: &Tx, realm: &RealmId, client: &ClientUuid, rev: i64) -> Result<(), Error> {
+    super::entities::purge_cleanups(tx, realm, client, rev).await
+}

@@ -1,0 +1,223 @@
+//! Stores the scopes, resources, policies and tickets of resource servers, and the log of their removals.
+
+use keyraft_model::{
+    ClientUuid, RealmId,
+    authorization::{Entity, EntityId},
+};
+
+use super::KEPT_REVS;
+use crate::{
+    Error, Source as _, Sql, Tx, bulk, doc,
+    source::{Row, args},
+    sql::statements,
+};
+
+#[rustfmt::skip]
+macro_rules! page {
+    ($table:literal) => {
+        concat!(
+            "SELECT doc, rev, id FROM ", $table, " WHERE realm_id = $1 AND client_id = $2 AND (rev, id) > ($3, $4) \
+             ORDER BY rev, id LIMIT $5"
+        )
+    };
+}
+
+#[rustfmt::skip]
+macro_rules! put {
+    ($table:literal) => {
+        concat!(
+            "INSERT INTO ", $table, " (realm_id, client_id, id, rev, subject, doc) VALUES ($1, $2, $3, $4, $5, $6) \
+             ON CONFLICT (realm_id, client_id, id) \
+             DO UPDATE SET rev = excluded.rev, subject = excluded.subject, doc = excluded.doc"
+        )
+    };
+}
+
+macro_rules! remove {
+    ($table:literal) => {
+        concat!("DELETE FROM ", $table, " WHERE realm_id = $1 AND client_id = $2 AND id = $3")
+    };
+}
+
+/// Deletes up to `$4` rows of a resource server whose revision is at most `$3`.
+#[rustfmt::skip]
+macro_rules! purge {
+    ($table:literal, $key:literal) => {
+        concat!(
+            "DELETE FROM ", $table, " WHERE (realm_id, client_id, ", $key, ") IN (SELECT realm_id, client_id, ", $key,
+            " FROM ", $table, " WHERE realm_id = $1 AND client_id = $2 AND rev <= $3 LIMIT $4)"
+        )
+    };
+}
+
+statements! {
+    PAGE_OF_SCOPES = page!("authz_scope");
+    PAGE_OF_RESOURCES = page!("authz_resource");
+    PAGE_OF_POLICIES = page!("authz_policy");
+    PAGE_OF_TICKETS = page!("authz_ticket");
+    PUT_SCOPE = put!("authz_scope");
+    PUT_RESOURCE = put!("authz_resource");
+    PUT_POLICY = put!("authz_policy");
+    PUT_TICKET = put!("authz_ticket");
+    REMOVE_SCOPE = remove!("authz_scope");
+    REMOVE_RESOURCE = remove!("authz_resource");
+    REMOVE_POLICY = remove!("authz_policy");
+    REMOVE_TICKET = remove!("authz_ticket");
+    PURGE_SCOPES = purge!("authz_scope", "id");
+    PURGE_RESOURCES = purge!("authz_resource", "id");
+    PURGE_POLICIES = purge!("authz_policy", "id");
+    PURGE_TICKETS = purge!("authz_ticket", "id");
+    PURGE_REMOVALS = purge!("authz_removal", "rev");
+    PURGE_CLEANUPS = purge!("authz_cleanup", "rev");
+    LOG_REMOVALS = "INSERT INTO authz_removal (realm_id, client_id, rev, doc) VALUES ($1, $2, $3, $4)";
+    REMOVALS = "SELECT doc FROM authz_removal WHERE realm_id = $1 AND client_id = $2 AND rev > $3 ORDER BY rev LIMIT $4";
+}
+
+/// The number of rows that one statement reads.
+const PAGE: u16 = 1_000;
+/// The number of rows that one statement deletes.
+const BATCH: u32 = 20_000;
+
+/// Passes each entity that was written after revision `since` to `each`.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Corrupt`].
+pub async fn written_since(
+    tx: &Tx,
+    realm: &RealmId,
+    client: &ClientUuid,
+    since: i64,
+    each: &mut (dyn FnMut(Entity) + Send),
+) -> Result<(), Error> {
+    type Reader = fn(Sql, &Row) -> Result<Entity, Error>;
+    let tables: [(Sql, Reader); 4] = [
+        (PAGE_OF_SCOPES, |sql, row| doc::read(sql, row, 0).map(Entity::Scope)),
+        (PAGE_OF_RESOURCES, |sql, row| doc::read(sql, row, 0).map(Entity::Resource)),
+        (PAGE_OF_POLICIES, |sql, row| doc::read(sql, row, 0).map(Entity::Policy)),
+        (PAGE_OF_TICKETS, |sql, row| doc::read(sql, row, 0).map(Entity::Ticket)),
+    ];
+    for (sql, read) in tables {
+        let mut after = Some((since + 1, String::new()));
+        while let Some((rev, id)) = after.take() {
+            let rows = tx
+                .rows(sql.uncached(), args![realm.as_str(), client.as_str(), rev, id, i64::from(PAGE)])
+                .await?;
+            for row in &rows {
+                each(read(sql, row)?);
+            }
+            if let Some(last) = rows.get(usize::from(PAGE) - 1) {
+                after = Some((last.int(sql, 1)?, last.text(sql, 2)?));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the entities that were removed after revision `since`, which the current one must [follow].
+///
+/// [follow]: super::Head::follows
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Corrupt`].
+pub async fn removed_since(
+    tx: &Tx,
+    realm: &RealmId,
+    client: &ClientUuid,
+    since: i64,
+) -> Result<Vec<EntityId>, Error> {
+    let mut removed = Vec::new();
+    for row in tx.rows(REMOVALS, args![realm.as_str(), client.as_str(), since, KEPT_REVS]).await? {
+        removed.extend(doc::read::<Vec<EntityId>>(REMOVALS, &row, 0)?);
+    }
+    Ok(removed)
+}
+
+pub(super) async fn put(
+    tx: &Tx,
+    realm: &RealmId,
+    client: &ClientUuid,
+    rev: i64,
+    all: &[Entity],
+) -> Result<(), Error> {
+    for some in all.chunks(PAGE.into()) {
+        let [mut scopes, mut resources, mut policies, mut tickets] = [const { Vec::new() }; 4];
+        for entity in some {
+            let (rows, id, subject, doc) = match entity {
+                Entity::Scope(scope) => (&mut scopes, scope.id.as_str(), "", doc::write(scope)?),
+                Entity::Resource(resource) => {
+                    let subject =
+                        resource.owner.as_ref().map_or(resource.name.as_str(), |owner| owner.as_str());
+                    (&mut resources, resource.id.as_str(), subject, doc::write(resource)?)
+                }
+                Entity::Policy(policy) => {
+                    (&mut policies, policy.id.as_str(), policy.rule.type_name(), doc::write(policy)?)
+                }
+                Entity::Ticket(ticket) => {
+                    (&mut tickets, ticket.id.as_str(), ticket.requester.as_str(), doc::write(ticket)?)
+                }
+            };
+            rows.push(args![realm.as_str(), client.as_str(), id, rev, subject, doc]);
+        }
+        for (sql, rows) in
+            [(PUT_SCOPE, scopes), (PUT_RESOURCE, resources), (PUT_POLICY, policies), (PUT_TICKET, tickets)]
+        {
+            bulk::insert(tx, sql, rows).await?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn remove(
+    tx: &Tx,
+    realm: &RealmId,
+    client: &ClientUuid,
+    ids: &[EntityId],
+) -> Result<(), Error> {
+    for id in ids {
+        let (sql, id) = match id {
+            EntityId::Scope(id) => (REMOVE_SCOPE, id.as_str()),
+            EntityId::Resource(id) => (REMOVE_RESOURCE, id.as_str()),
+            EntityId::Policy(id) => (REMOVE_POLICY, id.as_str()),
+            EntityId::Ticket(id) => (REMOVE_TICKET, id.as_str()),
+        };
+        tx.exec(sql, args![realm.as_str(), client.as_str(), id]).await?;
+    }
+    Ok(())
+}
+
+/// Logs the removals of a revision, and drops those that no node may ask for.
+pub(super) async fn log_removals(
+    tx: &Tx,
+    realm: &RealmId,
+    client: &ClientUuid,
+    rev: i64,
+    removed: &[EntityId],
+) -> Result<(), Error> {
+    tx.exec(LOG_REMOVALS, args![realm.as_str(), client.as_str(), rev, doc::write(&removed)?]).await?;
+    purge_until(tx, PURGE_REMOVALS, realm, client, rev - KEPT_REVS).await
+}
+
+/// Deletes the cleanups up to revision `rev`.
+pub(super) async fn purge_cleanups(
+    tx: &Tx,
+    realm: &RealmId,
+    client: &ClientUuid,
+    rev: i64,
+) -> Result<(), Error> {
+    purge_until(tx, PURGE_CLEANUPS, realm, client, rev).await
+}
+
+/// Deletes all rows of a resource server except its own.
+pub(super) async fn purge(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), Error> {
+    for sql in [PURGE_SCOPES, PURGE_RESOURCES, PURGE_POLICIES, PURGE_TICKETS, PURGE_REMOVALS, PURGE_CLEANUPS]
+    {
+        purge_until(tx, sql, realm, client, i64::MAX).await?;
+    }
+    Ok(())
+}
+
+async fn purge_until(tx: &Tx, sql: Sql, realm: &RealmId, client: &ClientUuid, rev: i64) -> Result<(), Error> {
+    let args = || args![realm.as_str(), client.as_str(), rev, i64::from(BATCH)];
+    while tx.exec(sql.uncached(), args()).await? == u64::from(BATCH) {}
+    Ok(())
+}
