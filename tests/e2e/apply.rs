@@ -1,5 +1,6 @@
 //! `keyraft apply` makes a running server match a file.
 
+mod authorization;
 mod federation;
 mod files;
 mod interruptions;

@@ -4,6 +4,7 @@
 //! nothing. Only if both succeed for every realm does a second pass write. A missing realm is created in one request.
 
 mod actions;
+mod authorization;
 mod catalog;
 mod clients;
 mod components;

@@ -6,6 +6,7 @@ use keyraft_model::client_attribute;
 use serde_json::{Value, json};
 
 use super::{
+    authorization,
     catalog::path_of,
     desired::{Node, fields, find, list, retain, strings, text, without},
     diff,
@@ -89,12 +90,6 @@ async fn update_one(pass: &mut Pass<'_>, client: Node<'_>, has: &Value) -> anyho
         }
         return Ok(());
     }
-    if client.at("authorizationSettings").is_mentioned() {
-        pass.skip(
-            &format!("authorizationSettings of {title}"),
-            "they are set only when the client is created",
-        );
-    }
     wanted[OVERRIDES] = overrides(pass, client, has, &mut lines).await?;
     if !lines.is_empty() {
         pass.plan.change(&title, &lines);
@@ -137,6 +132,9 @@ fn comparable(client: Node<'_>, has: &Value) -> Value {
         }
         _ => true,
     });
+    if is_resource_server && after["publicClient"] != true && after["bearerOnly"] != true {
+        wanted["authorizationServicesEnabled"] = true.into();
+    }
     wanted
 }
 
@@ -205,6 +203,7 @@ pub(super) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::R
         let mut lines = Vec::new();
         body[OVERRIDES] = overrides(pass, client, &Value::Null, &mut lines).await?;
         body["protocolMappers"] = mappers::of(client).into();
+        authorization::defer(&mut body);
         for kind in ["default", "optional"] {
             for scope in strings(&client.full[format!("{kind}ClientScopes")]) {
                 scopes::resolve(pass, &format!("{title}: {kind} scope"), scope).await?;
@@ -249,7 +248,12 @@ async fn post(pass: &mut Pass<'_>, client: Value, has_policies: bool) -> anyhow:
             return result;
         }
     }
-    pass.write(Method::POST, "clients", &with_import_defaults(&client)).await.map(drop)
+    let mut client = with_import_defaults(&client);
+    // This endpoint refuses scripts.
+    if let Some(settings) = client.get_mut(authorization::FIELD) {
+        *settings = json!({});
+    }
+    pass.write(Method::POST, "clients", &client).await.map(drop)
 }
 
 /// Spells out the defaults of an import. The clients endpoint would make a public client that allows the password grant.

@@ -7,6 +7,7 @@ use keyraft_crypto::random;
 use serde_json::Value;
 
 use super::{
+    authorization,
     desired::{Desired, find, list, text},
     server::{Server, has_status},
 };
@@ -34,6 +35,12 @@ pub(super) async fn create(server: &mut Server, desired: &Desired) -> anyhow::Re
     let has_all_users = body.to_string().len() <= MAX_BODY;
     if !has_all_users {
         remove_users(&mut body);
+        // Policies and resources may name those users.
+        body.get_mut("clients")
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten()
+            .for_each(authorization::defer);
     }
     post(server, "/admin/realms", body).await?;
     server.renew_token();

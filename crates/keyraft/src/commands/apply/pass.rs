@@ -5,7 +5,7 @@ use keyraft_core::transfer::import::preview::Preview;
 use serde_json::Value;
 
 use super::{
-    actions,
+    actions, authorization,
     catalog::Catalog,
     clients, components,
     desired::{Desired, Node},
@@ -103,7 +103,8 @@ impl<'a> Pass<'a> {
         Box::pin(components::federation(self)).await?;
         providers::reconcile(self).await?;
         Box::pin(users::reconcile(self)).await?;
-        Box::pin(organizations::reconcile(self)).await
+        Box::pin(organizations::reconcile(self)).await?;
+        Box::pin(authorization::reconcile(self)).await
     }
 
     pub(super) fn writes(&self) -> bool {

@@ -131,13 +131,13 @@ impl Server {
         request.send().await.with_context(|| format!("no response to {method} {at}"))
     }
 
-    /// Reads a resource; `None` for 404.
+    /// Reads a resource; `None` for 404, and for the 204 of a search without a result.
     ///
     /// # Errors
     /// Fails if the server rejects the request or does not respond.
     pub(super) async fn read(&mut self, path: &str) -> anyhow::Result<Option<Value>> {
         let response = self.send(Method::GET, path, None).await?;
-        if response.status() == StatusCode::NOT_FOUND {
+        if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::NO_CONTENT) {
             return Ok(None);
         }
         let response = accepted(response, "GET", path).await?;
