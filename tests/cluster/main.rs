@@ -10,6 +10,7 @@
 
 mod abuse_limits;
 mod account;
+mod authorization;
 mod branding;
 mod brokering;
 mod browser;

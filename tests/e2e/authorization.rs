@@ -6,3 +6,5 @@ mod admin_matrix;
 mod photos;
 mod protection;
 mod sharing;
+mod lifecycle;
+mod transfer;

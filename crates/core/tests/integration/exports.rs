@@ -353,3 +353,31 @@ async fn import_report_says_what_happens_to_each_flow_step() {
     assert!(x509.contains("no client certificate"), "{report}");
     assert!(webauthn.contains("unless another alternative verifies a credential"), "{report}");
 }
+
+#[tokio::test]
+async fn import_reports_policies_that_deny_and_keeps_settings_that_do_not_convert() {
+    let server = Fixture::open().await;
+    let policies = json!([
+        {"name": "script", "type": "js", "config": {"code": "$evaluation.deny();"}},
+        {"name": "not ada", "type": "user", "logic": "NEGATIVE", "config": {"users": r#"["ada"]"#}},
+        {"name": "consoles", "type": "client", "config": {"clients": r#"["admin-cli"]"#}},
+    ]);
+    let broken = json!({"resources": [{"type": "nameless"}]});
+    let clients = json!([
+        {"clientId": "a", "authorizationSettings": {"policies": policies}},
+        {"clientId": "b", "authorizationSettings": broken},
+    ]);
+
+    let report = server.import(json!({"realm": "authz", "clients": clients})).await;
+
+    let expected = [
+        r#"client "a": policy "script""#,
+        r#"client "a": policy "not ada""#,
+        r#"client "b": authorizationSettings"#,
+    ];
+    assert_eq!(report.unbuilt.len(), expected.len(), "{report}");
+    assert!(report.unbuilt.iter().zip(expected).all(|(line, start)| line.starts_with(start)), "{report}");
+    let export = server.export("authz", Options::BACKUP).await;
+    let kept = export["clients"].as_array().expect("a list").iter().find(|client| client["clientId"] == "b");
+    assert_eq!(kept.expect("is exported")["authorizationSettings"], broken);
+}

@@ -11,6 +11,7 @@ mod leaves;
 mod permissions;
 mod races;
 mod realms;
+mod resource_servers;
 mod revisions;
 mod rows;
 mod settings;
