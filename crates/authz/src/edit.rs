@@ -86,8 +86,9 @@ impl Edit {
     }
 
     /// Replaces the settings, except for the id.
-    pub fn put_server(&mut self, server: ResourceServer) {
-        self.set.server = ResourceServer { id: self.set.server.id.clone(), ..server };
+    pub fn put_server(&mut self, mut server: ResourceServer) {
+        server.id = self.set.server.id.clone();
+        self.set.server = server;
     }
 
     /// Adds or replaces a scope.

@@ -48,7 +48,7 @@ pub(crate) fn without_json(client: &Client) -> Cow<'_, Client> {
 }
 
 /// The result of a conversion.
-struct Converted {
+struct Conversion {
     server: ResourceServer,
     entities: Vec<Entity>,
     /// What was not converted as it is described, as sentences.
@@ -56,7 +56,7 @@ struct Converted {
     is_converted: bool,
 }
 
-impl Converted {
+impl Conversion {
     fn empty(client: &ClientUuid) -> Self {
         let server = ResourceServer {
             id: client.clone(),
@@ -108,7 +108,7 @@ impl Converted {
 
 /// Gives a client a resource server without entities, in place of any that it has.
 pub(crate) async fn install_empty(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), StoreError> {
-    Converted::empty(client).store(tx, realm).await
+    Conversion::empty(client).store(tx, realm).await
 }
 
 /// Gives a new client the resource server that `json` describes, or fails for anything that it cannot resolve.
@@ -120,7 +120,7 @@ pub(crate) fn install<'a>(
 ) -> BoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
         let view = view_in(tx, realm).await?;
-        Ok(Converted::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, realm).await?)
+        Ok(Conversion::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, realm).await?)
     })
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn install_imported<'a>(
             if !is_enabled(client) {
                 continue;
             }
-            let converted = Converted::leniently(tx, &view, client).await?;
+            let converted = Conversion::leniently(tx, &view, client).await?;
             converted.store(tx, realm).await?;
             if !converted.is_converted
                 && let Some(found) = clients::find(tx, realm, &client.id).await?
@@ -167,7 +167,7 @@ pub(super) async fn migrate(store: &Db, realm: &RealmView, client: &ClientUuid) 
         }
         let found = clients::find(&tx, of, client).await?.filter(|found| is_enabled(&found.value));
         let Some(found) = found else { return Ok(Vec::new()) };
-        let converted = Converted::leniently(&tx, &view_in(&tx, of).await?, &found.value).await?;
+        let converted = Conversion::leniently(&tx, &view_in(&tx, of).await?, &found.value).await?;
         converted.store(&tx, of).await?;
         Ok::<_, Error>(converted.problems)
     });
