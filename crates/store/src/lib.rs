@@ -119,6 +119,7 @@ pub fn statements() -> Vec<Sql> {
         users::search::ALL,
         users::search::post_filter::ALL,
         users::search::prefixes::ALL,
+        users::search::restricted::ALL,
         users::search::first_pages::ALL,
         users::prefix_cache::ALL,
         users::prefix_cache::name_changes::ALL,

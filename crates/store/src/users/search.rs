@@ -4,7 +4,8 @@
 //! wildcard, and `"word"` matches exactly. The fields `username`, `email`, `firstName` and `lastName` match substrings,
 //! with `%` and `_` as in SQL, or exactly with `exact`. A single word is found through four indexes (`prefixes`) and an
 //! attribute through its rows; any other search scans the realm by username. Conditions that do not fit into one
-//! statement are applied to its results (`post_filter`).
+//! statement are applied to its results (`post_filter`). A caller who may view only some users gets statements of their
+//! own (`restricted`).
 
 use keyraft_model::{RealmId, User, text};
 
@@ -44,6 +45,8 @@ pub struct UserQuery {
     pub service_accounts: bool,
     /// A federated identity that the user must have.
     pub linked: Option<LinkQuery>,
+    /// The only users that may be found.
+    pub restriction: Option<Box<Restriction>>,
 }
 
 /// An account at an identity provider.
@@ -81,6 +84,7 @@ pub(crate) mod post_filter;
 pub(crate) mod prefixes;
 
 pub use post_filter::matches;
+pub use restricted::{Among, IdSets, Restriction};
 
 macro_rules! has_attribute {
     ($name:literal, $value:literal, $pattern:literal) => {
@@ -123,6 +127,8 @@ macro_rules! by_patterns {
         )
     };
 }
+
+pub(crate) mod restricted;
 
 statements! {
     LIST = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND service_client_id = '' \
@@ -168,7 +174,10 @@ async fn page(
     max: i64,
 ) -> Result<Vec<Versioned<User>>, Error> {
     let (first, max) = (first.max(0), max.max(0));
-    let (sql, mut args) = if query.is_empty() {
+    let (sql, mut args) = if let Some(restriction) = &query.restriction {
+        let plan = restriction.plan(realm, query);
+        (plan.page.uncached(), plan.args)
+    } else if query.is_empty() {
         (LIST, args![realm.as_str()])
     } else if let Some(prefix) = query.prefix() {
         return prefixes::page(on, realm, query, &prefix, (first, max)).await;
@@ -191,6 +200,10 @@ async fn read(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versione
 pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
     if query.needs_post_filter() {
         return post_filter::count(on, realm, query).await;
+    }
+    if let Some(restriction) = &query.restriction {
+        let plan = restriction.plan(realm, query);
+        return number(on, plan.count.uncached(), plan.args).await;
     }
     if query.is_empty() {
         return count_all(on, realm).await;

@@ -24,13 +24,15 @@ const KEYS: [&str; 11] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 14] = [
+const ALLOWED: [(&str, &str); 16] = [
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
     ("holdings::USERS", "reads 64 users by their primary keys"),
     ("holdings::OF_LDAP_IDS", "reads 64 entry ids, each of which belongs to one user per provider"),
     ("organizations::COUNT_MEMBERS", COUNT),
+    ("restricted::COUNT_AMONG", COUNT),
+    ("restricted::COUNT_EXCEPT", COUNT),
     ("search::SEARCH_COUNT", COUNT),
     ("search::ATTRIBUTES_COUNT", COUNT),
     ("search::PATTERNS_COUNT", COUNT),

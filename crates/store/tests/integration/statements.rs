@@ -142,6 +142,7 @@ async fn login_and_search_reads_use_an_index() {
             "prefixes::PAGE",
             "prefixes::COUNT",
             "prefixes::FILTERED",
+            "_AMONG",
             "::MEMBERS",
             "::USERS_WITH",
         ]

@@ -1,0 +1,185 @@
+//! Searches among the users whom an administrator with fine-grained permissions may view.
+//!
+//! All ids travel in one parameter, because the databases have no list type in common. It holds a power of two of entries
+//! of one width, which the statement halves until they are single. An entry is a letter for its set, an id and padding.
+
+use keyraft_model::{GroupId, OrganizationId, RealmId, RoleId};
+
+use super::{NOTHING, Plan, SLOTS, UserQuery, conditions, exact_key, infix, search_pattern};
+use crate::{
+    organizations::MemberQuery,
+    source::{Arg, args},
+    sql::statements,
+};
+
+/// Some users, and the direct members of some groups.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct IdSets {
+    /// The ids of users.
+    pub users: Vec<String>,
+    /// The ids of groups.
+    pub groups: Vec<String>,
+}
+
+/// The users from which a search starts.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Among {
+    /// The users with these ids.
+    Users(Vec<String>),
+    /// The direct members of a group.
+    Group(GroupId),
+    /// The direct holders of a role.
+    Role(RoleId),
+    /// The matching members of an organization.
+    Organization(OrganizationId, MemberQuery),
+}
+
+/// Limits a search to the users who are allowed and not denied.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Restriction {
+    /// The allowed users; `None` allows all.
+    pub allowed: Option<IdSets>,
+    /// The denied users.
+    pub denied: IdSets,
+    /// A further limit.
+    pub among: Option<Among>,
+}
+
+macro_rules! entries {
+    () => {
+        "WITH RECURSIVE part (t) AS (SELECT CAST($27 AS TEXT) UNION ALL \
+           SELECT CASE WHEN half.k = 0 THEN substr(t, 1, length(t) >> 1) ELSE substr(t, (length(t) >> 1) + 1) END \
+             FROM part, (SELECT 0 AS k UNION ALL SELECT 1) half WHERE length(t) > CAST($28 AS BIGINT)), \
+         entry AS (SELECT substr(t, 1, 1) AS tag, rtrim(substr(t, 2), CAST($29 AS TEXT)) AS val FROM part \
+                    WHERE length(t) = CAST($28 AS BIGINT)) "
+    };
+}
+
+/// Whether the user is in the set of users or in the set of groups that these letters mark.
+///
+/// `IS TRUE` makes PostgreSQL hash the groups once, instead of joining the entries again for each user.
+macro_rules! is_in {
+    ($users:literal, $groups:literal) => {
+        concat!(
+            "(id IN (SELECT val FROM entry WHERE tag = '",
+            $users,
+            "') OR EXISTS (SELECT 1 FROM usr_grp m WHERE m.realm_id = $1 AND m.usr_id = usr.id \
+             AND (m.grp_id IN (SELECT val FROM entry WHERE tag = '",
+            $groups,
+            "')) IS TRUE))"
+        )
+    };
+}
+
+macro_rules! except_denied {
+    () => {
+        concat!(
+            " FROM usr WHERE ",
+            conditions!(),
+            by_patterns!(),
+            " AND ($30 OR ",
+            is_in!("a", "b"),
+            ") AND NOT ",
+            is_in!("d", "e"),
+            " AND (NOT $31 OR EXISTS (SELECT 1 FROM usr_link l WHERE l.realm_id = $1 AND l.usr_id = usr.id \
+             AND ($32 = '' OR l.alias = $32) AND ($33 = '' OR l.subject = $33)))"
+        )
+    };
+}
+
+macro_rules! among {
+    () => {
+        " AND id IN (SELECT val FROM entry WHERE tag = 'u' \
+          UNION SELECT usr_id FROM usr_grp WHERE realm_id = $1 AND grp_id IN (SELECT val FROM entry WHERE tag = 'g') \
+          UNION SELECT usr_id FROM usr_role WHERE realm_id = $1 AND role_id = $34 \
+          UNION SELECT usr_id FROM usr_org WHERE realm_id = $1 AND org_id = $35 AND ($36 < 0 OR managed = ($36 = 1)))"
+    };
+}
+
+statements! {
+    PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $34 OFFSET $35");
+    COUNT_EXCEPT = concat!(entries!(), "SELECT count(*)", except_denied!());
+    /// Orders by an expression, or SQLite would walk the whole realm by username.
+    PAGE_AMONG = concat!(entries!(), "SELECT doc, ver", except_denied!(), among!(),
+                         " ORDER BY username || '' LIMIT $37 OFFSET $38");
+    COUNT_AMONG = concat!(entries!(), "SELECT count(*)", except_denied!(), among!());
+}
+
+/// The index of the argument for the first word of a search.
+const FIRST_WORD: usize = 10;
+
+impl Restriction {
+    pub(super) fn plan(&self, realm: &RealmId, query: &UserQuery) -> Plan {
+        let mut args = conditions(realm, query);
+        let is_exact = query.exact != Some(false);
+        for slot in 0..SLOTS {
+            args.extend(match query.attributes.get(slot) {
+                Some((name, value)) if is_exact => args![name, exact_key(value), NOTHING],
+                Some((name, value)) => args![name, NOTHING, infix(value)],
+                None => args!["", NOTHING, NOTHING],
+            });
+        }
+        let (list, width) = pack(&self.entries());
+        let link = query.linked.clone().unwrap_or_default();
+        let is_all_allowed = self.allowed.is_none() || self.among.is_none();
+        args.extend(args![list, width, NOTHING, is_all_allowed]);
+        args.extend(args![query.linked.is_some(), link.provider, link.subject]);
+        let start = match &self.among {
+            None if self.allowed.is_none() => return Plan { page: PAGE_EXCEPT, count: COUNT_EXCEPT, args },
+            None | Some(Among::Users(_) | Among::Group(_)) => args![NOTHING, NOTHING, -1_i64],
+            Some(Among::Role(id)) => args![id.as_str(), NOTHING, -1_i64],
+            Some(Among::Organization(id, members)) => {
+                if let Some(word) = args.get_mut(FIRST_WORD) {
+                    *word = Arg::Text(search_pattern(&members.search, members.exact));
+                }
+                args![NOTHING, id.as_str(), members.managed.map_or(-1, i64::from)]
+            }
+        };
+        args.extend(start);
+        Plan { page: PAGE_AMONG, count: COUNT_AMONG, args }
+    }
+
+    /// The ids with the letters of their sets. Without `among`, the search starts from the allowed users.
+    fn entries(&self) -> Vec<(char, &str)> {
+        let mut sets = vec![('d', &self.denied.users), ('e', &self.denied.groups)];
+        if let Some(allowed) = &self.allowed {
+            let (users, groups) = if self.among.is_some() { ('a', 'b') } else { ('u', 'g') };
+            sets.extend([(users, &allowed.users), (groups, &allowed.groups)]);
+        }
+        if let Some(Among::Users(ids)) = &self.among {
+            sets.push(('u', ids));
+        }
+        let mut entries: Vec<_> =
+            sets.into_iter().flat_map(|(tag, ids)| ids.iter().map(move |id| (tag, id.as_str()))).collect();
+        if let Some(Among::Group(id)) = &self.among {
+            entries.push(('g', id.as_str()));
+        }
+        entries
+    }
+}
+
+/// Returns the entries as one string, and the width of each in characters.
+fn pack(entries: &[(char, &str)]) -> (String, i64) {
+    let longest = entries.iter().map(|(_, id)| id.chars().count()).max().unwrap_or(0);
+    let mut list = String::new();
+    for (tag, id) in entries {
+        list.push(*tag);
+        list.push_str(id);
+        list.push_str(&NOTHING.repeat(longest - id.chars().count()));
+    }
+    list.push_str(&NOTHING.repeat((entries.len().next_power_of_two() - entries.len()) * (longest + 1)));
+    (list, i64::try_from(longest + 1).unwrap_or(i64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_are_padded_to_one_width_and_a_power_of_two() {
+        let (list, width) = pack(&[('u', "ab"), ('g', "é"), ('d', "cd")]);
+
+        assert_eq!((list.replace(NOTHING, "."), width), ("uabgé.dcd...".to_owned(), 3));
+        assert_eq!(pack(&[]), (NOTHING.to_owned(), 1));
+    }
+}
