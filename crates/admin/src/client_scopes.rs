@@ -1,6 +1,10 @@
 //! `client-scopes`.
 
-use keyraft_core::admin::{actor::Permission, client_scopes::ClientScopeInput, input::Input};
+use keyraft_core::admin::{
+    actor::{Permission, Resource},
+    client_scopes::ClientScopeInput,
+    input::Input,
+};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, nulls, reply::Reply, representation};
@@ -9,7 +13,7 @@ const UNKNOWN: &str = "Could not find client scope";
 
 /// `GET client-scopes`. A caller who may only query clients gets an empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    if !cx.actor.has(Permission::ViewClients) {
+    if !cx.may(Permission::ViewClients, Resource::AllClients) {
         return Ok(Reply::Json(json!([])));
     }
     Ok(Reply::Json(cx.realm.scopes.values().map(representation::client_scope).collect::<Value>()))

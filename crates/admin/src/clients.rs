@@ -16,7 +16,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 /// list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
-    if !cx.actor.has(Permission::ViewClients) {
+    if !cx.actor.may_have(Permission::ViewClients) {
         return Ok(Reply::Json(json!([])));
     }
     let pairs = crate::users::attributes(cx.query.filled("q").unwrap_or_default());

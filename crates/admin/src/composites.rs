@@ -12,7 +12,12 @@ use crate::{
 };
 
 fn included<'a>(cx: &'a Context, role: &'a Role) -> impl Iterator<Item = &'a Role> {
-    role.composites.iter().filter_map(|id| cx.realm.roles.find(id))
+    role.composites.iter().filter_map(|id| cx.realm.roles.find(id)).filter(|role| is_shown(cx, role))
+}
+
+/// A caller with grants sees only the included roles that they may view.
+fn is_shown(cx: &Context, role: &Role) -> bool {
+    !cx.actor.has_grants() || cx.actor.may_view_role(&cx.realm, role)
 }
 
 /// `GET …/composites`.

@@ -8,7 +8,7 @@ use keyraft_core::directory::Purpose;
 use keyraft_core::{
     ClientView, Core, RealmView, UserRecord,
     admin::{
-        actor::{Actor, Permission, Principal},
+        actor::{Actor, Permission, Principal, Resource},
         input::Input,
     },
 };
@@ -38,6 +38,8 @@ pub(crate) struct Context {
     pub(crate) realm: Arc<RealmView>,
     /// The caller, with their permissions in that realm.
     pub(crate) actor: Actor,
+    /// Whether a fine-grained permission admitted the caller, whose admin roles do not suffice.
+    pub(crate) is_delegated: bool,
     /// Whether the operation is a write.
     pub(crate) writes: bool,
     /// The values of the path parameters.
@@ -66,6 +68,21 @@ impl Context {
     /// 403.
     pub(crate) fn require(&self, permission: Permission) -> Result<(), Error> {
         if self.actor.has(permission) { Ok(()) } else { Err(Error::forbidden()) }
+    }
+
+    /// Whether the caller has `permission` for a resource, by a role or by a grant.
+    pub(crate) fn may(&self, permission: Permission, resource: Resource<'_>) -> bool {
+        self.actor.may(&self.realm, permission, resource)
+    }
+
+    /// Whether the caller may view a group of the realm.
+    pub(crate) fn may_view_group(&self, group: &keyraft_model::Group) -> bool {
+        self.may(Permission::ViewGroups, Resource::Group(&group.id))
+    }
+
+    /// Whether a response may show a role. A caller whom a grant admitted sees only those of containers that they may view.
+    pub(crate) fn shows_role(&self, role: &keyraft_model::Role) -> bool {
+        !self.is_delegated || self.actor.may_view_role(&self.realm, role)
     }
 
     /// Reads the body as an object of this class, without its `null` fields.

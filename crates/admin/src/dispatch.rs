@@ -13,7 +13,7 @@ use axum::{
 use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
-    admin::actor::{Actor, Permission, Principal, RequestInfo},
+    admin::actor::{Actor, Permission, Principal, RequestInfo, Resource},
 };
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
 use keyraft_oidc::{
@@ -25,6 +25,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     context::Context,
+    delegation,
     error::Error,
     query::Query,
     routes::{self, Match, Parameters, Route},
@@ -111,7 +112,9 @@ async fn dispatch(
         Match::NotFound => return Err(missing_parent().await?.unwrap_or_else(Error::no_path)),
         Match::WrongMethod => return Err(missing_parent().await?.unwrap_or_else(Error::wrong_method)),
     };
-    if !actor.has(route.permission) {
+    let is_delegated = !actor.has(route.permission);
+    if is_delegated && !Box::pin(delegation::admits(&oidc.core, (&realm, &actor), route, &parameters)).await?
+    {
         return Err(denied(oidc, &realm, &actor, &parameters).await?);
     }
     let Some(operation) = route.operation else { return Err(unbuilt::not_implemented(route)) };
@@ -122,6 +125,7 @@ async fn dispatch(
         principal,
         realm,
         actor,
+        is_delegated,
         writes: route.method != "GET",
         parameters,
         query: Query::read(parts.uri.query()),
@@ -156,18 +160,22 @@ async fn denied(
     actor: &Actor,
     parameters: &Parameters,
 ) -> Result<Error, Error> {
-    if let Some(id) = parameters.get("user-id").filter(|_| actor.has(Permission::QueryUsers))
+    if let Some(id) =
+        parameters.get("user-id").filter(|_| actor.may(realm, Permission::QueryUsers, Resource::AllUsers))
         && oidc.core.user(realm, &UserId::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("User not found"));
     }
-    if let Some(id) = parameters.get("client-uuid").filter(|_| actor.has(Permission::QueryClients))
+    if let Some(id) = parameters
+        .get("client-uuid")
+        .filter(|_| actor.may(realm, Permission::QueryClients, Resource::AllClients))
         && oidc.core.client_by_id(realm, &ClientUuid::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("Could not find client"));
     }
     let organization = parameters.get("org-id").map(|id| OrganizationId::from(id.as_str()));
-    if let Some(id) = organization.filter(|_| actor.has(Permission::QueryOrganizations))
+    if let Some(id) =
+        organization.filter(|_| actor.may(realm, Permission::QueryOrganizations, Resource::AllOrganizations))
         && realm.organizations.find(&id).is_none()
     {
         return Ok(Error::Message(StatusCode::NOT_FOUND, "Organization not found.".to_owned()));

@@ -5,7 +5,10 @@ use std::collections::HashMap;
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
-    admin::{actor::Permission, groups::GroupInput},
+    admin::{
+        actor::{Permission, Resource},
+        groups::GroupInput,
+    },
 };
 use keyraft_model::{ClientUuid, Group, GroupId};
 use serde_json::{Value, json};
@@ -48,14 +51,16 @@ impl ListOptions {
 /// empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
-    if !cx.actor.has(Permission::ViewGroups) {
+    if !cx.actor.may_have(Permission::ViewGroups) {
         return Ok(Reply::Json(json!([])));
     }
     let wanted = ListOptions::of(&cx, true);
-    let found = search_groups(&cx, cx.query.flag("exact").unwrap_or(false));
+    let found = search_groups(&cx, cx.query.flag("exact").unwrap_or(false)).map(|found| listed(&cx, found));
     let hierarchy = cx.query.flag("populateHierarchy").unwrap_or(true);
     match found {
-        None => represent(&cx, &page.of(cx.realm.groups.children(None)), &wanted, &|_| vec![]).await,
+        None => {
+            represent(&cx, &page.of(listed(&cx, cx.realm.groups.children(None))), &wanted, &|_| vec![]).await
+        }
         Some(found) if !hierarchy => represent(&cx, &page.of(found), &wanted, &|_| vec![]).await,
         Some(found) => {
             let found = page.of(found);
@@ -71,6 +76,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             represent(&cx, &top.collect::<Vec<_>>(), &wanted, &inner).await
         }
     }
+}
+
+/// Keeps the groups that the caller's grants show. Without grants, the handler's own check decides for all groups.
+pub(crate) fn listed<'a>(cx: &Context, groups: impl IntoIterator<Item = &'a Group>) -> Vec<&'a Group> {
+    groups.into_iter().filter(|group| !cx.actor.has_grants() || cx.may_view_group(group)).collect()
 }
 
 /// Returns the groups that match `search` or `q`, sorted by name; `None` if the query has neither.
@@ -108,7 +118,12 @@ async fn represent<'a>(
 /// Represents a group with the subgroups that `inner` selects.
 fn tree(cx: &Context, group: &Group, shape: GroupShape<'_>, inner: &dyn Fn(&Group) -> Vec<Group>) -> Value {
     let below = inner(group).iter().map(|child| tree(cx, child, shape, inner)).collect();
-    representation::group(&cx.realm, group, shape, below)
+    if cx.may_view_group(group) {
+        return representation::group(&cx.realm, group, shape, below);
+    }
+    // A hidden ancestor of a search result shows only what the result's path does.
+    let named = Group { description: None, ..group.clone() };
+    representation::group(&cx.realm, &named, GroupShape { full: None, ..shape }, below)
 }
 
 /// Whether a group's name equals `text` or, unless `exact`, contains it ignoring case, with `*` as a wildcard.
@@ -131,11 +146,16 @@ fn contains_pattern(name: &str, pattern: &str) -> bool {
 
 /// `GET groups/count`.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
+    // As in Keycloak, `query-groups` counts hidden groups too, except with version 2 of admin permissions.
+    let is_filtered = cx.actor.has_grants() && cx.core.admin_permissions_enabled(&cx.realm.settings);
+    let counted = |groups: Vec<&Group>| {
+        groups.into_iter().filter(|group| !is_filtered || cx.may_view_group(group)).count()
+    };
     let count = match cx.query.filled("search") {
         // Keycloak counts substring matches regardless of `exact`.
-        Some(_) => search_groups(&cx, false).map_or(0, |found| found.len()),
-        None if cx.query.flag("top") == Some(true) => cx.realm.groups.children(None).len(),
-        None => cx.realm.groups.iter().count(),
+        Some(_) => search_groups(&cx, false).map_or(0, counted),
+        None if cx.query.flag("top") == Some(true) => counted(cx.realm.groups.children(None)),
+        None => counted(cx.realm.groups.iter().collect()),
     };
     Ok(Reply::Json(json!({"count": count})))
 }
@@ -189,7 +209,8 @@ async fn move_if_existing(
 /// `GET groups/{group-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_from_path("group-id", "Could not find group by id")?;
-    let names = client_ids(&cx, &[group]).await?;
+    let mut names = client_ids(&cx, &[group]).await?;
+    names.retain(|id, _| !cx.is_delegated || cx.may(Permission::ViewClients, Resource::Client(id)));
     let shape = GroupShape { full: Some(&names), counted: true, access: Some(&cx.actor) };
     Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
 }
@@ -227,7 +248,7 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
         };
         if exact { child.name == search } else { begins() }
     };
-    let children = page.of(cx.realm.groups.children(Some(&group.id)).into_iter().filter(fits));
+    let children = page.of(listed(&cx, cx.realm.groups.children(Some(&group.id)).into_iter().filter(fits)));
     represent(&cx, &children, &ListOptions::of(&cx, false), &|_| vec![]).await
 }
 
@@ -242,7 +263,7 @@ pub(crate) async fn members(cx: Context) -> Result<Reply, Error> {
 /// `GET group-by-path/{path}`. A caller who may not view groups gets 404, which prevents enumeration.
 pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
     let group = cx.realm.groups.find_by_path(cx.parameter("path"));
-    let group = group.filter(|_| cx.actor.has(Permission::ViewGroups));
+    let group = group.filter(|group| cx.may_view_group(group));
     let group = group.ok_or_else(|| Error::not_found("Group path does not exist"))?;
     let names = client_ids(&cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: true, access: None };

@@ -25,6 +25,7 @@ mod console;
 mod context;
 mod credentials;
 mod default_groups;
+mod delegation;
 mod dispatch;
 mod emails;
 mod error;

@@ -21,7 +21,10 @@ pub(crate) use invitations::{
 };
 use keyraft_core::{
     Error as CoreError,
-    admin::{actor::Permission, organizations},
+    admin::{
+        actor::{Permission, Resource},
+        organizations,
+    },
 };
 use keyraft_model::{Organization, OrganizationId, text};
 pub(crate) use members::{
@@ -60,11 +63,12 @@ fn list_reply<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Orga
     Reply::Json(organizations.into_iter().map(|one| organizations::representation(one, brief)).collect())
 }
 
-/// Returns the organizations that match the query by attribute, name or domain; none for a caller who may only query.
+fn may_view(cx: &Context, organization: &Organization) -> bool {
+    cx.may(Permission::ViewOrganizations, Resource::Organization(&organization.id))
+}
+
+/// Returns the organizations that the caller may view and that match the query by attribute, name or domain.
 fn search_organizations(cx: &Context) -> Vec<&Organization> {
-    if !cx.actor.has(Permission::ViewOrganizations) {
-        return Vec::new();
-    }
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
     let has = |one: &&Organization| {
         pairs.iter().all(|(name, value)| one.attributes.get(name).is_some_and(|held| held.contains(value)))
@@ -75,7 +79,7 @@ fn search_organizations(cx: &Context) -> Vec<&Organization> {
     let fits = |one: &&Organization| {
         search.is_empty() || is(&one.name) || one.domains.iter().any(|domain| is(&domain.name))
     };
-    cx.realm.organizations.iter().filter(has).filter(fits).collect()
+    cx.realm.organizations.iter().filter(has).filter(fits).filter(|one| may_view(cx, one)).collect()
 }
 
 /// `GET organizations`.

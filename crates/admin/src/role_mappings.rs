@@ -2,7 +2,12 @@
 
 use keyraft_core::{
     Error as CoreError, RolesOf,
-    admin::{input::Input, role_lists::RoleList, roles::RoleInput},
+    admin::{
+        actor::{Permission, Resource},
+        input::Input,
+        role_lists::RoleList,
+        roles::RoleInput,
+    },
     realm::authz,
 };
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, UserId};
@@ -69,7 +74,21 @@ fn in_container<'a>(cx: &'a Context, ids: &'a [RoleId], container: Option<&Clien
 /// `GET …/role-mappings`: the direct roles, by container.
 pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
     let mapped = load_mappings(&cx).await?;
-    by_container(&cx, &mapped.direct).await
+    by_container(&cx, &shown(&cx, &mapped.direct)).await
+}
+
+/// Keeps the roles that a response may show.
+pub(crate) fn shown(cx: &Context, ids: &[RoleId]) -> Vec<RoleId> {
+    ids.iter().filter(|id| cx.realm.roles.find(id).is_some_and(|role| cx.shows_role(role))).cloned().collect()
+}
+
+/// Like [`container`], for a list of mapped roles. A caller whom a grant admitted must be allowed to view the client.
+async fn viewed_container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
+    let client = container(cx).await?;
+    if let Some(id) = client.as_ref().filter(|_| cx.is_delegated) {
+        cx.actor.require(&cx.realm, Permission::ViewClients, Resource::Client(id))?;
+    }
+    Ok(client)
 }
 
 /// Roles by container, as Keycloak's `MappingsRepresentation`.
@@ -94,7 +113,7 @@ pub(crate) async fn by_container(cx: &Context, ids: &[RoleId]) -> Result<Reply, 
 }
 
 pub(crate) async fn direct(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let (mapped, container) = (load_mappings(&cx).await?, viewed_container(&cx).await?);
     let roles = in_container(&cx, &mapped.direct, container.as_ref());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
@@ -103,12 +122,12 @@ pub(crate) async fn direct(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
     let free = cx.realm.roles.of(container.as_ref()).filter(|role| !mapped.direct.contains(&role.id));
-    let may = free.filter(|role| cx.actor.may_grant(&cx.realm, &role.id));
+    let may = free.filter(|role| cx.actor.may_map(&cx.realm, mapped.holder.list(), &role.id));
     Ok(Reply::Json(representation::roles(&cx.realm, may, true)))
 }
 
 pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let (mapped, container) = (load_mappings(&cx).await?, viewed_container(&cx).await?);
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
     let roles = in_container(&cx, &mapped.effective, container.as_ref());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))

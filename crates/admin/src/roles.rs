@@ -1,14 +1,17 @@
 //! Roles of a realm or a client, by name, and any role by id.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, admin::actor::Permission};
+use keyraft_core::{
+    Error as CoreError,
+    admin::actor::{Permission, Resource},
+};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 use serde_json::Value;
 
 use crate::{
     context::Context,
     error::Error,
-    groups::client_ids,
+    groups::{client_ids, listed},
     query::DEFAULT_MAX,
     reply::Reply,
     representation::{self, GroupShape},
@@ -29,12 +32,13 @@ pub(crate) async fn find_role(cx: &Context, write: bool) -> Result<Role, Error> 
     if cx.parameters.contains_key("role-id") {
         let role = cx.realm.roles.find(&RoleId::from(cx.parameter("role-id")));
         let role = role.ok_or_else(|| Error::not_found("Could not find role with id"))?;
-        cx.require(match (&role.client, write) {
+        let permission = match (&role.client, write) {
             (None, false) => Permission::ViewRealm,
             (None, true) => Permission::ManageRealm,
             (Some(_), false) => Permission::ViewClients,
-            (Some(_), true) => Permission::ManageClients,
-        })?;
+            (Some(_), true) => Permission::ConfigureClients,
+        };
+        cx.actor.require(&cx.realm, permission, Resource::Role(&role.id))?;
         if let Some(client) = role.client.as_ref().filter(|_| write)
             && cx.core.is_management(&cx.realm, client).await?
         {
@@ -122,7 +126,10 @@ pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn groups(cx: Context) -> Result<Reply, Error> {
     let role = find_role(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let mut holders: Vec<_> = cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id)).collect();
+    if cx.is_delegated {
+        cx.actor.require(&cx.realm, Permission::QueryGroups, Resource::AllGroups)?;
+    }
+    let mut holders = listed(&cx, cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id)));
     holders.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     let holders = page.of(holders);
     let names = client_ids(&cx, &holders).await?;

@@ -1,6 +1,9 @@
 //! The default and optional client scopes of a client, and the realm's defaults for new clients.
 
-use keyraft_core::admin::client_scopes::ScopeList;
+use keyraft_core::admin::{
+    actor::{Permission, Resource},
+    client_scopes::ScopeList,
+};
 use keyraft_model::ScopeId;
 use serde_json::Value;
 
@@ -9,6 +12,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation::scope_
 const UNKNOWN: &str = "Client scope not found";
 
 fn represent(cx: &Context, ids: &[ScopeId], protocol: bool) -> Reply {
+    let ids = if cx.may(Permission::ViewClients, Resource::AllClients) { ids } else { &[] };
     Reply::Json(cx.realm.scopes_of(ids).map(|scope| scope_reference(scope, protocol)).collect::<Value>())
 }
 

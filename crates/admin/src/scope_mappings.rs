@@ -80,8 +80,9 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
     // A client's tokens always carry its own roles, regardless of mappings.
     let free = cx.realm.roles.of(container.as_ref()).filter(|_| !mapped.is_of(container.as_ref()));
-    let free =
-        free.filter(|role| !mapped.roles.contains(&role.id) && cx.actor.may_grant(&cx.realm, &role.id));
+    let free = free.filter(|role| {
+        !mapped.roles.contains(&role.id) && cx.actor.may_map(&cx.realm, mapped.owner.list(), &role.id)
+    });
     Ok(Reply::Json(representation::roles(&cx.realm, free, true)))
 }
 

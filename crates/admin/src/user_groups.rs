@@ -28,6 +28,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let all = record.groups.iter().filter_map(|id| cx.realm.tree_of(id).find(id));
+    let all = all.filter(|group| cx.may_view_group(group));
     Ok(Reply::Json(json!({"count": all.filter(|group| matches_search(&cx, group)).count()})))
 }
 
@@ -39,7 +40,8 @@ fn matches_search(cx: &Context, group: &Group) -> bool {
 /// Returns the user's groups that match `search`, sorted by name.
 fn groups<'a>(cx: &'a Context, ids: &[GroupId]) -> Vec<&'a Group> {
     let found = ids.iter().filter_map(|id| cx.realm.groups.find(id));
-    let mut found: Vec<_> = found.filter(|group| matches_search(cx, group)).collect();
+    let mut found: Vec<_> =
+        found.filter(|group| matches_search(cx, group) && cx.may_view_group(group)).collect();
     found.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     found
 }

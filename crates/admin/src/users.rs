@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     admin::{
-        actor::Permission,
+        actor::{Permission, Resource},
         federated_identities, identity_providers,
         input::Input,
         users::{
@@ -24,11 +24,11 @@ use crate::{
     representation,
 };
 
-/// `GET users`. A caller who may only query gets an empty list.
+/// `GET users`. It lists only the users whom the caller may view.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let query = query(&cx.query)?;
-    let Some(query) = query.filter(|_| cx.actor.has(Permission::ViewUsers)) else {
+    let Some(query) = query.filter(|_| cx.actor.may_have(Permission::ViewUsers)) else {
         return Ok(Reply::Json(json!([])));
     };
     let users = matching(&cx, &query, page).await?;
@@ -53,7 +53,7 @@ async fn matching(cx: &Context, query: &UserQuery, page: Page) -> Result<Vec<Use
 /// `GET users/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let query = query(&cx.query)?;
-    let Some(query) = query.filter(|_| cx.actor.has(Permission::ViewUsers)) else {
+    let Some(query) = query.filter(|_| cx.actor.may_have(Permission::ViewUsers)) else {
         return Ok(Reply::Json(json!(0)));
     };
     let count = match looked_up(&cx).await? {
@@ -67,19 +67,27 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn list_reply(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, users).await?) };
-    let shown = users.iter().map(|user| {
+    let mut manageable = Vec::with_capacity(users.len());
+    for user in users {
+        manageable.push(access && may_manage(cx, user).await?);
+    }
+    let shown = users.iter().zip(manageable).map(|(user, manage)| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
         let mut user = representation::user(&cx.realm, user, totp);
         if access {
-            representation::put(
-                &mut user,
-                "access",
-                json!({"manage": cx.actor.has(Permission::ManageUsers)}),
-            );
+            representation::put(&mut user, "access", json!({"manage": manage}));
         }
         Value::Object(user)
     });
     crate::user_sessions::with_last_sign_in(cx, shown.collect()).await
+}
+
+async fn may_manage(cx: &Context, user: &User) -> Result<bool, Error> {
+    if cx.actor.has(Permission::ManageUsers) || !cx.actor.has_grants() {
+        return Ok(cx.actor.has(Permission::ManageUsers));
+    }
+    let record = cx.core.user(&cx.realm, &user.id).await?;
+    Ok(record.is_some_and(|record| cx.may(Permission::ManageUsers, Resource::UserRecord(&record))))
 }
 
 /// The users of `search=id:a b`, `username:a b` or `email:a b` that also match `q`; `None` for any other search.
@@ -92,7 +100,10 @@ async fn looked_up(cx: &Context) -> Result<Option<Vec<User>>, Error> {
         let mut exact = UserQuery { exact: Some(true), ..any.clone() };
         match field {
             "id" => {
-                users.extend(cx.core.user(&cx.realm, &term.into()).await?.map(|record| record.user.clone()));
+                let found = cx.core.user(&cx.realm, &term.into()).await?;
+                let found =
+                    found.filter(|record| cx.may(Permission::ViewUsers, Resource::UserRecord(record)));
+                users.extend(found.map(|record| record.user.clone()));
                 continue;
             }
             "username" => exact.username = Some(term.to_owned()),
@@ -208,7 +219,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         let editable = cx.realm.edit_username_allowed;
         representation::put(&mut shown, "userProfileMetadata", profile.metadata(Editor::Admin, editable));
     }
-    representation::put(&mut shown, "access", representation::access(&cx.actor));
+    representation::put(&mut shown, "access", representation::access(&cx.realm, &record, &cx.actor));
     crate::user_sessions::with_last_sign_in(&cx, shown.into()).await
 }
 

@@ -5,6 +5,7 @@
 //! calls its handler in `pages`. A handler describes its page with the components of `ui`, and changes data only
 //! through a `form`, by calling `core` with the administrator's `Actor`.
 
+mod access;
 mod context;
 mod csv;
 mod dispatch;

@@ -2,7 +2,10 @@
 
 use keyraft_core::{
     Error as CoreError, UserRecord,
-    admin::{actor::Permission, organizations::Members},
+    admin::{
+        actor::{Permission, Resource},
+        organizations::Members,
+    },
 };
 use keyraft_model::{Organization, User, UserId};
 use serde_json::{Value, json};
@@ -24,6 +27,7 @@ const KINDS: [(&str, bool); 2] = [("MANAGED", true), ("UNMANAGED", false)];
 pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
     let organization = find_organization(cx)?;
     let record = user(cx).await?;
+    cx.actor.require(&cx.realm, Permission::ViewUsers, Resource::UserRecord(&record))?;
     let is_member = record.user.membership(&organization.id).is_some();
     if is_member { Ok(record) } else { Err(Error::no_path()) }
 }
@@ -52,7 +56,7 @@ pub(super) async fn list_reply(
     members: &[User],
     brief: bool,
 ) -> Result<Reply, Error> {
-    if !cx.actor.has(Permission::ViewMembers) {
+    if !cx.actor.may_have(Permission::ViewMembers) {
         return Ok(Reply::Json(json!([])));
     }
     let with_otp = if brief { None } else { Some(cx.core.with_otp(&cx.actor, &cx.realm, members).await?) };
@@ -125,13 +129,18 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 /// `GET …/{member-id}/organizations`: a member's organizations.
 pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;
-    Ok(super::list_reply(&cx, cx.realm.organizations.of_user(&record.user)))
+    Ok(organizations_reply(&cx, &record.user))
 }
 
 /// `GET organizations/members/{member-id}/organizations`: a user's organizations.
 pub(crate) async fn of_user(cx: Context) -> Result<Reply, Error> {
     require_enabled(&cx)?;
     let record = user(&cx).await?;
-    let seen = cx.actor.has(Permission::ViewOrganizations);
-    Ok(super::list_reply(&cx, cx.realm.organizations.of_user(&record.user).into_iter().filter(|_| seen)))
+    Ok(organizations_reply(&cx, &record.user))
+}
+
+/// Represents the user's organizations that the caller may view.
+fn organizations_reply(cx: &Context, user: &User) -> Reply {
+    let all = cx.realm.organizations.of_user(user).into_iter();
+    super::list_reply(cx, all.filter(|one| super::may_view(cx, one)))
 }

@@ -3,7 +3,7 @@
 use keyraft_core::{
     RealmView,
     admin::{
-        actor::{Actor, Permission},
+        actor::{Actor, Permission, Resource},
         clients::{self, VisibleClient},
     },
 };
@@ -15,11 +15,20 @@ use super::{JsonFields, plain, put, put_some};
 /// A client as Keycloak's `ClientRepresentation`, with the caller's `access`.
 pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, permissions: &Actor) -> JsonFields {
     let mut output = clients::representation(realm, &visible.client);
-    let manage = permissions.has(Permission::ManageClients) && !visible.is_management;
+    let may = |permission| permissions.may(realm, permission, Resource::Client(&visible.client.id));
+    if !permissions.may(realm, Permission::ViewClients, Resource::AllClients) {
+        output.shift_remove("defaultClientScopes");
+        output.shift_remove("optionalClientScopes");
+    }
+    let is_changeable = !visible.is_management;
     put(
         &mut output,
         "access",
-        json!({"view": permissions.has(Permission::ViewClients), "configure": manage, "manage": manage}),
+        json!({
+            "view": may(Permission::ViewClients),
+            "configure": is_changeable && may(Permission::ConfigureClients),
+            "manage": is_changeable && may(Permission::ManageClients),
+        }),
     );
     output
 }

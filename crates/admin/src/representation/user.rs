@@ -1,8 +1,8 @@
 //! Users and their credentials.
 
 use keyraft_core::{
-    RealmView,
-    admin::actor::{Actor, Permission},
+    RealmView, UserRecord,
+    admin::actor::{Actor, Permission, Resource},
     auth::eligibility,
     realm::{federation, user_profile::Editor},
 };
@@ -47,15 +47,15 @@ pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> JsonFi
 }
 
 /// Returns the `access` field: the caller's permissions on a user.
-pub(crate) fn access(permissions: &Actor) -> Value {
-    let manage = permissions.has(Permission::ManageUsers);
+pub(crate) fn access(realm: &RealmView, record: &UserRecord, actor: &Actor) -> Value {
+    let may = |permission| actor.may(realm, permission, Resource::UserRecord(record));
     json!({
-        "manageGroupMembership": manage,
-        "resetPassword": manage,
-        "view": permissions.has(Permission::ViewUsers),
-        "mapRoles": manage,
-        "impersonate": permissions.has(Permission::Impersonate),
-        "manage": manage,
+        "manageGroupMembership": may(Permission::ManageGroupMembership),
+        "resetPassword": may(Permission::ResetPassword),
+        "view": may(Permission::ViewUsers),
+        "mapRoles": may(Permission::MapRoles),
+        "impersonate": may(Permission::Impersonate),
+        "manage": may(Permission::ManageUsers),
     })
 }
 

@@ -21,13 +21,13 @@ routes! {
     GET "~/groups/{group-id}/members" ViewUsers => groups::members;
     GET "~/groups/{group-id}/role-mappings" ViewGroups => role_mappings::all;
     GET "~/groups/{group-id}/role-mappings/clients/{client-id}" ViewGroups => role_mappings::client;
-    POST "~/groups/{group-id}/role-mappings/clients/{client-id}" ManageUsers => role_mappings::add_client;
-    DELETE "~/groups/{group-id}/role-mappings/clients/{client-id}" ManageUsers => role_mappings::remove_client;
+    POST "~/groups/{group-id}/role-mappings/clients/{client-id}" MapRoles => role_mappings::add_client;
+    DELETE "~/groups/{group-id}/role-mappings/clients/{client-id}" MapRoles => role_mappings::remove_client;
     GET "~/groups/{group-id}/role-mappings/clients/{client-id}/available" ViewGroups => role_mappings::client_available;
     GET "~/groups/{group-id}/role-mappings/clients/{client-id}/composite" ViewGroups => role_mappings::client_composite;
     GET "~/groups/{group-id}/role-mappings/realm" ViewGroups => role_mappings::realm;
-    POST "~/groups/{group-id}/role-mappings/realm" ManageUsers => role_mappings::add_realm;
-    DELETE "~/groups/{group-id}/role-mappings/realm" ManageUsers => role_mappings::remove_realm;
+    POST "~/groups/{group-id}/role-mappings/realm" MapRoles => role_mappings::add_realm;
+    DELETE "~/groups/{group-id}/role-mappings/realm" MapRoles => role_mappings::remove_realm;
     GET "~/groups/{group-id}/role-mappings/realm/available" ViewGroups => role_mappings::realm_available;
     GET "~/groups/{group-id}/role-mappings/realm/composite" ViewGroups => role_mappings::realm_composite;
 }

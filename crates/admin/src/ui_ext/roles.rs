@@ -4,7 +4,13 @@ use keyraft_core::{RolesOf, realm::authz};
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
 use serde_json::{Value, json};
 
-use crate::{context::Context, error::Error, json as body, reply::Reply, role_mappings::by_container};
+use crate::{
+    context::Context,
+    error::Error,
+    json as body,
+    reply::Reply,
+    role_mappings::{by_container, shown},
+};
 
 /// The default page size.
 const PAGE: usize = 10;
@@ -16,6 +22,18 @@ enum Holder {
     Client(ClientUuid),
     Scope(ScopeId),
     Role(RoleId),
+}
+
+impl Holder {
+    fn list(&self) -> RolesOf<'_> {
+        match self {
+            Self::User(user) => RolesOf::User(user),
+            Self::Group(group) => RolesOf::Group(group),
+            Self::Client(client) => RolesOf::Client(client),
+            Self::Scope(scope) => RolesOf::Scope(scope),
+            Self::Role(role) => RolesOf::Role(role),
+        }
+    }
 }
 
 /// A holder with its direct and effective roles.
@@ -88,7 +106,7 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
         role.client.is_some()
             && !mapped.direct.contains(&role.id)
             && role.name.to_lowercase().contains(&search)
-            && cx.actor.may_grant(&cx.realm, &role.id)
+            && cx.actor.may_map(&cx.realm, mapped.holder.list(), &role.id)
     };
     let free = cx.realm.roles.iter().filter(is_free).collect();
     Ok(Reply::Json(page.of(rows(&cx, free).await?).into()))
@@ -98,7 +116,7 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn effective(cx: Context) -> Result<Reply, Error> {
     let mapped = load_mappings(&cx).await?;
     let roles = mapped.effective.iter().filter_map(|id| cx.realm.roles.find(id));
-    let of_clients = roles.filter(|role| role.client.is_some()).collect();
+    let of_clients = roles.filter(|role| role.client.is_some() && cx.shows_role(role)).collect();
     Ok(Reply::Json(rows(&cx, of_clients).await?.into()))
 }
 
@@ -109,7 +127,7 @@ pub(crate) async fn mappings(cx: Context) -> Result<Reply, Error> {
     }
     let role = cx.realm.roles.find(&RoleId::from(cx.parameter("id")));
     let role = role.ok_or_else(|| Error::not_found("Could not find role"))?;
-    by_container(&cx, &role.composites.clone()).await
+    by_container(&cx, &shown(&cx, &role.composites)).await
 }
 
 /// `POST role-mapping-delete/{type}/{id}`: removes both client and realm roles.
@@ -125,13 +143,6 @@ pub(crate) async fn delete(mut cx: Context) -> Result<Reply, Error> {
         let role = body::text(direct, "roleId").and_then(|id| cx.realm.roles.find(&RoleId::from(id)));
         roles.push(role.ok_or_else(|| Error::not_found("Could not find role"))?.id.clone());
     }
-    let from = match &mapped.holder {
-        Holder::User(user) => RolesOf::User(user),
-        Holder::Group(group) => RolesOf::Group(group),
-        Holder::Client(client) => RolesOf::Client(client),
-        Holder::Scope(scope) => RolesOf::Scope(scope),
-        Holder::Role(role) => RolesOf::Role(role),
-    };
-    cx.core.revoke_roles_by_id(&cx.actor, &cx.realm, from, &roles).await?;
+    cx.core.revoke_roles_by_id(&cx.actor, &cx.realm, mapped.holder.list(), &roles).await?;
     Ok(Reply::NoContent)
 }

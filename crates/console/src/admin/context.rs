@@ -6,16 +6,18 @@ use http::HeaderMap;
 use keyraft_core::directory::Purpose;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
-    admin::actor::{Actor, Permission, Principal, RequestInfo},
+    admin::actor::{Actor, Permission, Principal, RequestInfo, Resource},
 };
 use keyraft_model::{ClientUuid, UnixMs, UserId};
 use keyraft_oidc::Oidc;
 use keyraft_web::{Fields, RequestId, RequestOrigin, extract::query_value};
 
 use super::{
+    access::Access,
     form::Posted,
+    history::paths,
     reply::Reply,
-    route::{self, Parameters, Route},
+    route::{Parameters, Route},
     session::Session,
     ui::Link,
 };
@@ -44,6 +46,8 @@ pub(super) struct Request {
     pub(super) actor: Actor,
     pub(super) route: &'static Route,
     pub(super) parameters: Parameters,
+    /// The user whom the page concerns, if the administrator has fine-grained permissions.
+    pub(super) subject: Option<Arc<UserRecord>>,
     /// The request's path below the realm, percent-encoded.
     pub(super) path: String,
     pub(super) query: Fields,
@@ -95,18 +99,39 @@ impl Context {
         self.query.get("q").map(str::trim).filter(|text| !text.is_empty())
     }
 
-    /// Whether the administrator has a permission in the realm.
-    pub(super) fn has(&self, permission: Permission) -> bool {
-        self.actor.has(permission)
+    /// The administrator's access to pages.
+    pub(super) fn access(&self) -> Access<'_> {
+        Access {
+            principal: self.principal(),
+            actor: &self.actor,
+            realm: &self.realm,
+            user: self.subject.as_deref(),
+        }
     }
 
-    /// Rejects an administrator without a permission.
-    pub(super) fn require(&self, permission: Permission) -> Result<(), Error> {
-        if self.has(permission) {
-            Ok(())
-        } else {
-            Err(Error::Denied("the caller lacks the required permission"))
-        }
+    /// Whether the administrator may submit this page's form.
+    pub(super) fn may_submit(&self) -> bool {
+        self.access().may_submit(self.route, &self.parameters)
+    }
+
+    /// Whether the administrator has a permission on the entity that this page concerns.
+    pub(super) fn may_here(&self, permission: Permission) -> bool {
+        self.access().allows(permission, self.route, &self.parameters)
+    }
+
+    /// Whether the administrator has a permission on a resource, by a role or by a grant.
+    pub(super) fn may(&self, permission: Permission, resource: Resource<'_>) -> bool {
+        self.actor.may(&self.realm, permission, resource)
+    }
+
+    /// Whether the administrator may view a user.
+    pub(super) fn may_view(&self, record: &UserRecord) -> bool {
+        self.may(Permission::ViewUsers, Resource::UserRecord(record))
+    }
+
+    /// Whether the administrator's roles give a permission in the whole realm.
+    pub(super) fn has(&self, permission: Permission) -> bool {
+        self.actor.has(permission)
     }
 
     /// Returns the administrator's actor in another realm.
@@ -153,7 +178,7 @@ impl Context {
     pub(super) fn link(&self, text: impl Into<String>, path: &str) -> Link {
         let page = path.split(['?', '#']).next().unwrap_or(path);
         let is_allowed =
-            route::route_of(page).is_none_or(|route| route.admits(self.principal(), &self.actor));
+            paths::resolve(page).is_none_or(|(route, parameters)| self.access().may_link(route, &parameters));
         Link::to(text, self.url(path)).only_if(is_allowed).current(page == self.path)
     }
 

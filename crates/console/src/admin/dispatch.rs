@@ -12,7 +12,7 @@ use axum::{
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use keyraft_core::{
     Error, RealmView,
-    admin::actor::{Actor, Permission},
+    admin::actor::{Actor, Permission, Target},
 };
 use keyraft_model::DurationMs;
 use keyraft_oidc::{Oidc, realm_request::RealmRequest};
@@ -24,6 +24,7 @@ use keyraft_web::{
 use percent_encoding::percent_decode_str;
 
 use super::{
+    access::{self, Access},
     context::{self, Context},
     form::Posted,
     layout,
@@ -80,8 +81,15 @@ async fn dispatch(
     let (realm, actor) = administered(&oidc, req, &session, &decoded(name)).await?;
     let segments: Vec<_> = path.split('/').map(decoded).collect();
     let route = route::find(&segments).ok_or(Error::NotFound("page"))?;
-    let is_allowed = route.admits(&session.principal, &actor)
-        && (!is_post || route.write.is_some_and(|write| actor.has(write)));
+    let parameters = route.parameters(&segments);
+    let subject = match access::target(route, &parameters) {
+        Target::User(id) if actor.has_grants() => oidc.core.user(&realm, &id).await?,
+        _ => None,
+    };
+    let access =
+        Access { principal: &session.principal, actor: &actor, realm: &realm, user: subject.as_deref() };
+    let is_allowed =
+        access.may_open(route, &parameters) && (!is_post || access.may_submit(route, &parameters));
     let posted =
         if is_post && is_allowed { Some(read_body(req, &session, route, request).await?) } else { None };
     let cx = Context(Arc::new(context::Request {
@@ -91,7 +99,8 @@ async fn dispatch(
         realm,
         actor,
         route,
-        parameters: route.parameters(&segments),
+        parameters,
+        subject,
         path: path.to_owned(),
         query,
         headers: req.headers.clone(),

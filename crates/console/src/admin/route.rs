@@ -99,11 +99,6 @@ impl Route {
         Self { condition, ..self }
     }
 
-    /// Whether an administrator may open the page.
-    pub(super) fn admits(&self, principal: &Principal, actor: &Actor) -> bool {
-        actor.has(self.view) && (self.condition)(principal, actor)
-    }
-
     /// Whether the page is only useful to a caller who may submit it, or has no form at all.
     pub(super) fn has_one_permission(&self) -> bool {
         self.write.is_none_or(|write| write == self.view)

@@ -7,6 +7,8 @@
 //! are ignored. In a realm they come from the roles of its client `realm-management`, and in `master` from the roles of
 //! the client `<realm>-realm`.
 //!
+//! Fine-grained admin permissions add to these for single users, groups, clients, roles and organizations.
+//!
 //! To prevent privilege escalation, nobody can grant a permission that they do not hold. Everything that can give a role
 //! to someone (mappings, composites, groups, default roles, scopes, mappers) checks [`Actor::may_grant`]. Taking over an
 //! account or a client would grant its permissions to the caller, and checks [`Actor::has_all_permissions_of`].
@@ -14,23 +16,27 @@
 //! `manage-realm` is exempt: its holder decides how users authenticate, and so can act as any user of the realm
 //! (`docs/decisions/0020-manage-realm-is-full-control.md`).
 
+mod delegation;
+mod guarded;
 mod management;
 mod permission;
 mod principal;
 mod privileges;
 mod registration;
+mod target;
 
 use std::{collections::HashMap, sync::Arc};
 
 use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
 
-use self::privileges::Privilege;
 pub(crate) use self::registration::RegistrationCaller;
+use self::{delegation::Delegation, privileges::Privilege};
 pub use self::{
     management::{MASTER, Management, REALM_MANAGEMENT},
     permission::{AdminRole, AdminRoles, Permission},
     principal::Principal,
     privileges::Privileges,
+    target::{Collection, Target},
 };
 use crate::{Core, Error, RealmView, UserRecord, admin::revisions::Stage, realm::authz};
 
@@ -46,6 +52,8 @@ pub struct Actor {
     held: Privileges,
     /// The privilege of each admin role of that realm. Composite roles are not resolved here.
     admin_roles: Arc<HashMap<RoleId, Privilege>>,
+    /// The caller's fine-grained permissions in that realm.
+    delegation: Option<Arc<Delegation>>,
     request: RequestInfo,
     /// The revision that the next audited write commits.
     pub(super) stage: Stage,
@@ -78,10 +86,20 @@ pub struct RequestInfo {
 /// The object of a permission check.
 #[derive(Clone, Copy, Debug)]
 pub enum Resource<'a> {
-    /// The realm as a whole: its settings, a list, or something that does not exist yet.
+    /// The realm as a whole. Only admin roles apply.
     Realm,
-    /// One user.
+    /// The realm's users: their list, or one that does not exist yet.
+    AllUsers,
+    /// The realm's groups.
+    AllGroups,
+    /// The realm's clients and client scopes.
+    AllClients,
+    /// The realm's organizations.
+    AllOrganizations,
+    /// One user whose groups are unknown. Only admin roles apply; `Core::require_user` reads the groups.
     User(&'a UserId),
+    /// One user.
+    UserRecord(&'a UserRecord),
     /// One group.
     Group(&'a GroupId),
     /// One realm or client role.
@@ -114,7 +132,7 @@ impl Actor {
 
     fn new(kind: Kind, realm: RealmId) -> Self {
         let (roles, held, admin_roles, request, stage) = Default::default();
-        Self { kind, realm, roles, held, admin_roles, request, stage }
+        Self { kind, realm, roles, held, admin_roles, delegation: None, request, stage }
     }
 
     /// Attaches the request that the actor sent.
@@ -138,7 +156,7 @@ impl Actor {
         matches!(self.kind, Kind::System) || self.realm == realm.id
     }
 
-    /// Whether the actor has `permission` in its realm. Operations use [`Self::require`] instead.
+    /// Whether the actor's admin roles give `permission` in its realm. Operations use [`Self::require`] instead.
     pub fn has(&self, permission: Permission) -> bool {
         permission.allows(self.roles)
     }
@@ -158,9 +176,15 @@ impl Actor {
         permission: Permission,
         resource: Resource<'_>,
     ) -> Result<(), Error> {
-        if self.acts_in(realm) && self.has(permission) {
+        if self.may(realm, permission, resource) {
             return Ok(());
         }
+        // A record holds personal data.
+        let resource = if let Resource::UserRecord(record) = resource {
+            Resource::User(&record.user.id)
+        } else {
+            resource
+        };
         tracing::debug!(realm = %realm.id, ?permission, ?resource, "permission denied");
         Err(Error::Denied("the caller lacks the required permission"))
     }
@@ -223,12 +247,15 @@ impl Actor {
         realm: &'a RealmView,
         roles: impl IntoIterator<Item = &'a RoleId>,
     ) -> bool {
-        self.acts_in(realm) && realm.roles.effective(roles).iter().all(|role| self.holds(&role.id))
+        let is_held = |id: &RoleId| self.holds(id) && !self.is_guarded_role(realm, id);
+        self.acts_in(realm) && realm.roles.effective(roles).iter().all(|role| is_held(&role.id))
     }
 
     /// Whether the actor has every permission that a user of `realm` has.
     pub fn has_all_permissions_of_user(&self, realm: &RealmView, user: &UserRecord) -> bool {
-        self.acts_in(realm) && authz::held_roles(realm, user).iter().all(|role| self.holds(&role.id))
+        self.acts_in(realm)
+            && authz::held_roles(realm, user).iter().all(|role| self.holds(&role.id))
+            && !self.is_guarded_user(realm, user)
     }
 
     /// Checks that the actor has every permission that the user has.
@@ -272,7 +299,38 @@ impl Core {
         }
         let held = self.privileges(principal).await?.in_realm(id);
         let admin_roles = Arc::clone(&self.management(target).await?.admin_roles);
-        Ok(Actor { roles: held.roles(id), held, admin_roles, ..Actor::new(kind, id.clone()) })
+        let delegation = Box::pin(self.delegation(principal, target)).await?;
+        Ok(Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) })
+    }
+
+    /// Checks that the actor has `permission` for the user with that id. The user is read only if a grant must decide.
+    pub(crate) async fn require_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        permission: Permission,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        if actor.has(permission) || !actor.has_grants() {
+            return actor.require(realm, permission, Resource::User(user));
+        }
+        let record = Box::pin(self.user(realm, user)).await?;
+        actor.require(realm, permission, record.as_deref().map_or(Resource::AllUsers, Resource::UserRecord))
+    }
+
+    /// Like [`Self::require_user`], for an operation that users may also perform on their own account.
+    pub(crate) async fn require_user_or_self(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        permission: Permission,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        if actor.has_grants() {
+            self.require_user(actor, realm, permission, user).await
+        } else {
+            actor.require_or_self(realm, permission, user)
+        }
     }
 }
 

@@ -88,7 +88,7 @@ impl Core {
         realm: &RealmView,
         input: &ClientScopeInput,
     ) -> Result<ClientScope, Error> {
-        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
         let protocol_mappers = initial_mappers_of(input.protocol_mappers.as_deref().unwrap_or_default())?;
         for mapper in &protocol_mappers {
             self.check_mapper(realm, mapper, actor).await?;
@@ -236,6 +236,7 @@ impl Core {
         list: ScopeList,
     ) -> Result<(), Error> {
         self.require_manage_client(actor, realm, client).await?;
+        actor.require(realm, Permission::ManageClients, Resource::ClientScope(scope))?;
         let scope = realm.scopes.get(scope).ok_or(Error::NotFound("client scope"))?;
         let path = format!("clients/{client}/{}/{}", list.segment(), scope.id);
         let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScopeClientMapping, path);
@@ -259,6 +260,7 @@ impl Core {
         list: ScopeList,
     ) -> Result<(), Error> {
         self.require_manage_client(actor, realm, client).await?;
+        actor.require(realm, Permission::ManageClients, Resource::ClientScope(scope))?;
         let path = format!("clients/{client}/{}/{scope}", list.segment());
         let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {

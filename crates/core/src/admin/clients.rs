@@ -143,6 +143,17 @@ impl Core {
         self.require_changeable(realm, client).await
     }
 
+    /// Like [`Self::require_manage_client`], for a client's settings and credentials.
+    pub(crate) async fn require_configure_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ConfigureClients, Resource::Client(client))?;
+        self.require_changeable(realm, client).await
+    }
+
     /// Creates a client, with its service account if it has one.
     ///
     /// # Errors
@@ -154,7 +165,7 @@ impl Core {
         realm: &RealmView,
         input: &ClientInput,
     ) -> Result<Client, Error> {
-        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
         let input = self.apply_client_policies(actor, realm, None, input).await?;
         let audit = |id: &ClientUuid| {
             let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
@@ -235,7 +246,7 @@ impl Core {
         view: &ClientView,
         input: &ClientInput,
     ) -> Result<(), Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         let input = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
         let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
         self.merge_client(actor, realm, view, &input, &audit).await
@@ -296,6 +307,11 @@ impl Core {
         let changed = change(current, now)?;
         if changed.client_id != current.client_id || changed.authorization_services_enabled != Some(true) {
             schema::refuse_admin_permissions_client(realm, &current.id)?;
+        }
+        let changes_tokens = changed.full_scope_allowed != current.full_scope_allowed
+            || changed.protocol_mappers != current.protocol_mappers;
+        if changes_tokens && actor.has_grants() {
+            actor.require(realm, Permission::ManageClients, Resource::Client(&current.id))?;
         }
         check_in_realm(realm, &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
@@ -418,7 +434,7 @@ impl Core {
         realm: &RealmView,
         view: &ClientView,
     ) -> Result<String, Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         self.client_updater(actor, realm, Source::AdminApi).await?.check_new_secret(realm, &view.client)?;
         self.may_change(realm, &view.client, actor).await?;
         let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
@@ -446,7 +462,7 @@ impl Core {
         realm: &RealmView,
         view: &ClientView,
     ) -> Result<(), Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         let audit = client_audit(actor, realm, Operation::Delete, &view.client, "/client-secret/rotated");
         self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             remove_rotated_secret(client);
@@ -467,7 +483,8 @@ impl Core {
             return Ok(false);
         }
         let account = self.service_account(realm, &client.id).await?;
-        Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account)))
+        Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account))
+            && !actor.is_guarded_client(realm, &client.id))
     }
 
     pub(crate) async fn may_change(

@@ -23,7 +23,7 @@ impl Core {
         realm: &RealmView,
         user: &UserId,
     ) -> Result<Vec<Consent>, Error> {
-        actor.require_or_self(realm, Permission::ViewUsers, user)?;
+        self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
         Ok(consents::list(&self.store, &realm.id, user).await?)
     }
 
@@ -68,7 +68,7 @@ impl Core {
         user: &UserId,
         client: &Client,
     ) -> Result<(), Error> {
-        actor.require_or_self(realm, Permission::ManageUsers, user)?;
+        self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
         let of = &realm.id;
         let may_be_absent = actor.is_self(realm, user) || {
             let offline = self.sessions.of_user(of, user, &[Kind::Offline]).await?;

@@ -6,7 +6,7 @@ use keyraft_store::credentials;
 use crate::{
     Core, Error, RealmView,
     admin::{
-        actor::{Actor, Permission, Resource},
+        actor::{Actor, Permission},
         merge::invalid,
     },
     auth::trusted_devices,
@@ -51,7 +51,7 @@ impl Core {
         realm: &RealmView,
         user: &UserId,
     ) -> Result<Vec<Credential>, Error> {
-        actor.require_or_self(realm, Permission::ViewUsers, user)?;
+        self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
         let federated = self.federated_password(&realm.id, user).await?;
         let mut held = self.credentials_with_counters(&realm.id, user).await?;
         if !held.iter().any(|held| held.kind == credential_type::PASSWORD) {
@@ -74,7 +74,7 @@ impl Core {
         user: &UserId,
         id: &CredentialId,
     ) -> Result<(), Error> {
-        actor.require_or_self(realm, Permission::ManageUsers, user)?;
+        self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
         let of = &realm.id;
         let found = self.credentials(of, user).await?.into_iter().find(|held| held.id == *id);
         if actor.is_self(realm, user) {
@@ -111,7 +111,7 @@ impl Core {
         id: &CredentialId,
         label: &str,
     ) -> Result<(), Error> {
-        actor.require_or_self(realm, Permission::ManageUsers, user)?;
+        self.require_user_or_self(actor, realm, Permission::ResetPassword, user).await?;
         if label.is_empty() && !actor.is_self(realm, user) {
             return Err(invalid(MISSING_LABEL, "Credential label must not be empty"));
         }
@@ -140,7 +140,7 @@ impl Core {
         id: &CredentialId,
         behind: Option<&CredentialId>,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::User(user))?;
+        self.require_user(actor, realm, Permission::ManageUsers, user).await?;
         let of = &realm.id;
         if !self.credentials(of, user).await?.iter().any(|held| held.id == *id) {
             return Err(Error::NotFound("credential"));

@@ -91,7 +91,7 @@ impl Core {
         options: &LinkOptions,
         context: &dyn EmailContext,
     ) -> Result<&'a str, Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
         let address = address_of(&record.user).ok_or_else(|| invalid("email", "User email missing"))?;
         eligibility::check_user(realm, record).map_err(|_| invalid("user", "User is disabled"))?;
         if options.redirect_uri.is_some() && options.client_id.is_none() {

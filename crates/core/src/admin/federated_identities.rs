@@ -80,7 +80,7 @@ impl Core {
         input: &FederatedIdentityInput,
     ) -> Result<(), Error> {
         let id = &record.user.id;
-        actor.require(realm, Permission::ManageUsers, Resource::User(id))?;
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
         actor.require_permissions_of_user(realm, record)?;
         if is_linked(&record.user, provider) {
             return Err(Error::Conflict { what: "link", name: provider.to_owned() });
@@ -107,7 +107,7 @@ impl Core {
         provider: &str,
     ) -> Result<(), Error> {
         let id = &record.user.id;
-        actor.require(realm, Permission::ManageUsers, Resource::User(id))?;
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
         if !is_linked(&record.user, provider) {
             return Err(Error::NotFound("link"));
         }

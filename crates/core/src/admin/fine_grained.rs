@@ -81,6 +81,15 @@ impl Grants {
         }
     }
 
+    pub(super) fn is_version_2(&self) -> bool {
+        self.version == AdminPermissions::V2
+    }
+
+    /// The policies of all administrators.
+    pub(super) fn policies(&self) -> &PolicySet {
+        &self.set
+    }
+
     fn context<'a>(&'a self, realm: &'a RealmView) -> Option<Context<'a>> {
         Some(Context { set: &self.set, realm, requester: self.requester.as_deref()? })
     }

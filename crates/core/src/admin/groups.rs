@@ -79,9 +79,11 @@ impl<'a> Tree<'a> {
 
     fn require(self, actor: &Actor, realm: &RealmView, group: Option<&GroupId>) -> Result<(), Error> {
         match self {
-            Self::Realm => {
-                actor.require(realm, Permission::ManageUsers, group.map_or(Resource::Realm, Resource::Group))
-            }
+            Self::Realm => actor.require(
+                realm,
+                Permission::ManageUsers,
+                group.map_or(Resource::AllGroups, Resource::Group),
+            ),
             Self::Organization(id) => {
                 actor.require(realm, Permission::ManageOrganizations, Resource::Organization(&id.into()))
             }
@@ -220,7 +222,9 @@ impl Core {
         if tree != Tree::of(realm, parent) {
             return Err(invalid("parentId", "Group does not belong to the organization"));
         }
+        tree.require(actor, realm, parent)?;
         check_revocation(realm, [group], actor)?;
+        check_move(realm, &group.id, parent, actor)?;
         let audit = tree.audit_insertion(actor, realm, parent).input(input);
         let (of, id) = (&realm.id, &group.id);
         let written = self
@@ -254,6 +258,7 @@ impl Core {
         let tree = Tree::of(realm, Some(id));
         tree.require(actor, realm, Some(id))?;
         may_delete(realm, id, actor)?;
+        check_move(realm, id, None, actor)?;
         let mut audit = tree.audit(actor, realm, Operation::Delete, id);
         if tree == Tree::Realm {
             audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));
@@ -307,6 +312,25 @@ impl Core {
 pub fn may_join(realm: &RealmView, group: &GroupId, actor: &Actor) -> bool {
     let line = realm.tree_of(group).with_ancestors(group);
     actor.has_all_permissions_of(realm, line.into_iter().flat_map(|group| &group.roles))
+        && !actor.is_guarded_group(realm, group)
+}
+
+/// Prevents privilege escalation through fine-grained permissions, which subgroups inherit: a group that gets a new parent,
+/// or is deleted, must not change who has such a permission, nor put its members within the caller's reach.
+fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: &Actor) -> Result<(), Error> {
+    if !actor.has_grants() {
+        return Ok(());
+    }
+    let tree = realm.tree_of(id);
+    let mut moved = tree.iter().filter(|group| tree.with_ancestors(&group.id).iter().any(|of| of.id == *id));
+    if parent.is_some_and(|parent| actor.is_guarded_group(realm, parent))
+        || moved.any(|group| {
+            actor.is_guarded_group(realm, &group.id) || actor.gains_members(realm, &group.id, parent)
+        })
+    {
+        return Err(Error::Denied("the group decides on admin permissions that the caller lacks"));
+    }
+    Ok(())
 }
 
 /// Rejects deleting a group if it, an ancestor or a subgroup grants a permission that the caller lacks.

@@ -35,7 +35,7 @@ impl Core {
         principal: &Principal,
         current_sid: Option<&str>,
     ) -> Result<(Box<UserSession>, UnixMs), Error> {
-        actor.require(realm, Permission::Impersonate, Resource::User(&user.user.id))?;
+        actor.require(realm, Permission::Impersonate, Resource::UserRecord(user))?;
         eligibility::check_realm(realm).map_err(|_| invalid("realm", "Realm not enabled"))?;
         eligibility::check_user(realm, user).map_err(|_| invalid("user", "User is disabled"))?;
         if user.user.service_account_client.is_some() {

@@ -1,5 +1,7 @@
 //! Lists a realm's entities for the admin API. Pages are read from the database, never from a cache.
 
+mod visible;
+
 use std::collections::HashSet;
 
 use keyraft_model::{Client, ClientUuid, Realm, RealmId, User, UserId, credential_type};
@@ -92,7 +94,7 @@ impl Core {
         Ok(realms::names(&self.store).await?.into_iter().map(|(_, name)| name).collect())
     }
 
-    /// Lists a page of the matching users, by username. It is empty for a caller who may only query users.
+    /// Lists a page of the matching users whom the caller may view, by username.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -104,10 +106,8 @@ impl Core {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::Realm)?;
-        if !actor.has(Permission::ViewUsers) {
-            return Ok(Vec::new());
-        }
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let Some(query) = &actor.restrict(realm, query) else { return Ok(Vec::new()) };
         let max = max.unwrap_or(i64::MAX);
         if federation::has_providers(realm) {
             return Box::pin(self.list_with_directories(realm, query, (first, max))).await;
@@ -115,7 +115,7 @@ impl Core {
         Ok(values(users::search::search(&self.store, &realm.id, query, first, max).await?))
     }
 
-    /// Counts the matching users. The result is 0 for a caller who may only query users.
+    /// Counts the matching users whom the caller may view.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -125,10 +125,8 @@ impl Core {
         realm: &RealmView,
         query: &UserQuery,
     ) -> Result<i64, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::Realm)?;
-        if !actor.has(Permission::ViewUsers) {
-            return Ok(0);
-        }
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let Some(query) = &actor.restrict(realm, query) else { return Ok(0) };
         let all = users::search::count(&self.store, &realm.id, query).await?;
         Ok((all - self.count_external_users(realm, query).await?).max(0))
     }
@@ -143,8 +141,8 @@ impl Core {
         realm: &RealmView,
         users: &[User],
     ) -> Result<HashSet<UserId>, Error> {
-        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
         let ids: Vec<_> = users.iter().map(|user| &user.id).collect();
+        self.require_view_users(actor, realm, &ids).await?;
         Ok(credentials::holders(&self.store, &realm.id, credential_type::OTP, &ids).await?)
     }
 

@@ -43,7 +43,7 @@ impl Core {
         realm: &RealmView,
         users: &[UserId],
     ) -> Result<Vec<BruteForceStatus>, Error> {
-        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        self.require_view_users(actor, realm, users).await?;
         let view = self.sessions.view().await?;
         let status = |user| {
             let failures = view.failures(&realm.id, user).unwrap_or_default();
@@ -62,7 +62,10 @@ impl Core {
         realm: &RealmView,
         user: Option<&UserId>,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, user.map_or(Resource::Realm, Resource::User))?;
+        match user {
+            Some(user) => self.require_user(actor, realm, Permission::ManageUsers, user).await?,
+            None => actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?,
+        }
         let (id, path) = (&realm.id, "attack-detection/brute-force/users");
         let path = match user {
             Some(user) => self.sessions.view().await?.failures(id, user).map(|_| format!("{path}/{user}")),

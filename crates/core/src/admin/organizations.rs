@@ -9,6 +9,7 @@ use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, Membership, Operation, Organization, OrganizationId,
     ResourceType, User, UserId,
 };
+use keyraft_store::users::search::Among;
 use keyraft_store::{
     Tx, Versioned,
     organizations::{self, MemberQuery},
@@ -46,7 +47,7 @@ impl Core {
         view: &RealmView,
         input: &OrganizationInput,
     ) -> Result<Organization, Error> {
-        actor.require(view, Permission::ManageOrganizations, Resource::Realm)?;
+        actor.require(view, Permission::ManageOrganizations, Resource::AllOrganizations)?;
         if !are_enabled(view) {
             return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
         }
@@ -148,6 +149,7 @@ impl Core {
     ) -> Result<(), Error> {
         let (realm, id) = (&view.id, &organization.id);
         actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        self.require_user(actor, view, Permission::ManageUsers, user).await?;
         let audit = audit_membership(actor, view, Operation::Create, organization, "members");
         self.write_audited(&audit, async |tx| {
             let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound("user"))?;
@@ -169,6 +171,7 @@ impl Core {
     ) -> Result<(), Error> {
         let id = &organization.id;
         actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        self.require_user(actor, view, Permission::ManageUsers, user).await?;
         let audit =
             audit_membership(actor, view, Operation::Delete, organization, &format!("members/{user}"));
         let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
@@ -199,7 +202,7 @@ impl Core {
         Ok(())
     }
 
-    /// Lists a page of an organization's members, by username. It is empty for a caller who may only query users.
+    /// Lists a page of an organization's members whom the caller may view, by username.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -212,14 +215,15 @@ impl Core {
         (first, max): (i64, Option<i64>),
     ) -> Result<Vec<User>, Error> {
         actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
-        if !actor.has(Permission::ViewMembers) {
-            return Ok(Vec::new());
+        if !actor.has(Permission::ViewUsers) {
+            let among = Among::Organization(id.clone(), query.clone());
+            return self.list_visible(actor, view, among, (first, max)).await;
         }
         let page = (first, max.unwrap_or(i64::MAX));
         Ok(organizations::members(&self.store, &view.id, id, query, page).await?)
     }
 
-    /// Counts an organization's members. The result is 0 for a caller who may only query users.
+    /// Counts an organization's members whom the caller may view.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -230,8 +234,10 @@ impl Core {
         id: &OrganizationId,
     ) -> Result<i64, Error> {
         actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
-        if !actor.has(Permission::ViewMembers) {
-            return Ok(0);
+        if !actor.has(Permission::ViewUsers) {
+            return self
+                .count_visible(actor, view, Among::Organization(id.clone(), MemberQuery::default()))
+                .await;
         }
         Ok(organizations::count_members(&self.store, &view.id, id).await?)
     }

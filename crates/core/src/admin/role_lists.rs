@@ -17,6 +17,8 @@ use crate::{
     directory::groups::Edit,
 };
 
+const BEYOND_CALLER: Error = Error::Denied("a role carries more authority than its giver has");
+
 /// A list of roles that the admin API changes as one resource.
 #[derive(Clone, Copy, Debug)]
 pub struct RoleList<'a> {
@@ -83,7 +85,7 @@ impl RoleList<'_> {
     ) -> Result<(Vec<RoleId>, Audit), Error> {
         let roles = references.iter().map(|reference| self.resolve(realm, reference));
         let roles = roles.collect::<Result<Vec<_>, _>>()?;
-        check_grants(realm, &roles, actor)?;
+        check_grants(realm, self.holder, &roles, actor)?;
         let recorded = || references.iter().map(Input::to_object).collect();
         Ok((roles, self.audit(actor, realm, operation)?.representation("[RoleRepresentation]", recorded)))
     }
@@ -139,14 +141,14 @@ impl Core {
         let held = held.iter().filter_map(|id| realm.roles.find(id));
         let held: Vec<&Role> = held.filter(|role| role.client.as_ref() == list.client).collect();
         let roles: Vec<RoleId> = held.iter().map(|role| role.id.clone()).collect();
-        check_grants(realm, &roles, actor)?;
+        check_grants(realm, list.holder, &roles, actor)?;
         let audit = list.audit(actor, realm, Operation::Delete)?;
         let audit = audit.verbatim(|| roles::representation::roles(realm, held, true));
         self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
     }
 
-    /// Removes realm and client roles together, for `ui-ext/role-mapping-delete`. It requires `manage-realm` for every
-    /// kind of holder, and writes no admin event.
+    /// Removes realm and client roles together, for `ui-ext/role-mapping-delete`. Without grants it requires
+    /// `manage-realm` for every kind of holder. It writes no admin event.
     ///
     /// # Errors
     /// [`Error::Denied`], also for a role that the caller may not grant.
@@ -157,11 +159,24 @@ impl Core {
         holder: RolesOf<'_>,
         roles: &[RoleId],
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        if actor.has_grants() && !actor.has(Permission::ManageRealm) {
+            self.require_manage_holder(actor, realm, holder).await?;
+        } else {
+            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        }
         if matches!(holder, RolesOf::Group(id) if realm.organization_groups.find(id).is_some()) {
             return Err(Error::Denied("the group belongs to an organization"));
         }
-        check_grants(realm, roles, actor)?;
+        let is_allowed = |role: &RoleId| {
+            if actor.has(Permission::ManageRealm) {
+                actor.may_grant(realm, role)
+            } else {
+                actor.may_map(realm, holder, role)
+            }
+        };
+        if !roles.iter().all(is_allowed) {
+            return Err(BEYOND_CALLER);
+        }
         self.revoke_audited(actor, &Audit::default(), realm, holder, roles).await
     }
 
@@ -185,9 +200,9 @@ impl Core {
         holder: RolesOf<'_>,
     ) -> Result<(), Error> {
         match holder {
-            RolesOf::User(id) => actor.require(realm, Permission::ManageUsers, Resource::User(id)),
+            RolesOf::User(id) => self.require_user(actor, realm, Permission::MapRoles, id).await,
             RolesOf::Group(id) => match Tree::of(realm, Some(id)) {
-                Tree::Realm => actor.require(realm, Permission::ManageUsers, Resource::Group(id)),
+                Tree::Realm => actor.require(realm, Permission::MapRoles, Resource::Group(id)),
                 Tree::Organization(organization) => actor.require(
                     realm,
                     Permission::ManageMembers,
@@ -219,11 +234,12 @@ impl Core {
     }
 }
 
-/// Rejects roles that grant a permission that the caller lacks.
-fn check_grants(realm: &RealmView, roles: &[RoleId], actor: &Actor) -> Result<(), Error> {
-    if roles.iter().all(|role| actor.may_grant(realm, role)) {
-        Ok(())
-    } else {
-        Err(Error::Denied("a role carries more authority than its giver has"))
-    }
+/// Rejects roles that the caller may not map, or that grant a permission that the caller lacks.
+fn check_grants(
+    realm: &RealmView,
+    holder: RolesOf<'_>,
+    roles: &[RoleId],
+    actor: &Actor,
+) -> Result<(), Error> {
+    if roles.iter().all(|role| actor.may_map(realm, holder, role)) { Ok(()) } else { Err(BEYOND_CALLER) }
 }

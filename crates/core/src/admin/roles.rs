@@ -83,7 +83,7 @@ impl Core {
         resource: Resource<'_>,
     ) -> Result<(), Error> {
         let Some(client) = client else { return actor.require(realm, Permission::ManageRealm, resource) };
-        actor.require(realm, Permission::ManageClients, resource)?;
+        actor.require(realm, Permission::ConfigureClients, Resource::Client(client))?;
         self.require_changeable(realm, client).await
     }
 
@@ -105,7 +105,7 @@ impl Core {
         fits("name", name, MAX_NAME)?;
         fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
         let composites = self.named_composites(realm, input).await?;
-        if !composites.iter().all(|role| actor.may_grant(realm, role)) {
+        if !composites.iter().all(|role| actor.may_include(realm, client, role)) {
             return Err(Error::Denied("a composite role carries more authority than its giver has"));
         }
         let role = Role {
@@ -268,6 +268,10 @@ impl Core {
             Permission::ViewRoleMembers
         };
         actor.require(realm, permission, Resource::Role(&role.id))?;
+        if !actor.has(Permission::ViewUsers) {
+            let among = keyraft_store::users::search::Among::Role(role.id.clone());
+            return self.list_visible(actor, realm, among, (first, max)).await;
+        }
         let found = roles::users_with(&self.store, &realm.id, &role.id, first, max.unwrap_or(i64::MAX));
         Ok(found.await?.into_iter().map(|user| user.value).collect())
     }

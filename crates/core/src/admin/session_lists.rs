@@ -40,7 +40,7 @@ impl Core {
         user: &UserId,
         kinds: &[Kind],
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        actor.require_or_self(realm, Permission::ViewUsers, user)?;
+        self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
         self.sessions.of_user(&realm.id, user, kinds).await
     }
 
@@ -116,8 +116,12 @@ impl Core {
     ) -> Result<Option<Arc<UserSession>>, Error> {
         actor
             .require(realm, Permission::ViewRealm, Resource::Realm)
-            .or_else(|_| actor.require(realm, Permission::ViewUsers, Resource::Realm))?;
-        self.sessions.find(realm, sid, kind).await
+            .or_else(|_| actor.require(realm, Permission::ViewUsers, Resource::AllUsers))?;
+        let found = self.sessions.find(realm, sid, kind).await?;
+        if let Some(session) = found.as_ref().filter(|_| !actor.has(Permission::ViewRealm)) {
+            self.require_user(actor, realm, Permission::ViewUsers, &session.user).await?;
+        }
+        Ok(found)
     }
 
     /// Lists the sessions whose id, user id or username is `text`, or whose IP address starts with it.

@@ -80,7 +80,7 @@ impl Core {
         realm: &RealmView,
         input: &UserInput,
     ) -> Result<User, Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        require_creator(actor, realm, input)?;
         let attributes = requested_attributes(input, None);
         self.is_free(realm, &attributes, None).await?;
         let values = check(realm, &attributes, None)?;
@@ -162,7 +162,7 @@ impl Core {
         record: &UserRecord,
         input: &UserInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
         if !input.credentials().is_empty() {
             may_have_credentials(&record.user)?;
         }
@@ -248,7 +248,7 @@ impl Core {
     /// # Errors
     /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
     pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::User(&user.id))?;
+        self.require_user(actor, realm, Permission::ManageUsers, &user.id).await?;
         let audit = actor
             .audit_user(realm, Operation::Delete, &user.id, "")
             .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
@@ -289,7 +289,7 @@ impl Core {
         new: NewPassword,
     ) -> Result<(), Error> {
         let (user, ip) = (&record.user, &actor.request().ip);
-        actor.require(realm, Permission::ManageUsers, Resource::User(&user.id))?;
+        actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
         if new.password.expose().trim().is_empty() {
             return Err(invalid("password", "Empty password not allowed"));
         }
@@ -409,6 +409,19 @@ fn may_have_credentials(user: &User) -> Result<(), Error> {
     }
 }
 
+/// Checks that the actor may manage all users, or else the members of every group of the new user, who needs one.
+fn require_creator(actor: &Actor, realm: &RealmView, input: &UserInput) -> Result<(), Error> {
+    let paths = input.groups.as_deref().unwrap_or_default();
+    let takes_members = |path: &String| {
+        let group = realm.groups.find_by_path(path);
+        group.is_some_and(|group| actor.may(realm, Permission::CreateUsers, Resource::Group(&group.id)))
+    };
+    if !paths.is_empty() && paths.iter().all(takes_members) {
+        return Ok(());
+    }
+    actor.require(realm, Permission::ManageUsers, Resource::AllUsers)
+}
+
 /// Returns a new user's groups: the realm's default groups and those that the representation names by path.
 fn initial_groups(
     realm: &RealmView,
@@ -419,6 +432,7 @@ fn initial_groups(
     for path in representation.groups.as_deref().unwrap_or_default() {
         let message = || format!("Unable to find group specified by path: {path}");
         let group = realm.groups.find_by_path(path).ok_or_else(|| invalid("groups", message()))?;
+        actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
         if !may_join(realm, &group.id, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));
         }
@@ -448,6 +462,9 @@ async fn validate_update(
         || !representation.credentials().is_empty()
         || representation.enabled.is_some_and(|enabled| enabled != record.user.enabled)
         || (unlinks(representation) && federation::link(&record.user).is_some());
+    if !representation.credentials().is_empty() && actor.has_grants() {
+        actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
+    }
     if changes_access {
         actor.require_permissions_of_user(realm, record)?;
     }

@@ -12,10 +12,7 @@ use keyraft_cluster::{
 use keyraft_model::{UnixMs, UserId};
 use keyraft_store::sessions::{self, SignIn};
 
-use crate::{
-    Core, Error, RealmView,
-    admin::actor::{Actor, Permission, Resource},
-};
+use crate::{Core, Error, RealmView, admin::actor::Actor};
 
 impl Core {
     /// The last sign-in of those of `users` who have signed in.
@@ -28,7 +25,7 @@ impl Core {
         realm: &RealmView,
         users: &[UserId],
     ) -> Result<HashMap<UserId, UnixMs>, Error> {
-        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        self.require_view_users(actor, realm, users).await?;
         Ok(sessions::last_sign_ins(&self.store, &realm.id, users).await?)
     }
 }

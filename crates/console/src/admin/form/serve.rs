@@ -47,9 +47,7 @@ impl Form<'_> {
 
     async fn run(&self, cx: &Context, page: Page, save: Save<'_>) -> Result<Reply, Error> {
         let mut draft = Draft::new(self, cx.posted.as_ref());
-        let is_editable = self.kind == Kind::Edit
-            && !self.is_read_only
-            && cx.route.write.is_some_and(|write| cx.has(write));
+        let is_editable = self.kind == Kind::Edit && !self.is_read_only && cx.may_submit();
         let read = if is_editable { LastEdit::read(cx).await } else { Ok(LastEdit::default()) };
         // A form can be shown while the database is unavailable, but not saved.
         let (mut last, unread) = match read {

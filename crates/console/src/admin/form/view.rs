@@ -192,9 +192,7 @@ fn revert_notice(cx: &Context, revision: &Revision, draft: &Draft<'_>) -> String
 
 /// Whether the caller could save the form, but only after a new sign-in.
 fn is_stale(cx: &Context) -> bool {
-    cx.route.needs_fresh_sign_in
-        && !cx.session.is_fresh()
-        && cx.route.write.is_some_and(|write| cx.has(write))
+    cx.route.needs_fresh_sign_in && !cx.session.is_fresh() && cx.may_submit()
 }
 
 fn notice(
@@ -233,7 +231,7 @@ pub(super) fn render(
     outcome: &Outcome,
     last: &LastEdit,
 ) -> FormView {
-    let is_read_only = form.is_read_only || !cx.route.write.is_some_and(|write| cx.has(write));
+    let is_read_only = form.is_read_only || !cx.may_submit();
     let view = |(index, entry)| FieldView::new(index, entry, error_of(entry, outcome), is_read_only);
     let fields: Vec<_> = draft.entries.iter().enumerate().map(view).collect();
     let at_field = |view: &FieldView| {

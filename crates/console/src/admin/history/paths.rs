@@ -24,14 +24,18 @@ pub(in crate::admin) fn canonical(path: &str) -> String {
     segments(path).iter().map(|segment| path!("{}", segment)).collect::<Vec<_>>().join("/")
 }
 
-/// Whether the caller may open a form. Nobody may open one that this release does not have.
+/// Whether the caller may open a form, and so see its revisions. Nobody may open one that this release does not have.
+///
+/// A grant counts only for a form that edits the granted entity, because the revision of an action can name others.
 pub(in crate::admin) fn may_open(cx: &Context, form: &str) -> bool {
-    resolve(form).is_some_and(|(route, _)| route.admits(cx.principal(), &cx.actor))
+    resolve(form).is_some_and(|(route, parameters)| {
+        (cx.has(route.view) || !route.has_one_permission()) && cx.access().may_open(route, &parameters)
+    })
 }
 
 /// Whether the caller may submit a form.
 pub(super) fn may_submit(cx: &Context, form: &str) -> bool {
-    resolve(form).and_then(|(route, _)| route.write).is_some_and(|write| cx.has(write))
+    resolve(form).is_some_and(|(route, parameters)| cx.access().may_submit(route, &parameters))
 }
 
 /// Returns the object whose edits are numbered together: the path up to the first parameter of its route.

@@ -160,7 +160,7 @@ fn type_name(client: &Client) -> &'static str {
 async fn list(cx: Context) -> Result<Page, Error> {
     let page = Page::new("Clients", "Clients are the applications and services that use this realm.")
         .action(cx.link("Import", "clients/import").button());
-    if !cx.has(Permission::ViewClients) {
+    if !cx.actor.may_have(Permission::ViewClients) {
         return Ok(page.with(Paragraph::new("You need the role view-clients to see them.")));
     }
     let (paging, search) = (Paging::of(&cx), cx.search().map_or(ClientSearch::All, ClientSearch::Containing));

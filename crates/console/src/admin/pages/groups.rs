@@ -5,6 +5,7 @@ mod list;
 pub(super) mod members;
 mod settings;
 
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::{admin::organizations::groups_of, realm::group_index::Groups};
 use keyraft_model::{Group, GroupId, Organization, text};
 
@@ -31,6 +32,8 @@ pub(super) struct Kind {
     pub(super) list_members: Permission,
     /// The permission to change members and roles.
     pub(super) manage_members: Permission,
+    /// The permission to change a group's roles.
+    pub(super) map_roles: Permission,
 }
 
 pub(super) fn routes() -> Vec<Route> {
@@ -42,7 +45,8 @@ pub(super) fn routes() -> Vec<Route> {
         view: Permission::ViewGroups,
         manage: Permission::ManageUsers,
         list_members: Permission::ViewUsers,
-        manage_members: Permission::ManageUsers,
+        manage_members: Permission::ManageGroupMembership,
+        map_roles: Permission::MapRoles,
     });
     routes.extend(defaults::routes());
     routes
@@ -79,7 +83,7 @@ pub(super) fn routes_of(kind: &Kind) -> Vec<Route> {
         Route::page(format!("{group}/history"), view, show_history),
     ];
     let (path, api) = (format!("{group}/roles"), format!("{group}/role-mappings"));
-    routes.extend(role_mappings::routes(&Tab { path, api, view, manage: manage_members }, roles));
+    routes.extend(role_mappings::routes(&Tab { path, api, view, manage: kind.map_roles }, roles));
     routes
 }
 
@@ -119,8 +123,15 @@ impl<'a> Tree<'a> {
     fn all(&self) -> Vec<&'a Group> {
         match self.organization {
             Some(organization) => groups_of(&self.cx.realm, &organization.id).collect(),
-            None => self.index.iter().collect(),
+            None => self.index.iter().filter(|group| self.shows(group)).collect(),
         }
+    }
+
+    /// Whether the administrator's grants show a group. Without grants, the page's own check decides for all groups.
+    fn shows(&self, group: &Group) -> bool {
+        self.organization.is_some()
+            || !self.cx.actor.has_grants()
+            || self.cx.may(Permission::ViewGroups, Resource::Group(&group.id))
     }
 
     /// Returns the group with that id, if it belongs to this tree.
@@ -195,7 +206,11 @@ impl<'a> Tree<'a> {
     /// The head and tabs of a group's pages.
     fn frame(&self, group: &Group) -> Page {
         let (cx, base) = (self.cx, self.page_of(group));
-        let children = self.index.iter().filter(|other| other.parent.as_ref() == Some(&group.id)).count();
+        let children = self
+            .index
+            .iter()
+            .filter(|other| other.parent.as_ref() == Some(&group.id) && self.shows(other))
+            .count();
         let lede = format!(
             "{} has {} and {}.",
             group.name,

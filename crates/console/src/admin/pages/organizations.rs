@@ -7,6 +7,7 @@ mod of_user;
 mod settings;
 
 use http::StatusCode;
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::admin::organizations::are_enabled;
 use keyraft_model::{Organization, text};
 
@@ -40,6 +41,7 @@ pub(super) fn routes() -> Vec<Route> {
         manage: ManageOrganizations,
         list_members: Permission::QueryMembers,
         manage_members: Permission::ManageMembers,
+        map_roles: Permission::ManageMembers,
     }));
     routes.into_iter().map(only_if_enabled).collect()
 }
@@ -103,6 +105,10 @@ pub(super) fn frame(cx: &Context, organization: &Organization) -> Page {
         ])
 }
 
+pub(super) fn may_view(cx: &Context, organization: &Organization) -> bool {
+    cx.may(Permission::ViewOrganizations, Resource::Organization(&organization.id))
+}
+
 /// The organizations whose name, alias or domain matches the search, by name.
 fn search(cx: &Context) -> Vec<&Organization> {
     let is_match = |organization: &&Organization| {
@@ -110,14 +116,14 @@ fn search(cx: &Context) -> Vec<&Organization> {
         let mut names = [&organization.name, &organization.alias].into_iter().chain(domains);
         cx.search().is_none_or(|search| names.any(|name| text::holds(name, search)))
     };
-    cx.realm.organizations.iter().filter(is_match).collect()
+    cx.realm.organizations.iter().filter(is_match).filter(|one| may_view(cx, one)).collect()
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    if !cx.has(Permission::ViewOrganizations) {
+    if !cx.actor.may_have(Permission::ViewOrganizations) {
         return Ok(Page::new("Organizations", "Your roles do not allow viewing organizations."));
     }
-    let total = cx.realm.organizations.iter().count();
+    let total = cx.realm.organizations.iter().filter(|one| may_view(&cx, one)).count();
     let page = Page::new(
         "Organizations",
         format!("This realm has {}.", count(total, "organization", "organizations")),

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::{
     ClientView, RolesOf, UserRecord,
     admin::{role_lists::RoleList, roles::RoleInput},
@@ -184,8 +185,13 @@ fn origins<'a>(cx: &'a Context, holder: &'a Holder) -> HashMap<&'a RoleId, Vec<T
         let link = cx
             .link(cx.realm.tree_of(&group.id).path(&group.id), &path!("groups/{}", group.id))
             .only_if(cx.realm.groups.find(&group.id).is_some());
+        let is_hidden = !cx.has(cx.route.view)
+            && cx.realm.groups.find(&group.id).is_some()
+            && !cx.may(Permission::ViewGroups, Resource::Group(&group.id));
         for role in &group.roles {
-            origins.entry(role).or_default().push(Text::from("From the group ") + link.clone());
+            let origin =
+                if is_hidden { "From a group".into() } else { Text::from("From the group ") + link.clone() };
+            origins.entry(role).or_default().push(origin);
         }
     }
     for composite in cx.realm.roles.effective(origins.keys().copied().collect::<Vec<_>>()) {
@@ -202,6 +208,14 @@ fn list_path(cx: &Context) -> &str {
     cx.path.rsplit_once('/').map_or(&cx.path, |(list, _)| list)
 }
 
+/// An administrator whom only a grant admits to the page sees a client's role if they may view or map it.
+fn is_shown(cx: &Context, holder: &Holder, role: &Role) -> bool {
+    cx.has(cx.route.view)
+        || role.client.is_none()
+        || cx.actor.may_view_role(&cx.realm, role)
+        || cx.actor.may_map(&cx.realm, holder.list(None).holder, &role.id)
+}
+
 fn matches(cx: &Context, role: &Role) -> bool {
     cx.search().is_none_or(|search| text::holds(&role.name, search))
 }
@@ -210,6 +224,7 @@ async fn show(cx: &Context, (page, holder): (Page, Holder)) -> Result<Page, Erro
     let mut origins = origins(cx, &holder);
     let only_direct = cx.query.get("show") == Some("direct");
     let roles = origins.keys().filter_map(|id| cx.realm.roles.find(id));
+    let roles = roles.filter(|role| is_shown(cx, &holder, role));
     let mut roles: Vec<_> = roles
         .filter(|role| matches(cx, role) && (!only_direct || holder.direct.contains(&role.id)))
         .collect();
@@ -223,7 +238,7 @@ async fn show(cx: &Context, (page, holder): (Page, Holder)) -> Result<Page, Erro
         let row = Row::new(name).cell(Text::join(origins.remove(&role.id).unwrap_or_default(), "; "));
         if holder.is_read_only
             || !holder.direct.contains(&role.id)
-            || !cx.actor.may_grant(&cx.realm, &role.id)
+            || !cx.actor.may_map(&cx.realm, holder.list(None).holder, &role.id)
         {
             return row;
         }
@@ -254,13 +269,18 @@ async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, E
         let is_wanted = match &client {
             Some(client) => client.is_some() && role.client == *client,
             // The admin API lists the roles of a named client to this caller, but not the clients.
-            None => role.client.is_none() || cx.has(Permission::ViewClients) || cx.has(Permission::ViewRealm),
+            None => {
+                role.client.is_none()
+                    || cx.actor.may_have(Permission::ViewClients)
+                    || cx.has(Permission::ViewRealm)
+            }
         };
         is_wanted && !is_itself && !holder.direct.contains(&role.id) && matches(cx, role)
     };
     let mut roles: Vec<_> = cx.realm.roles.iter().filter(is_free).collect();
     roles.sort_by_key(|role| (&role.client, &role.name));
-    let mut grantable = roles.into_iter().filter(|role| cx.actor.may_grant(&cx.realm, &role.id));
+    let mut grantable =
+        roles.into_iter().filter(|role| cx.actor.may_map(&cx.realm, holder.list(None).holder, &role.id));
     let offered: Vec<_> = grantable.by_ref().take(MAX_OFFERED).collect();
     let hint = grantable.next().map(|_| format!("These are the first {MAX_OFFERED}. Search to see others."));
     let clients = client_names(cx, &offered).await?;
@@ -291,7 +311,8 @@ async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, E
 async fn remove(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, Error> {
     let selected =
         holder.direct.iter().filter(|id| cx.query.all("id").any(|selected| selected == id.as_str()));
-    let roles: Vec<_> = selected.filter_map(|id| cx.realm.roles.find(id)).collect();
+    let roles = selected.filter_map(|id| cx.realm.roles.find(id));
+    let roles: Vec<_> = roles.filter(|role| is_shown(cx, &holder, role)).collect();
     if roles.is_empty() {
         return Ok(cx.done(list_path(cx), "No assigned role was selected."));
     }

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::{ClientView, admin::roles::representation};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 
@@ -11,11 +12,11 @@ use super::role_mappings::{self, Holder, Tab};
 use crate::admin::{history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ListRoles, ManageClients, ManageRealm, ViewClients, ViewRealm};
+    use Permission::{ConfigureClients, ListRoles, ManageRealm, ViewClients, ViewRealm};
     let mut routes = vec![Route::page("roles", ListRoles, list).api(["GET roles"])];
     let containers = [
         ("roles", ViewRealm, ManageRealm, Permission::ViewRoleMembers),
-        ("clients/{client-uuid}/roles", ViewClients, ManageClients, Permission::ViewClientRoleMembers),
+        ("clients/{client-uuid}/roles", ViewClients, ConfigureClients, Permission::ViewClientRoleMembers),
     ];
     for (base, view, manage, view_members) in containers {
         let (role, by_name) = (format!("{base}/{{role-id}}"), format!("{base}/{{role-name}}"));
@@ -208,6 +209,8 @@ async fn users(cx: Context) -> Result<Page, Error> {
 async fn groups(cx: Context) -> Result<Page, Error> {
     let role = role(&cx)?;
     let groups = cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id));
+    let groups = groups
+        .filter(|group| !cx.actor.has_grants() || cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
     let mut groups: Vec<_> = groups.map(|group| (cx.realm.groups.path(&group.id), &group.id)).collect();
     groups.sort();
     let (groups, pager) = Paging::of(&cx).slice(&cx, groups);

@@ -31,7 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
         path: "users/{user-id}/roles".to_owned(),
         api: "users/{user-id}/role-mappings".to_owned(),
         view: Permission::ViewUsers,
-        manage: Permission::ManageUsers,
+        manage: Permission::MapRoles,
     };
     let parts = [
         list::routes(),

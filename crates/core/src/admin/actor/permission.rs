@@ -149,6 +149,16 @@ pub enum Permission {
     QueryUsers,
     /// Changing users and groups.
     ManageUsers,
+    /// Creating users, perhaps only as members of some groups.
+    CreateUsers,
+    /// Setting a user's password.
+    ResetPassword,
+    /// Changing the role mappings of a user or group.
+    MapRoles,
+    /// Changing the groups of a user, or the members of a group.
+    ManageGroupMembership,
+    /// Changing the users who are members of a group.
+    ManageGroupMembers,
     /// Copying users, groups and roles from a directory.
     SyncUsers,
     /// Acting as a user.
@@ -163,6 +173,8 @@ pub enum Permission {
     QueryClients,
     /// Changing clients and client scopes.
     ManageClients,
+    /// Changing a client's settings, credentials and roles, but not its mappers and scopes.
+    ConfigureClients,
     /// Listing realm roles.
     ListRoles,
     /// Listing the holders of a realm role.
@@ -222,13 +234,18 @@ impl Permission {
             Self::RealmAdmin => any(&[R::RealmAdmin]),
             Self::ViewUsers | Self::ViewGroups => any(&[R::ViewUsers, R::ManageUsers]),
             Self::QueryUsers => any(&[R::ViewUsers, R::ManageUsers, R::QueryUsers]),
-            Self::ManageUsers => any(&[R::ManageUsers]),
+            Self::ManageUsers
+            | Self::CreateUsers
+            | Self::ResetPassword
+            | Self::MapRoles
+            | Self::ManageGroupMembership
+            | Self::ManageGroupMembers => any(&[R::ManageUsers]),
             Self::SyncUsers => any(&[R::ManageUsers, R::ManageRealm]),
             Self::Impersonate => any(&[R::Impersonation]),
             Self::QueryGroups => any(&[R::ViewUsers, R::ManageUsers, R::QueryGroups]),
             Self::ViewClients => any(&[R::ViewClients, R::ManageClients]),
             Self::QueryClients => any(&[R::ViewClients, R::ManageClients, R::QueryClients]),
-            Self::ManageClients => any(&[R::ManageClients]),
+            Self::ManageClients | Self::ConfigureClients => any(&[R::ManageClients]),
             Self::ListRoles => any(&[R::ViewRealm, R::ManageRealm, R::ManageIdentityProviders]),
             Self::ViewRoleMembers => Self::ViewRealm.allows(roles) && Self::ViewUsers.allows(roles),
             Self::ViewClientRoleMembers => Self::ViewClients.allows(roles) && Self::ViewUsers.allows(roles),

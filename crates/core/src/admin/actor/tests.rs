@@ -143,3 +143,32 @@ fn admin_role_names_are_unique() {
         AdminRole::ALL.into_iter().filter(|role| *role != AdminRole::ViewUsers).collect();
     assert!(!all_but_one.is_complete());
 }
+
+#[test]
+fn actor_without_grants_is_decided_by_roles_on_every_resource() {
+    let (realm, record) = (shop(), UserRecord::default());
+    let (group, client) = ("g".into(), "app".into());
+    let resources = [
+        Resource::AllUsers,
+        Resource::UserRecord(&record),
+        Resource::Group(&group),
+        Resource::Client(&client),
+    ];
+    let permissions = [
+        Permission::CreateUsers,
+        Permission::ResetPassword,
+        Permission::Impersonate,
+        Permission::ConfigureClients,
+        Permission::QueryClients,
+    ];
+    for role in AdminRole::ALL {
+        let actor = over_shop(&[role]);
+        for (permission, resource) in permissions.into_iter().flat_map(|one| resources.map(|of| (one, of))) {
+            assert_eq!(
+                actor.may(&realm, permission, resource),
+                actor.has(permission),
+                "{role:?} {permission:?}"
+            );
+        }
+    }
+}

@@ -135,7 +135,7 @@ impl Core {
         view: &ClientView,
         prefix: &str,
     ) -> Result<ClientKeys, Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         let now = self.sessions.view().await?.now();
         let key = new_key(&view.client.client_id, RsaBits::B4096, KEY_LIFETIME, now).await?;
         let keys = ClientKeys {
@@ -160,7 +160,7 @@ impl Core {
         prefix: &str,
         keys: &ClientKeys,
     ) -> Result<(), Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         let audit = audit(actor, realm, view, prefix, "upload").input(keys);
         self.merge_client(actor, realm, view, &as_update(prefix, keys), &audit).await
     }
@@ -204,7 +204,7 @@ impl Core {
         prefix: &str,
         input: &KeystoreInput,
     ) -> Result<Vec<u8>, Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         let passwords = input.passwords(true, "jks generation and download")?;
         let positive = |number: Option<i64>| number.filter(|number| *number > 0).map(i64::unsigned_abs);
         let bits = positive(input.key_size).map_or(Ok(RsaBits::B4096), |bits| {

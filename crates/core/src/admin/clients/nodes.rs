@@ -26,7 +26,7 @@ impl Core {
         host: &str,
     ) -> Result<(), Error> {
         let id = &client.id;
-        self.require_manage_client(actor, realm, id).await?;
+        self.require_configure_client(actor, realm, id).await?;
         if let Some(character) = host.chars().find(|character| RESERVED.contains(*character)) {
             return Err(invalid("host", format!("Character '{character}' not allowed.")));
         }
@@ -53,7 +53,7 @@ impl Core {
         host: &str,
     ) -> Result<(), Error> {
         let id = &client.id;
-        self.require_manage_client(actor, realm, id).await?;
+        self.require_configure_client(actor, realm, id).await?;
         if !client.registered_nodes().any(|node| node == host) {
             return Err(Error::NotFound("node"));
         }

@@ -42,7 +42,7 @@ impl Core {
         view: &ClientView,
         patch: &ClientPatch,
     ) -> Result<(), Error> {
-        self.require_manage_client(actor, realm, &view.client.id).await?;
+        self.require_configure_client(actor, realm, &view.client.id).await?;
         let (patch, updater) = (&patch.0, self.client_updater(actor, realm, Source::AdminApi).await?);
         require_kept(patch, "clientId")?;
         as_update(realm, &view.client, patch, &updater)?;

@@ -39,7 +39,7 @@ pub enum ClientSearch<'a> {
 }
 
 impl Core {
-    /// A page of clients, by `clientId`.
+    /// A page of the clients that the caller may view, by `clientId`.
     ///
     /// # Errors
     /// [`Error::Denied`].
@@ -51,17 +51,22 @@ impl Core {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<VisibleClient>, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+        let permission = if actor.has_grants() { Permission::QueryClients } else { Permission::ViewClients };
+        actor.require(realm, permission, Resource::AllClients)?;
         let clients = match search {
-            ClientSearch::All => self.list_clients(realm, None, first, max).await?,
-            ClientSearch::Containing(part) => self.list_clients(realm, Some(part), first, max).await?,
+            ClientSearch::All => self.list_visible_clients(actor, realm, None, (first, max)).await?,
+            ClientSearch::Containing(part) => {
+                self.list_visible_clients(actor, realm, Some(part), (first, max)).await?
+            }
             ClientSearch::Exact(client_id) => {
                 self.client(realm, client_id).await?.iter().map(|view| view.client.clone()).collect()
             }
         };
         let mut visible = Vec::with_capacity(clients.len());
         for client in &clients {
-            visible.push(self.visible_client(actor, realm, client).await?);
+            if actor.may(realm, Permission::ViewClients, Resource::Client(&client.id)) {
+                visible.push(self.visible_client(actor, realm, client).await?);
+            }
         }
         Ok(visible)
     }
@@ -110,7 +115,7 @@ impl Core {
         user: &UserId,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
-        actor.require(realm, Permission::ViewUsers, Resource::User(user))?;
+        self.require_user(actor, realm, Permission::ViewUsers, user).await?;
         self.user(realm, user).await
     }
 }

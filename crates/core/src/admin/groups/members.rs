@@ -1,7 +1,10 @@
 //! Lists and changes the members of a realm's or an organization's group.
 
-use keyraft_model::{Group, GroupId, Operation, ResourceType, User, UserId};
-use keyraft_store::{groups, users};
+use keyraft_model::{Group, GroupId, Operation, ResourceType, User};
+use keyraft_store::{
+    groups,
+    users::{self, search::Among},
+};
 
 use super::{
     GroupInput, Tree, may_join,
@@ -19,7 +22,7 @@ use crate::{
 };
 
 impl Core {
-    /// Lists a page of a group's direct members. It is empty for a caller who may only query an organization's members.
+    /// Lists a page of a group's direct members whom the caller may view.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -31,13 +34,9 @@ impl Core {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
-        let permission = match Tree::of(realm, Some(group)) {
-            Tree::Realm => Permission::ViewUsers,
-            Tree::Organization(_) => Permission::QueryMembers,
-        };
-        actor.require(realm, permission, Resource::Group(group))?;
+        require_viewer(actor, realm, group, Permission::QueryMembers)?;
         if !actor.has(Permission::ViewUsers) {
-            return Ok(Vec::new());
+            return self.list_visible(actor, realm, Among::Group(group.clone()), (first, max)).await;
         }
         let found = groups::members(&self.store, &realm.id, group, first, max.unwrap_or(i64::MAX)).await?;
         Ok(found.into_iter().map(|found| found.value).collect())
@@ -53,11 +52,10 @@ impl Core {
         realm: &RealmView,
         group: &GroupId,
     ) -> Result<i64, Error> {
-        let permission = match Tree::of(realm, Some(group)) {
-            Tree::Realm => Permission::ViewUsers,
-            Tree::Organization(_) => Permission::ViewMembers,
-        };
-        actor.require(realm, permission, Resource::Group(group))?;
+        require_viewer(actor, realm, group, Permission::ViewMembers)?;
+        if !actor.has(Permission::ViewUsers) {
+            return self.count_visible(actor, realm, Among::Group(group.clone())).await;
+        }
         Ok(groups::count_members(&self.store, &realm.id, group).await?)
     }
 
@@ -74,7 +72,7 @@ impl Core {
         group: &Group,
     ) -> Result<(), Error> {
         let (of, user) = (&realm.id, &record.user);
-        let tree = require_manager(actor, realm, &user.id, &group.id)?;
+        let tree = require_manager(actor, realm, record, &group.id)?;
         if let Tree::Organization(id) = tree {
             if user.membership(&id.into()).is_none() {
                 return Err(invalid("userId", "User is not member of the organization"));
@@ -102,7 +100,7 @@ impl Core {
         group: &Group,
     ) -> Result<(), Error> {
         let (of, user) = (&realm.id, &record.user);
-        require_manager(actor, realm, &user.id, &group.id)?;
+        require_manager(actor, realm, record, &group.id)?;
         require_permissions_of_group(actor, realm, &group.id)?;
         self.change_directory_group(actor, realm, (record, group), Edit::Remove).await?;
         let audit = self.audit_membership(actor, realm, Operation::Delete, user, group).await?;
@@ -144,13 +142,31 @@ impl Core {
 fn require_manager<'a>(
     actor: &Actor,
     realm: &'a RealmView,
-    user: &UserId,
+    user: &UserRecord,
     group: &'a GroupId,
 ) -> Result<Tree<'a>, Error> {
     let tree = Tree::of(realm, Some(group));
-    let permission = if tree == Tree::Realm { Permission::ManageUsers } else { Permission::ManageMembers };
-    actor.require(realm, permission, Resource::User(user))?;
+    match tree {
+        Tree::Realm => actor.require(realm, Permission::ManageGroupMembership, Resource::Group(group))?,
+        Tree::Organization(id) => {
+            actor.require(realm, Permission::ManageMembers, Resource::Organization(&id.into()))?;
+        }
+    }
+    actor.require(realm, Permission::ManageGroupMembership, Resource::UserRecord(user))?;
     Ok(tree)
+}
+
+/// Checks the permission to read a group's members, which is `of_organization` for an organization's group.
+fn require_viewer(
+    actor: &Actor,
+    realm: &RealmView,
+    group: &GroupId,
+    of_organization: Permission,
+) -> Result<(), Error> {
+    match Tree::of(realm, Some(group)) {
+        Tree::Realm => actor.require(realm, Permission::ViewUsers, Resource::Group(group)),
+        Tree::Organization(id) => actor.require(realm, of_organization, Resource::Organization(&id.into())),
+    }
 }
 
 fn require_permissions_of_group(actor: &Actor, realm: &RealmView, group: &GroupId) -> Result<(), Error> {

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     RealmView,
-    admin::actor::{Actor, Permission},
+    admin::actor::{Actor, Permission, Resource},
 };
 
 /// The level of detail of a group representation.
@@ -35,7 +35,11 @@ pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec
         put("parentId", json!(parent));
     }
     if shape.counted {
-        put("subGroupCount", tree.children(Some(&group.id)).len().into());
+        let mut children = tree.children(Some(&group.id));
+        if let Some(by) = shape.access.filter(|by| by.has_grants()) {
+            children.retain(|child| by.may(realm, Permission::ViewGroups, Resource::Group(&child.id)));
+        }
+        put("subGroupCount", children.len().into());
     }
     put("subGroups", inner.into());
     if let Some(client_ids) = shape.full {
@@ -45,7 +49,7 @@ pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec
         put("clientRoles", client_roles.into());
     }
     if let Some(by) = shape.access {
-        put("access", access(by));
+        put("access", access(realm, group, by));
     }
     shown.into()
 }
@@ -72,13 +76,13 @@ fn role_names(
     (of_realm, of_clients)
 }
 
-fn access(by: &Actor) -> Value {
-    let (view, manage) = (by.has(Permission::ViewGroups), by.has(Permission::ManageUsers));
+fn access(realm: &RealmView, group: &Group, by: &Actor) -> Value {
+    let may = |permission| by.may(realm, permission, Resource::Group(&group.id));
     json!({
-        "view": view,
-        "viewMembers": by.has(Permission::ViewUsers),
-        "manageMembers": manage,
-        "manage": manage,
-        "manageMembership": manage,
+        "view": may(Permission::ViewGroups),
+        "viewMembers": may(Permission::ViewUsers),
+        "manageMembers": may(Permission::ManageGroupMembers),
+        "manage": may(Permission::ManageUsers),
+        "manageMembership": may(Permission::ManageGroupMembership),
     })
 }

@@ -98,9 +98,13 @@ impl Core {
             return Err(invalid("id", "To invite a member you need to provide the user id"));
         }
         let Some(record) = self.user(view, id).await? else {
-            actor.require(view, Permission::QueryUsers, Resource::Realm)?;
+            actor.require(view, Permission::QueryUsers, Resource::AllUsers)?;
             return Err(invalid("user", "User does not exist"));
         };
+        // The invitation would show the email address of a user whom the caller may not view.
+        if !actor.has(Permission::ManageOrganizations) {
+            actor.require(view, Permission::ViewUsers, Resource::UserRecord(&record))?;
+        }
         let email = record.user.email.clone().filter(|email| !email.trim().is_empty());
         let email = email.ok_or_else(|| invalid("email", "User does not have an email address"))?;
         let known = invitations::find_by_email(&self.store, &view.id, &organization.id, &email).await?;

@@ -26,7 +26,7 @@ impl Core {
         record: &UserRecord,
         UserPatch(patch): &UserPatch,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::User(&record.user.id))?;
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
         if patch.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
             may_have_credentials(&record.user)?;
         }

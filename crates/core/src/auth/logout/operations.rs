@@ -28,8 +28,9 @@ impl Core {
         sid: &str,
         kind: Kind,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
-        self.sessions.find(realm, sid, kind).await?.ok_or(Error::NotFound("session"))?;
+        actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
+        let session = self.sessions.find(realm, sid, kind).await?.ok_or(Error::NotFound("session"))?;
+        self.require_user(actor, realm, Permission::ManageUsers, &session.user).await?;
         let ended = self.end_for(actor, realm, sid, kind).await?;
         self.log_out_upstream(realm, &ended).await;
         let audit =
@@ -69,7 +70,7 @@ impl Core {
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn log_out_user(&self, actor: &Actor, realm: &RealmView, user: &UserId) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::User(user))?;
+        self.require_user(actor, realm, Permission::ManageUsers, user).await?;
         let now = self.sessions.view().await?.now();
         let audit = actor.audit_user(realm, Operation::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
@@ -90,7 +91,7 @@ impl Core {
         realm: &RealmView,
         push: impl FnOnce(Vec<Client>, i64) -> F,
     ) -> Result<T, E> {
-        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
         let not_before = self.sessions.view().await?.now().secs();
         let audit =
             actor.audit(realm, Operation::Action, ResourceType::Realm, "logout-all").verbatim(|| json!({}));
@@ -135,7 +136,7 @@ impl Core {
         client: &Client,
         push: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        actor.require(realm, Permission::ManageClients, Resource::Client(&client.id))?;
+        actor.require(realm, Permission::ConfigureClients, Resource::Client(&client.id))?;
         self.require_changeable(realm, &client.id).await?;
         let result = push.await?;
         let path = format!("clients/{}/push-revocation", client.id);
@@ -154,7 +155,12 @@ impl Core {
         client: &Client,
         push: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        let permission = if actor.has(Permission::ViewClients) {
+            Permission::ViewClients
+        } else {
+            Permission::ConfigureClients
+        };
+        actor.require(realm, permission, Resource::Client(&client.id))?;
         let result = push.await?;
         let path = format!("clients/{}/test-nodes-available", client.id);
         let audit = actor.audit(realm, Operation::Action, ResourceType::ClusterNode, path);

@@ -17,16 +17,16 @@ const AUTHENTICATORS: [(&str, &str); 3] = [
 ];
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ManageClients, ViewClients};
+    use Permission::{ConfigureClients, ManageClients, ViewClients};
     vec![
         settings::edit_route(below("credentials"), credentials).fresh(),
         Route::page(below("credentials/secret"), ViewClients, show_secret)
             .fresh()
             .api([operation("GET", "client-secret")]),
-        Route::action(below("credentials/regenerate"), ManageClients, regenerate)
+        Route::action(below("credentials/regenerate"), ConfigureClients, regenerate)
             .fresh()
             .api([operation("POST", "client-secret")]),
-        Route::action(below("credentials/delete-rotated"), ManageClients, delete_rotated)
+        Route::action(below("credentials/delete-rotated"), ConfigureClients, delete_rotated)
             .fresh()
             .api([operation("DELETE", "client-secret/rotated")]),
         Route::action(below("credentials/registration-token"), ManageClients, registration_token)

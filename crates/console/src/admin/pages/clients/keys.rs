@@ -22,20 +22,22 @@ const PARTS: [&str; 4] = ["private.key", "public.key", "certificate", "kid"];
 const REPLACES: &str = "A stored key is replaced, and signatures made with it are no longer accepted.";
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::ManageClients;
+    use Permission::{ConfigureClients, ManageClients};
     let path = |action: &str| below(&format!("keys/{{attr}}/{action}"));
     let post = |action: &str| operation("POST", &format!("certificates/{{attr}}/{action}"));
     vec![
         settings::edit_route(below("keys"), keys).fresh().api([operation("GET", "certificates/{attr}")]),
-        Route::action(path("generate"), ManageClients, generate).fresh().api([post("generate-and-download")]),
-        Route::action(path("generate-stored"), ManageClients, generate_stored)
+        Route::action(path("generate"), ConfigureClients, generate)
+            .fresh()
+            .api([post("generate-and-download")]),
+        Route::action(path("generate-stored"), ConfigureClients, generate_stored)
             .fresh()
             .api([post("generate")]),
-        Route::action(path("upload"), ManageClients, upload)
+        Route::action(path("upload"), ConfigureClients, upload)
             .fresh()
             .api([post("upload-certificate"), post("upload")]),
         Route::action(path("download"), ManageClients, download).fresh().api([post("download")]),
-        Route::action(path("delete"), ManageClients, delete).fresh().api([format!("PATCH {CLIENT}")]),
+        Route::action(path("delete"), ConfigureClients, delete).fresh().api([format!("PATCH {CLIENT}")]),
     ]
 }
 

@@ -7,15 +7,15 @@ use super::{CLIENT, below, client_path, is_management, operation, settings, subp
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ManageClients, ViewClients};
+    use Permission::{ConfigureClients, ViewClients};
     vec![
-        Route::action(below("revoke"), ManageClients, revoke).fresh().api([format!("PATCH {CLIENT}")]),
+        Route::action(below("revoke"), ConfigureClients, revoke).fresh().api([format!("PATCH {CLIENT}")]),
         Route::page(below("nodes"), ViewClients, list),
-        Route::action(below("nodes/new"), ManageClients, register).api([operation("POST", "nodes")]),
-        Route::action(below("nodes/remove"), ManageClients, remove)
+        Route::action(below("nodes/new"), ConfigureClients, register).api([operation("POST", "nodes")]),
+        Route::action(below("nodes/remove"), ConfigureClients, remove)
             .api([operation("DELETE", "nodes/{node}")]),
         Route::action(below("nodes/test"), ViewClients, test).api([operation("GET", "test-nodes-available")]),
-        Route::action(below("nodes/push-revocation"), ManageClients, push)
+        Route::action(below("nodes/push-revocation"), ConfigureClients, push)
             .api([operation("POST", "push-revocation")]),
     ]
 }

@@ -198,7 +198,7 @@ async fn scope_mappings(cx: Context) -> Result<(Page, Holder), Error> {
                its client scopes."
     };
     let change = cx.link("Change", &client_path(client, "/scope/full")).button().about("full scope");
-    let change = change.only_if(!is_read_only && cx.has(Permission::ManageClients));
+    let change = change.only_if(!is_read_only && cx.may_here(Permission::ManageClients));
     let page = frame(&cx, &view).await?.with(Rows::default().with(state, [change]));
     Ok((page, Holder::client(&view).read_only(is_read_only)))
 }

@@ -26,7 +26,7 @@ where
     F: Fn(Context) -> R + Send + Sync + 'static,
     R: Future<Output = Result<Reply, Error>> + Send + 'static,
 {
-    Route::edit(path, Permission::ViewClients, Permission::ManageClients, handler)
+    Route::edit(path, Permission::ViewClients, Permission::ConfigureClients, handler)
         .api([format!("GET {CLIENT}"), format!("PATCH {CLIENT}")])
 }
 

@@ -2,6 +2,7 @@
 
 use crate::admin::pages::groups::members;
 use keyraft_cluster::session::Kind;
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::admin::{actor::MASTER, users::UserQuery};
 use keyraft_model::{Role, User};
 
@@ -18,14 +19,15 @@ const CANDIDATES_OF_WORDS: i64 = 200;
 ///
 /// Only one word without wildcards goes to the database, because any other search scans all users.
 pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
-    if !cx.has(Permission::ViewUsers) {
+    if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, Resource::AllUsers) {
         return Ok(Vec::new());
     }
     let exact = [
         cx.core.user(&cx.realm, &query.text.into()).await?,
         cx.core.find_stored_user(&cx.realm, query.text).await?,
     ];
-    let mut users: Vec<User> = exact.into_iter().flatten().map(|record| record.user.clone()).collect();
+    let exact = exact.into_iter().flatten().filter(|record| cx.may_view(record));
+    let mut users: Vec<User> = exact.map(|record| record.user.clone()).collect();
     let words = query.text.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"'));
     let word = words.max_by_key(|word| word.len()).unwrap_or_default();
     if !word.is_empty() {
@@ -43,13 +45,19 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
 }
 
 pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
-    if !cx.has(Permission::ViewClients) {
+    let mut clients = if cx.has(Permission::ViewClients) {
+        cx.core.list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?
+    } else if cx.actor.has_grants() && cx.may(Permission::QueryClients, Resource::AllClients) {
+        let search = keyraft_core::admin::clients::ClientSearch::Containing(query.text);
+        let found = cx.core.search_clients(&cx.actor, &cx.realm, search, 0, Some(CANDIDATES)).await?;
+        found.into_iter().map(|visible| visible.client).collect()
+    } else {
         return Ok(Vec::new());
-    }
-    let mut clients = cx.core.list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?;
+    };
     let by_id = cx.core.client_by_id(&cx.realm, &query.text.into()).await?;
     let by_name = cx.core.client(&cx.realm, query.text).await?;
     clients.extend(by_id.into_iter().chain(by_name).map(|view| view.client.clone()));
+    clients.retain(|client| cx.may(Permission::ViewClients, Resource::Client(&client.id)));
     clients.sort_by(|a, b| a.client_id.cmp(&b.client_id));
     clients.dedup_by(|a, b| a.id == b.id);
     let found = best(clients, |client| query.rank(client.id.as_str(), &[&client.client_id]));
@@ -61,8 +69,7 @@ pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>,
 
 pub(super) async fn roles(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     let found: Vec<&Role> = best(cx.realm.roles.iter(), |role| {
-        let permission = if role.client.is_some() { Permission::ViewClients } else { Permission::ViewRealm };
-        cx.has(permission).then(|| query.rank(role.id.as_str(), &[&role.name]))?
+        query.rank(role.id.as_str(), &[&role.name]).filter(|_| cx.actor.may_view_role(&cx.realm, role))
     });
     let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
     let clients = cx.core.client_ids(&cx.realm, ids).await?;
@@ -77,15 +84,17 @@ pub(super) async fn roles(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
 pub(super) fn of_realm(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
     let (realm, mut hits) = (&cx.realm, Vec::new());
     let mut add = |kind, name: &str, path: String| hits.push(Hit::new(cx, kind, name, &path));
-    if cx.has(Permission::ViewGroups) {
-        for group in best(realm.groups.iter(), |group| query.rank(group.id.as_str(), &[&group.name])) {
+    if cx.actor.may_have(Permission::ViewGroups) {
+        let groups =
+            realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
+        for group in best(groups, |group| query.rank(group.id.as_str(), &[&group.name])) {
             add("Group", &realm.groups.path(&group.id), path!("groups/{}", group.id));
         }
     }
-    if cx.has(Permission::ViewOrganizations) && realm.organizations_enabled() {
-        for found in
-            best(realm.organizations.iter(), |one| query.rank(one.id.as_str(), &[&one.name, &one.alias]))
-        {
+    if realm.organizations_enabled() {
+        let organizations =
+            realm.organizations.iter().filter(|one| super::super::organizations::may_view(cx, one));
+        for found in best(organizations, |one| query.rank(one.id.as_str(), &[&one.name, &one.alias])) {
             add("Organization", &found.name, path!("organizations/{}", found.id));
         }
     }

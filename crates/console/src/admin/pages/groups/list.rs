@@ -55,9 +55,17 @@ pub(super) async fn top(cx: Context) -> Result<Page, Error> {
         Some(organization) => Page { lede, ..organizations::frame(&cx, organization) },
         None => Page::new("Groups", lede).tabs(super::defaults::tabs(&cx)),
     };
-    if tree.organization.is_none() && !cx.has(Permission::ViewGroups) {
+    if tree.organization.is_none() && !cx.actor.may_have(Permission::ViewGroups) {
         return Ok(page.with(Notice::warning("Your roles allow counting groups, but not viewing them.")));
     }
+    // A group whose parent is hidden is listed at the top level.
+    let is_orphan = |group: &Group| tree.parent_of(group).is_some_and(|parent| !tree.shows(parent));
+    let orphans: Vec<_> = groups
+        .iter()
+        .filter(|group| is_orphan(group))
+        .map(|&group| Group { parent: None, ..group.clone() })
+        .collect();
+    let groups: Vec<_> = groups.into_iter().filter(|group| !is_orphan(group)).chain(&orphans).collect();
     Ok(with_tree(&tree, page, &groups, None))
 }
 

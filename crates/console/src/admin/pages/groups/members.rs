@@ -78,7 +78,7 @@ pub(in crate::admin::pages) async fn selected(cx: &Context) -> Result<Vec<Arc<Us
     }
     let mut records = Vec::new();
     for id in ids {
-        records.extend(cx.core.user(&cx.realm, &id.into()).await?);
+        records.extend(cx.core.user(&cx.realm, &id.into()).await?.filter(|record| cx.may_view(record)));
     }
     records.sort_by(|a, b| a.user.username.cmp(&b.user.username));
     Ok(records)
@@ -95,7 +95,7 @@ fn api_call(tree: &Tree<'_>, method: &str, group: &Group, user: &str) -> ApiCall
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let (tree, paging) = (Tree::of(&cx)?, Paging::of(&cx));
     let group = tree.group()?;
-    if !cx.has(Permission::ViewUsers) {
+    if !cx.actor.may_have(Permission::ViewUsers) {
         return Ok(tree.frame(group).with(Notice::warning(HIDDEN)));
     }
     let total = cx.core.count_group_members(&cx.actor, &cx.realm, &group.id).await?;

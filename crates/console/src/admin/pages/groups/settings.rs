@@ -1,5 +1,6 @@
 //! Creates, edits, moves and deletes a group.
 
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::admin::groups::{
     GroupInput, may_join,
     representation::{self, GroupShape},
@@ -63,6 +64,7 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
         group.parent.as_ref() != Some(&other.id)
             && !tree.is_within(&other.id, group)
             && may_join(&cx.realm, &other.id, &cx.actor)
+            && (tree.organization.is_some() || cx.may(Permission::ManageUsers, Resource::Group(&other.id)))
     });
     let top = tree.parent_of(group).map(|_| Choice::new(TOP, "The top level"));
     let chosen = |body: &Value| -> Result<Option<&Group>, Error> {

@@ -53,7 +53,7 @@ pub(super) fn add_call(organization: &str, user: &str) -> ApiCall {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let (organization, paging) = (find(&cx)?, Paging::of(&cx));
-    if !cx.has(Permission::ViewMembers) {
+    if !cx.actor.may_have(Permission::ViewMembers) {
         return Ok(frame(&cx, organization).with(Notice::warning(HIDDEN)));
     }
     let (id, base) = (&organization.id, list_of(organization));
@@ -97,6 +97,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 async fn show(cx: Context) -> Result<Page, Error> {
     let organization = find(&cx)?;
     let record = cx.core.user(&cx.realm, &cx.parameter("member-id").into()).await?;
+    let record = record.filter(|record| cx.may_view(record));
     let record = record.filter(|record| record.user.membership(&organization.id).is_some());
     let record = record.ok_or(Error::NotFound("member"))?;
     let (user, name) = (&record.user, &organization.name);

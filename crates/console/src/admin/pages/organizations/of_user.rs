@@ -30,10 +30,11 @@ pub(super) fn routes() -> [Route; 2] {
 async fn list(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
     let (page, user) = (users::frame(&cx, &record).await?, &record.user);
-    if !cx.has(Permission::ViewOrganizations) {
+    if !cx.actor.may_have(Permission::ViewOrganizations) {
         return Ok(page.with(Notice::warning("Your roles do not allow viewing organizations.")));
     }
-    let organizations = cx.realm.organizations.of_user(user);
+    let mut organizations = cx.realm.organizations.of_user(user);
+    organizations.retain(|one| super::may_view(&cx, one));
     let counted = count(organizations.len(), "organization", "organizations");
     let page = Page { lede: format!("{} is a member of {counted}.", user.username), ..page };
     let add = cx.link("Add to organizations", &format!("{}/add", cx.path));

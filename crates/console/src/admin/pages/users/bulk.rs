@@ -142,7 +142,7 @@ async fn selected(cx: &Context) -> Result<(Vec<Arc<UserRecord>>, usize), Error> 
     }
     let mut records = Vec::new();
     for id in &ids {
-        records.extend(cx.core.user(&cx.realm, id).await?);
+        records.extend(cx.core.user(&cx.realm, id).await?.filter(|record| cx.may_view(record)));
     }
     let missing = ids.len() - records.len();
     Ok((records, missing))

@@ -12,15 +12,15 @@ use super::{emails, frame, lockout, question, user_path};
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ManageUsers, ViewUsers};
+    use Permission::{ManageUsers, ResetPassword, ViewUsers};
     let (base, one) = ("users/{user-id}/credentials", "users/{user-id}/credentials/{credentialId}");
     vec![
         Route::page(base, ViewUsers, list)
             .api(["GET users/{user-id}/credentials", "GET attack-detection/brute-force/users/{userId}"]),
-        Route::action(format!("{base}/password"), ManageUsers, set_password)
+        Route::action(format!("{base}/password"), ResetPassword, set_password)
             .fresh()
             .api(["PUT users/{user-id}/reset-password"]),
-        Route::action(format!("{one}/label"), ManageUsers, label).api([format!("PUT {one}/userLabel")]),
+        Route::action(format!("{one}/label"), ResetPassword, label).api([format!("PUT {one}/userLabel")]),
         Route::action(format!("{one}/move-up"), ManageUsers, move_up).api([
             format!("POST {one}/moveToFirst"),
             format!("POST {one}/moveAfter/{{newPreviousCredentialId}}"),
@@ -123,7 +123,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         .action(set_password.primary().only_if(is_manageable && is_person && is_writable))
         .with(table.pager(pager))
         .with_all(lockout::failures(&cx, user).await?)
-        .with_all((is_person && cx.has(Permission::ManageUsers)).then(|| emails::section(&cx, user))))
+        .with_all((is_person && cx.may_here(Permission::ManageUsers)).then(|| emails::section(&cx, user))))
 }
 
 async fn set_password(cx: Context) -> Result<Reply, Error> {

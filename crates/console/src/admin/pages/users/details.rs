@@ -10,7 +10,7 @@ use crate::admin::prelude::*;
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageUsers, ViewUsers};
     vec![
-        Route::action("users/new", ManageUsers, create).fresh().api(["POST users"]),
+        Route::action("users/new", Permission::CreateUsers, create).fresh().api(["POST users"]),
         // Fresh, because a new email address is enough to take over the account.
         Route::edit("users/{user-id}", ViewUsers, ManageUsers, edit).fresh().api([
             "GET users/{user-id}",
@@ -72,7 +72,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
             Some(federation::EditMode::Unsynced) | None => "This user is linked to a user federation provider. Keyraft does not write changes to its directory.",
         }),
         user_profile.defect.as_ref().map(|_| "The realm's user profile cannot be read, so no user can be changed."),
-        (cx.has(Permission::ManageUsers) && !cx.actor.has_all_permissions_of_user(&cx.realm, &record)).then_some(
+        (cx.may_here(Permission::ManageUsers) && !cx.actor.has_all_permissions_of_user(&cx.realm, &record)).then_some(
             "This user has permissions that you lack, so you cannot change their username, email address or state.",
         ),
     ];

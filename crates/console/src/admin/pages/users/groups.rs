@@ -1,5 +1,6 @@
 //! A user's memberships in the realm's groups.
 
+use keyraft_core::admin::actor::Resource;
 use keyraft_core::{UserRecord, admin::groups::may_join};
 use keyraft_model::{Group, GroupId, User, text};
 
@@ -10,14 +11,14 @@ use crate::admin::prelude::*;
 const MAX_OFFERED: usize = 100;
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ManageUsers, ViewUsers};
+    use Permission::{ManageGroupMembership, ViewUsers};
     vec![
         Route::page("users/{user-id}/groups", ViewUsers, list)
             .api(["GET users/{user-id}/groups", "GET users/{user-id}/groups/count"]),
-        Route::action("users/{user-id}/groups/join", ManageUsers, join)
+        Route::action("users/{user-id}/groups/join", ManageGroupMembership, join)
             .fresh()
             .api(["PUT users/{user-id}/groups/{groupId}"]),
-        Route::action("users/{user-id}/groups/{groupId}/leave", ManageUsers, leave)
+        Route::action("users/{user-id}/groups/{groupId}/leave", ManageGroupMembership, leave)
             .api(["DELETE users/{user-id}/groups/{groupId}"]),
     ]
 }
@@ -28,7 +29,13 @@ fn list_path(user: &User) -> String {
 
 /// The realm's groups of which the user is a direct member. Groups of organizations are left out.
 pub(super) fn of_user<'a>(cx: &'a Context, record: &'a UserRecord) -> impl Iterator<Item = &'a Group> {
-    record.groups.iter().filter_map(|id| cx.realm.groups.find(id))
+    let groups = record.groups.iter().filter_map(|id| cx.realm.groups.find(id));
+    groups.filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)))
+}
+
+/// Whether the administrator may add users to a group, and remove them.
+fn may_change(cx: &Context, id: &GroupId) -> bool {
+    cx.may(Permission::ManageGroupMembership, Resource::Group(id)) && may_join(&cx.realm, id, &cx.actor)
 }
 
 /// The groups whose paths match the search, with those paths, in their order.
@@ -42,7 +49,7 @@ fn matching<'a>(cx: &Context, groups: impl Iterator<Item = &'a Group>) -> Vec<(S
 /// The first matching groups to which the administrator may add a user, and whether there are more.
 fn offered<'a>(cx: &'a Context, except: &[GroupId]) -> (Vec<(String, &'a GroupId)>, bool) {
     let free = matching(cx, cx.realm.groups.iter().filter(|group| !except.contains(&group.id)));
-    let mut allowed = free.into_iter().filter(|(_, id)| may_join(&cx.realm, id, &cx.actor));
+    let mut allowed = free.into_iter().filter(|(_, id)| may_change(cx, id));
     (allowed.by_ref().take(MAX_OFFERED).collect(), allowed.next().is_some())
 }
 
@@ -93,8 +100,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let (groups, pager) = Paging::of(&cx).slice(&cx, matching(&cx, of_user(&cx, &record)));
     let row = |(name, id): (String, &GroupId)| {
         let leave = cx.link("Leave…", &format!("{base}/{}", path!("{}/leave", id))).about(&name).dialog();
-        Row::new(cx.link(name, &path!("groups/{}", id)))
-            .action(leave.only_if(may_join(&cx.realm, id, &cx.actor)))
+        Row::new(cx.link(name, &path!("groups/{}", id))).action(leave.only_if(may_change(&cx, id)))
     };
     let empty = if cx.search().is_some() {
         "No group of this user matches."

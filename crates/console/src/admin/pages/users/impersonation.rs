@@ -43,7 +43,7 @@ impl Site {
 
 async fn impersonate(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let may_view = cx.has(Permission::ViewUsers);
+    let may_view = cx.may_here(Permission::ViewUsers);
     let name = if may_view { record.user.username.as_str() } else { "this user" };
     let head = |lede: String| {
         if may_view {

@@ -33,13 +33,14 @@ pub(super) struct View {
 
 impl View {
     pub(super) async fn of(cx: &Context) -> Result<Self, Error> {
-        cx.require(Permission::ViewUsers)?;
         let filter = |name: &str| cx.query.get(name).unwrap_or_default().trim();
         if FILTERS.iter().any(|name| filter(name).chars().count() > MAX_FILTER) {
             return Err(invalid("", format!("A filter may have {MAX_FILTER} characters.")));
         }
         let by_id = match cx.search() {
-            Some(text) => cx.core.user(&cx.realm, &UserId::from(text)).await?,
+            Some(text) => {
+                cx.core.user(&cx.realm, &UserId::from(text)).await?.filter(|record| cx.may_view(record))
+            }
             None => None,
         };
         let query = UserQuery {
@@ -92,13 +93,14 @@ pub(super) fn with_filters(cx: &Context, path: &str) -> String {
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    if !cx.has(Permission::ViewUsers) {
+    if !cx.actor.may_have(Permission::ViewUsers) {
         let page = Page::new("Users", "Your roles do not let you view any user.");
         return Ok(page.detail("Ask for the role view-users."));
     }
     let (view, paging) = (View::of(&cx).await?, Paging::of(&cx));
     let total = cx.core.count_users(&cx.actor, &cx.realm, &UserQuery::default()).await?;
-    let page = Page::new("Users", format!("This realm has {}.", count(total, "user", "users")));
+    let whose = if cx.has(Permission::ViewUsers) { "This realm has" } else { "You may view" };
+    let page = Page::new("Users", format!("{whose} {}.", count(total, "user", "users")));
     let create = cx.link("Create user", "users/new");
     if total == 0 && !view.is_filtered() {
         let call = ApiCall::new("POST", "users").json(&json!({"username": "alice", "enabled": true}));

@@ -1,0 +1,52 @@
+//! Admits callers whom a fine-grained permission allows what their admin roles do not.
+
+use keyraft_core::{
+    Core, RealmView,
+    admin::actor::{Actor, Collection, Permission, Resource, Target},
+};
+
+use crate::{
+    error::Error,
+    routes::{Parameters, Route},
+};
+
+/// Whether a grant gives the route's permission on the entity in its path.
+pub(crate) async fn admits(
+    core: &Core,
+    (realm, actor): (&RealmView, &Actor),
+    route: &Route,
+    parameters: &Parameters,
+) -> Result<bool, Error> {
+    let Some(pattern) = route.path.strip_prefix("~/").filter(|_| actor.has_grants()) else {
+        return Ok(false);
+    };
+    let value = |name: &str| parameters.get(name).map_or("", String::as_str);
+    let (permission, target) = match pattern {
+        "ui-ext/brute-force-user" => (Permission::QueryUsers, Target::Fixed(Collection::Users)),
+        "ui-ext/available-roles/{kind}/{id}" | "ui-ext/effective-roles/{kind}/{id}" => {
+            let (view, _, target) = role_holder(value("kind"), value("id"));
+            (view, target)
+        }
+        "ui-ext/role-mappings/{kind}/{id}" => (Permission::ViewClients, Target::Role(value("id").into())),
+        "ui-ext/role-mapping-delete/{type}/{id}" => {
+            let (_, change, target) = role_holder(value("type"), value("id"));
+            (change, target)
+        }
+        _ => (route.permission, Target::of(pattern, value)),
+    };
+    let Target::User(id) = &target else { return Ok(actor.may(realm, permission, target.resource(None))) };
+    let record = core.user(realm, id).await?;
+    Ok(actor.may(realm, permission, record.as_deref().map_or(Resource::AllUsers, Resource::UserRecord)))
+}
+
+/// The permissions to read and to change the roles of a holder that a `ui-ext` path names, and that holder.
+fn role_holder(kind: &str, id: &str) -> (Permission, Permission, Target) {
+    use Permission as P;
+    match kind {
+        "users" => (P::ViewUsers, P::MapRoles, Target::User(id.into())),
+        "groups" => (P::ViewGroups, P::MapRoles, Target::Group(id.into())),
+        "clients" => (P::ViewClients, P::ManageClients, Target::Client(id.into())),
+        "clientScopes" => (P::ViewClients, P::ManageClients, Target::Fixed(Collection::Clients)),
+        _ => (P::ViewRealm, P::ManageRealm, Target::Fixed(Collection::Realm)),
+    }
+}

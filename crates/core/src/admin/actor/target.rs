@@ -1,0 +1,83 @@
+//! Finds the entity that a route of the admin API or the console concerns, for the check before its handler runs.
+
+use keyraft_model::{ClientUuid, GroupId, OrganizationId, RoleId, UserId};
+
+use super::Resource;
+use crate::UserRecord;
+
+/// The entity, or the entities, on which a route's permission is checked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// Entities that need no id, or the realm.
+    Fixed(Collection),
+    /// One user.
+    User(UserId),
+    /// One group of the realm.
+    Group(GroupId),
+    /// One client.
+    Client(ClientUuid),
+    /// One role.
+    Role(RoleId),
+    /// One organization.
+    Organization(OrganizationId),
+}
+
+/// All entities of one kind, or the realm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "each variant is named after its entities")]
+pub enum Collection {
+    Realm,
+    Users,
+    Groups,
+    Clients,
+    Organizations,
+}
+
+impl Target {
+    /// Returns the target of a route. `pattern` is its path below the realm, and `value` looks up a path parameter.
+    ///
+    /// The handler of a route below an entity may show that entity without a check, but must check any other.
+    pub fn of<'a>(pattern: &str, value: impl Fn(&str) -> &'a str) -> Self {
+        let parts: Vec<_> = pattern.split('/').collect();
+        Self::Fixed(match parts.as_slice() {
+            ["users", "{user-id}", ..] => return Self::User(value("user-id").into()),
+            ["attack-detection", .., "{userId}"] => return Self::User(value("userId").into()),
+            ["organizations", "members", "{member-id}", ..] => return Self::User(value("member-id").into()),
+            ["groups", "{group-id}", ..] => return Self::Group(value("group-id").into()),
+            ["clients", "{client-uuid}", ..] => return Self::Client(value("client-uuid").into()),
+            ["roles-by-id", "{role-id}", ..] => return Self::Role(value("role-id").into()),
+            ["organizations", "{org-id}", ..] => return Self::Organization(value("org-id").into()),
+            ["users" | "attack-detection" | "sessions" | "logout-all", ..] | ["roles", _, "users"] => {
+                Collection::Users
+            }
+            ["groups", ..] => Collection::Groups,
+            [
+                "clients"
+                | "client-scopes"
+                | "default-default-client-scopes"
+                | "default-optional-client-scopes",
+                ..,
+            ] => Collection::Clients,
+            ["organizations", ..] => Collection::Organizations,
+            _ => Collection::Realm,
+        })
+    }
+
+    /// Returns the resource to check. Grants apply to a user only if `known` is their record.
+    pub fn resource<'a>(&'a self, known: Option<&'a UserRecord>) -> Resource<'a> {
+        match self {
+            Self::Fixed(Collection::Realm) => Resource::Realm,
+            Self::Fixed(Collection::Users) => Resource::AllUsers,
+            Self::Fixed(Collection::Groups) => Resource::AllGroups,
+            Self::Fixed(Collection::Clients) => Resource::AllClients,
+            Self::Fixed(Collection::Organizations) => Resource::AllOrganizations,
+            Self::User(id) => {
+                known.filter(|record| record.user.id == *id).map_or(Resource::User(id), Resource::UserRecord)
+            }
+            Self::Group(id) => Resource::Group(id),
+            Self::Client(id) => Resource::Client(id),
+            Self::Role(id) => Resource::Role(id),
+            Self::Organization(id) => Resource::Organization(id),
+        }
+    }
+}
