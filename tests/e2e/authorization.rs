@@ -3,8 +3,9 @@
 mod admin_api;
 mod admin_lifecycle;
 mod admin_matrix;
+pub(crate) mod delegation;
+mod lifecycle;
 mod photos;
 mod protection;
 mod sharing;
-mod lifecycle;
 mod transfer;

@@ -35,7 +35,7 @@ use self::tour::MARKUP;
 
 pub(crate) use self::agent::Console;
 /// Creates a user with these roles of `realm-management`.
-async fn administrator(realm: &Realm<'_>, name: &str, roles: &[&str]) -> Result<Person> {
+pub(crate) async fn administrator(realm: &Realm<'_>, name: &str, roles: &[&str]) -> Result<Person> {
     let person = realm.person(name).await?;
     let keyraft = realm.keyraft();
     let clients = keyraft.read(&realm.path("/clients?clientId=realm-management")).await?;

@@ -7,6 +7,7 @@
 
 mod borrowed;
 mod coverage;
+mod delegated;
 mod further;
 
 use anyhow::{Context as _, Result};

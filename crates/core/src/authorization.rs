@@ -4,5 +4,5 @@ pub mod representation;
 pub mod requester;
 pub mod requests;
 mod resource_servers;
-pub mod sharing;
 pub(crate) mod resource_servers;
+pub mod sharing;
