@@ -1,12 +1,28 @@
 //! Decides which resources and scopes a requester is granted.
-#![allow(unused, clippy::todo, clippy::pedantic, reason = "SEAM")]
+
+mod budget;
+mod claims;
+mod explanation;
+mod inheritance;
+mod paths;
+mod permissions;
+mod policies;
+mod request;
+mod rules;
+mod script;
+mod time;
 
 use keyraft_model::{
     MultiAttributes,
-    authorization::{Policy, Resource, Scope},
+    authorization::{Policy, Resource, Rule, Scope},
 };
 
-use crate::{PolicySet, RealmNames, Requester};
+use self::{budget::Budget, inheritance::Inheritance, policies::Evaluator};
+pub use self::{
+    budget::{MAX_DEPTH, MAX_STEPS},
+    paths::resources_at,
+};
+use crate::{PolicySet, RealmNames, Requester, pattern::Pattern};
 
 /// The input of a decision.
 #[derive(Clone, Copy)]
@@ -67,6 +83,11 @@ pub struct Decision<'a> {
     pub granted: Vec<Access<'a>>,
     /// Whether the request succeeds: Keycloak's `AuthorizationTokenService.isGranted`.
     pub is_granted: bool,
+    /// The answer for `response_mode=decision`. Unlike `is_granted`, it is false if the request names scopes and none of
+    /// them is granted: `granted` may then hold the resource with other scopes, or with none.
+    pub is_confirmed: bool,
+    /// The steps that the evaluation took, of [`MAX_STEPS`].
+    pub steps: usize,
 }
 
 /// The result of a permission or policy, with those of the policies that it applies.
@@ -112,53 +133,84 @@ pub enum Error {
 }
 
 /// Returns the part of `asked` that is granted: Keycloak's `DefaultPolicyEvaluator` with `DecisionPermissionCollector`.
+///
+/// # Errors
+/// [`Error::OverBudget`].
 pub fn evaluate<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Access<'a>>, Error> {
-    todo!()
+    Evaluator::new(context).granted(asked)
 }
 
 /// Decides like [`evaluate`], and returns the reasons.
+///
+/// # Errors
+/// [`Error::OverBudget`].
 pub fn explain<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Explanation<'a>>, Error> {
-    todo!()
+    let mut evaluator = Evaluator::new(context);
+    asked.iter().map(|access| evaluator.explain(access)).collect()
 }
 
 /// Returns everything that a requester can ask for: Keycloak's `Permissions.all`.
-pub fn everything<'a>(context: Context<'a>) -> Result<Vec<Access<'a>>, Error> {
-    todo!()
+///
+/// # Errors
+/// [`Error::OverBudget`].
+pub fn everything(context: Context<'_>) -> Result<Vec<Access<'_>>, Error> {
+    request::everything(&mut Evaluator::new(context), usize::MAX)
 }
 
 /// Returns the request for scopes of a resource, all of them if `scopes` is empty: Keycloak's
 /// `Permissions.createResourcePermissions`.
 pub fn access<'a>(set: &'a PolicySet, resource: &'a Resource, scopes: &[&'a Scope]) -> Access<'a> {
-    todo!()
+    Inheritance::new(set).access(resource, scopes, &mut Budget::default())
 }
 
 /// Resolves and decides a request of the UMA grant.
+///
+/// # Errors
+/// The request names an unknown resource or only unknown scopes, or is over the budget.
 pub fn authorize<'a>(context: Context<'a>, request: &Request) -> Result<Decision<'a>, Error> {
-    todo!()
+    request::authorize(Evaluator::new(context), request)
 }
 
 /// Evaluates one permission or policy, with the policies that it applies.
+///
+/// # Errors
+/// [`Error::OverBudget`].
 pub fn grants(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
-    todo!()
+    Ok(Evaluator::new(context).verdict(policy, 0)?.is_granted())
 }
 
 /// Evaluates like [`grants`], and returns the reasons.
+///
+/// # Errors
+/// [`Error::OverBudget`].
 pub fn explain_policy<'a>(context: Context<'a>, policy: &'a Policy) -> Result<PolicyResult<'a>, Error> {
-    todo!()
+    Evaluator::new(context).explain_policy(policy, &mut Vec::new())
 }
 
-/// Returns the resources with that URI or, if there are none and `with_patterns` is set, with the pattern that matches it
-/// best: Keycloak's `PathMatcher`.
-pub fn resources_at<'a>(set: &'a PolicySet, uri: &str, with_patterns: bool) -> Vec<&'a Resource> {
-    todo!()
-}
-
-/// Checks the settings of a time or regex policy. Returns the field at fault and the message.
+/// Checks the settings of a time or regex policy.
+///
+/// # Errors
+/// The field at fault and the message.
 pub fn check_rule(policy: &Policy) -> Result<(), (&'static str, String)> {
-    todo!()
+    match &policy.rule {
+        Rule::Time(rule) => time::check(rule),
+        Rule::Regex { .. } if !is_supported(policy) => Err((
+            "pattern",
+            "The pattern is invalid or too large, or uses a construct that is not supported, such as a look-behind \
+             or a back reference."
+                .to_owned(),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Whether a policy can be evaluated. One that cannot denies, whatever its logic is.
 pub fn is_supported(policy: &Policy) -> bool {
-    todo!()
+    match &policy.rule {
+        Rule::Time(rule) => time::is_readable(rule),
+        Rule::Regex { pattern, .. } => Pattern::exact(pattern).is_some(),
+        Rule::Js { code } => script::only_grants(code),
+        Rule::Other { .. } => false,
+        _ => true,
+    }
 }

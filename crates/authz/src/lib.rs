@@ -6,6 +6,7 @@
 
 mod edit;
 pub mod evaluation;
+pub mod pattern;
 mod policy_set;
 mod requester;
 

@@ -1,6 +1,7 @@
 //! The indexed contents of a resource server.
 
 mod keys;
+mod patterns;
 mod table;
 
 use std::fmt;
@@ -12,6 +13,7 @@ use keyraft_model::{
 
 use self::{
     keys::{PolicyKey, ResourceKey, TicketKey},
+    patterns::Patterns,
     table::Table,
 };
 
@@ -26,6 +28,8 @@ pub struct PolicySet {
     resources: Table<Resource>,
     policies: Table<Policy>,
     tickets: Table<Ticket>,
+    /// The patterns of regex policies.
+    pub(crate) patterns: Patterns,
 }
 
 impl PolicySet {
@@ -39,7 +43,10 @@ impl PolicySet {
         match entity {
             Entity::Scope(scope) => self.scopes.put(scope),
             Entity::Resource(resource) => self.resources.put(resource),
-            Entity::Policy(policy) => self.policies.put(*policy),
+            Entity::Policy(policy) => {
+                self.patterns.put(&policy);
+                self.policies.put(*policy);
+            }
             Entity::Ticket(ticket) => self.tickets.put(ticket),
         }
     }
@@ -49,7 +56,10 @@ impl PolicySet {
         match id {
             EntityId::Scope(id) => self.scopes.remove(id),
             EntityId::Resource(id) => self.resources.remove(id),
-            EntityId::Policy(id) => self.policies.remove(id),
+            EntityId::Policy(id) => {
+                self.patterns.remove(id);
+                self.policies.remove(id);
+            }
             EntityId::Ticket(id) => self.tickets.remove(id),
         }
     }
@@ -108,17 +118,35 @@ impl PolicySet {
         owner: Option<&UserId>,
         kind: &str,
     ) -> impl Iterator<Item = &Resource> + use<'_> {
-        self.resources.with(ResourceKey::Type(owner.cloned(), kind.to_owned()))
+        self.resources.with(ResourceKey::Type(kind.to_owned(), owner.cloned()))
+    }
+
+    /// Returns the resources of all owners that have a type.
+    pub(crate) fn all_of_type(&self, kind: &str) -> impl Iterator<Item = &Resource> + use<'_> {
+        let kind = kind.to_owned();
+        let first = ResourceKey::Type(kind.clone(), None);
+        self.resources.from(first, move |key| matches!(key, ResourceKey::Type(found, _) if *found == kind))
+    }
+
+    /// Whether one of the resource server's own resources has that type and that scope.
+    pub(crate) fn type_has_scope(&self, kind: &str, scope: &AuthzScopeId) -> bool {
+        self.resources.with(ResourceKey::TypeScope(kind.to_owned(), scope.clone())).next().is_some()
     }
 
     /// Returns the resources that have exactly that URI.
     pub fn resources_with_uri(&self, uri: &str) -> impl Iterator<Item = &Resource> + use<'_> {
-        self.resources.with(ResourceKey::Uri(uri.to_owned()))
+        let uri = uri.to_owned();
+        self.resources_with_uri_in_any_case(&uri).filter(move |resource| resource.uris.contains(&uri))
     }
 
-    /// Returns the resources that have a URI with a wildcard or a parameter.
-    pub fn resources_with_patterns(&self) -> impl Iterator<Item = &Resource> {
-        self.resources.with(ResourceKey::Pattern)
+    /// Returns the resources that have that URI, ignoring case.
+    pub fn resources_with_uri_in_any_case(&self, uri: &str) -> impl Iterator<Item = &Resource> + use<'_> {
+        self.resources.with(ResourceKey::Uri(uri.to_lowercase()))
+    }
+
+    /// Returns the resource server's own resources with a URI whose first wildcard or parameter is in `directory`.
+    pub(crate) fn patterns_in(&self, directory: &str) -> impl Iterator<Item = &Resource> + use<'_> {
+        self.resources.with(ResourceKey::Pattern(directory.to_owned()))
     }
 
     /// Returns the resources that have a scope.

@@ -2,7 +2,8 @@
 
 use std::collections::HashSet;
 
-use keyraft_model::{ClientUuid, GroupId, MultiAttributes, RoleId, ScopeId, UnixMs, UserId};
+use keyraft_model::{ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs, UserId};
+use serde_json::Value;
 
 /// Who asks for access, through which client and when.
 #[derive(Clone, Debug, Default)]
@@ -25,8 +26,45 @@ pub struct Requester {
     pub claims: MultiAttributes,
     /// The request's context: Keycloak's `kc.*` attributes and the pushed claims.
     pub context: MultiAttributes,
-    /// The time of the request.
+    /// Whether `claims` may lack some of the token's. A regex policy on a missing claim cannot be evaluated then.
+    pub has_partial_claims: bool,
+    /// Whether `context` may lack some of the request's attributes, with the same effect.
+    pub has_partial_context: bool,
+    /// The time of the request. Time policies deny if it is left at its default.
     pub now: UnixMs,
+}
+
+impl Requester {
+    /// The prefix of the context attributes that only the server sets.
+    pub const RESERVED_PREFIX: &str = "kc.";
+    /// The context attribute with the time of the request. Time policies prefer it to `now`.
+    pub const TIME_ATTRIBUTE: &str = "kc.time.date_time";
+
+    /// Converts a token's claims to Keycloak's identity attributes. An object becomes its JSON text.
+    pub fn attributes_of(claims: &JsonObject) -> MultiAttributes {
+        let values = |value: &Value| match value {
+            Value::Array(items) => items.iter().map(scalar_text).collect(),
+            Value::Object(_) => vec![value.to_string()],
+            _ => Some(scalar_text(value)).into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>(),
+        };
+        let attributes = claims.iter().map(|(name, value)| (name.clone(), values(value)));
+        attributes.filter(|(_, values)| !values.is_empty()).collect()
+    }
+
+    /// Returns the user, unless they act as their client. Keycloak then knows them by the client's id, so they match no
+    /// user policy and own no user's resource.
+    pub(crate) fn as_user(&self) -> Option<&UserId> {
+        self.user.as_ref().filter(|_| self.service_account_of.is_none())
+    }
+}
+
+/// Returns a JSON scalar as text, and the empty string for an array or object.
+pub(crate) fn scalar_text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(_) | Value::Object(_) => String::new(),
+        _ => value.to_string(),
+    }
 }
 
 /// The entities of a realm that policies refer to.

@@ -10,7 +10,6 @@ pub(crate) mod key_rotation;
 pub mod keys;
 pub mod limits;
 pub mod organization_index;
-pub(crate) mod pattern;
 pub mod policies;
 pub mod required_actions;
 pub mod role_index;
@@ -19,3 +18,5 @@ pub mod support;
 pub mod token_protection;
 pub mod user_profile;
 pub mod view;
+
+pub(crate) use keyraft_authz::pattern;

@@ -24,10 +24,13 @@ impl Row for Scope {
 pub(super) enum ResourceKey {
     Name(String, Option<UserId>),
     Owner(Option<UserId>),
-    Type(Option<UserId>, String),
+    Type(String, Option<UserId>),
+    /// The type and a scope of a resource that the resource server owns.
+    TypeScope(String, AuthzScopeId),
+    /// A URI in lower case.
     Uri(String),
-    /// A URI with a wildcard or a parameter.
-    Pattern,
+    /// The directory before the first wildcard or parameter of a URI of the resource server.
+    Pattern(String),
     Scope(AuthzScopeId),
 }
 
@@ -41,12 +44,20 @@ impl Row for Resource {
 
     fn keys(&self) -> Vec<ResourceKey> {
         let owner = || self.owner.clone();
-        let has_pattern = self.uris.iter().any(|uri| uri.contains(['*', '{']));
+        let of_server = self.owner.is_none();
+        let directories = self.uris.iter().filter(|_| of_server).filter_map(|uri| {
+            let literal = uri.split_once(['*', '{'])?.0;
+            Some(literal.rsplit_once('/').unwrap_or_default().0.to_owned())
+        });
+        let type_scopes = self.kind.iter().filter(|_| of_server).flat_map(|kind| {
+            self.scopes.iter().map(|scope| ResourceKey::TypeScope(kind.clone(), scope.clone()))
+        });
         [ResourceKey::Name(self.name.clone(), owner()), ResourceKey::Owner(owner())]
             .into_iter()
-            .chain(self.kind.clone().map(|kind| ResourceKey::Type(owner(), kind)))
-            .chain(self.uris.iter().cloned().map(ResourceKey::Uri))
-            .chain(has_pattern.then_some(ResourceKey::Pattern))
+            .chain(self.kind.clone().map(|kind| ResourceKey::Type(kind, owner())))
+            .chain(type_scopes)
+            .chain(self.uris.iter().map(|uri| ResourceKey::Uri(uri.to_lowercase())))
+            .chain(directories.map(ResourceKey::Pattern))
             .chain(self.scopes.iter().cloned().map(ResourceKey::Scope))
             .collect()
     }

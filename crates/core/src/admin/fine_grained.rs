@@ -23,7 +23,7 @@ use keyraft_authz::{
     PolicySet, Requester,
     evaluation::{self, Context},
 };
-use keyraft_model::{ClientUuid, PolicyId, Realm, Role, authorization::Policy};
+use keyraft_model::{ClientUuid, PolicyId, Realm, Role, UnixMs, authorization::Policy};
 use serde_json::Value;
 
 pub(crate) use self::lifecycle::Deleted;
@@ -45,6 +45,8 @@ pub struct Grants {
     set: Arc<PolicySet>,
     /// The administrator; `None` for one of another realm, who is granted nothing.
     requester: Option<Arc<Requester>>,
+    /// The time of the request.
+    now: UnixMs,
     /// The clients of the realm that hold admin roles.
     management: Arc<[ClientUuid]>,
     /// The results of the permissions evaluated so far. A list asks for the same ones for each entity.
@@ -154,10 +156,12 @@ impl Core {
                 return Ok(None);
             }
         }
+        let now = self.sessions.view().await?.now();
         Ok(Some(Grants {
             version,
             set,
-            requester: is_own_realm.then(|| Arc::new(requester::of_principal(principal))),
+            requester: is_own_realm.then(|| Arc::new(requester::of_principal(principal, now))),
+            now,
             management: self.management_client_ids(target).await?.into(),
             results: Arc::default(),
         }))

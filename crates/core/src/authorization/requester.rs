@@ -1,20 +1,27 @@
 //! Describes who asks for access, in the form that policies test.
-#![allow(unused, clippy::todo, clippy::pedantic, reason = "SEAM")]
+
+use std::collections::HashSet;
 
 use keyraft_authz::{RealmNames, Requester};
-use keyraft_model::{GroupId, JsonObject, MultiAttributes, RoleId, ScopeId};
+use keyraft_model::{ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
+use serde_json::Value;
 
-use crate::{ClientView, Core, Error, RealmView, UserRecord, admin::actor::Principal};
+use crate::{ClientView, Core, Error, RealmView, UserRecord, admin::actor::Principal, realm::authz};
+
+const CLIENT_ATTRIBUTE: &str = "kc.client.id";
 
 impl RealmNames for RealmView {
     fn has_role(&self, id: &RoleId) -> bool {
-        todo!()
+        self.roles.find(id).is_some()
     }
+
     fn has_client_scope(&self, id: &ScopeId) -> bool {
-        todo!()
+        self.scopes.contains_key(id)
     }
+
     fn group(&self, id: &GroupId) -> Option<(String, String)> {
-        todo!()
+        // An organization's group is left out: its path may equal that of a realm group.
+        Some((self.groups.find(id)?.name.clone(), self.groups.path(id)))
     }
 }
 
@@ -31,6 +38,11 @@ pub struct Origin {
 
 impl Core {
     /// The holder of a verified token with these claims: Keycloak's `KeycloakIdentity` and `DefaultEvaluationContext`.
+    ///
+    /// Pushed claims whose names start with `kc.` are ignored, so a caller cannot choose the time, client or IP address.
+    ///
+    /// # Errors
+    /// The database or the cluster is unavailable.
     pub async fn requester_of_token(
         &self,
         realm: &RealmView,
@@ -38,21 +50,150 @@ impl Core {
         claims: &JsonObject,
         origin: &Origin,
     ) -> Result<Requester, Error> {
-        todo!()
+        let client = match claims.get("azp").and_then(Value::as_str) {
+            Some(client_id) => self.client(realm, client_id).await?,
+            None => None,
+        };
+        let mut requester = of_user(realm, user, client.as_deref(), self.sessions.view().await?.now());
+        if let Some(client) = &client
+            && user.user.service_account_client.as_ref() == Some(&client.client.id)
+            && self.resource_server(realm, client).await?.is_some()
+        {
+            requester.service_account_of = Some(client.client.id.clone());
+        }
+        requester.token_roles = roles_in(realm, None, claims.get("realm_access"));
+        let no_clients = JsonObject::new();
+        for (client_id, access) in
+            claims.get("resource_access").and_then(Value::as_object).unwrap_or(&no_clients)
+        {
+            if let Some(owner) = self.client(realm, client_id).await? {
+                requester.token_roles.extend(roles_in(realm, Some(&owner.client.id), Some(access)));
+            }
+        }
+        let scope = claims.get("scope").and_then(Value::as_str).unwrap_or_default();
+        requester.client_scopes = scope_ids(realm, scope.split(' '));
+        requester.claims = Requester::attributes_of(claims);
+        requester.has_partial_context = false;
+
+        let time = jiff::Timestamp::from_second(requester.now.secs()).ok();
+        let reserved = [
+            (Requester::TIME_ATTRIBUTE, time.map(|time| time.strftime("%Y-%m-%d %H:%M:%S").to_string())),
+            ("kc.client.network.ip_address", Some(origin.ip.clone())),
+            ("kc.client.network.host", Some(origin.ip.clone())),
+            ("kc.client.user_agent", origin.user_agent.clone()),
+        ];
+        let pushed = origin.claims.iter().filter(|(name, _)| !name.starts_with(Requester::RESERVED_PREFIX));
+        requester.context.extend(pushed.map(|(name, values)| (name.clone(), values.clone())));
+        requester.context.extend(single_values(reserved));
+        Ok(requester)
+    }
+
+    /// The requester of an administrator's trial evaluation, whose attributes may also set the time, client and IP address.
+    ///
+    /// # Errors
+    /// The database or the cluster is unavailable.
+    pub async fn requester_of_trial(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        claims: &JsonObject,
+        origin: &Origin,
+    ) -> Result<Requester, Error> {
+        let mut requester = self.requester_of_token(realm, user, claims, origin).await?;
+        requester.context.extend(origin.claims.clone());
+        if let Some(client_id) = origin.claims.get(CLIENT_ATTRIBUTE).and_then(|values| values.first()) {
+            requester.client = self.client(realm, client_id).await?.map(|view| view.client.id.clone());
+        }
+        Ok(requester)
     }
 }
 
 /// An administrator, with the roles that they have now within their client's scope.
-pub fn of_principal(principal: &Principal) -> Requester {
-    todo!()
+pub fn of_principal(principal: &Principal, now: UnixMs) -> Requester {
+    let (realm, user, client) = (&principal.realm, &principal.user, &principal.client);
+    let mut requester = of_user(realm, user, Some(client), now);
+    requester.token_roles = principal.roles();
+    let optional = realm
+        .scopes_of(&client.client.optional_client_scopes)
+        .filter(|scope| principal.scopes.contains(&scope.name));
+    let granted = realm.scopes_of(&client.client.default_client_scopes).chain(optional);
+    requester.client_scopes = granted.map(|scope| scope.id.clone()).collect();
+    requester.has_partial_claims = true;
+    // A policy names the claims of a token. Stored attributes do not stand in for them: users may edit their own.
+    requester.claims = single_values([
+        ("sub", Some(user.user.id.to_string())),
+        ("azp", Some(client.client.client_id.clone())),
+        ("preferred_username", Some(user.user.username.clone())),
+        ("email", user.user.email.clone()),
+        ("given_name", user.user.first_name.clone()),
+        ("family_name", user.user.last_name.clone()),
+    ])
+    .collect();
+    requester
 }
 
 /// A user without a token, with their stored roles: Keycloak's `UserModelIdentity`.
-pub fn of_user(realm: &RealmView, user: &UserRecord, client: Option<&ClientView>) -> Requester {
-    todo!()
+pub fn of_user(realm: &RealmView, user: &UserRecord, client: Option<&ClientView>, now: UnixMs) -> Requester {
+    let roles: HashSet<_> = authz::held_roles(realm, user).iter().map(|role| role.id.clone()).collect();
+    let groups = user.groups.iter().filter(|id| realm.groups.find(id).is_some());
+    let mut claims = user.user.attributes.clone();
+    claims.extend(single_values([
+        ("username", Some(user.user.username.clone())),
+        ("email", user.user.email.clone()),
+        ("firstName", user.user.first_name.clone()),
+        ("lastName", user.user.last_name.clone()),
+    ]));
+    Requester {
+        user: Some(user.user.id.clone()),
+        token_roles: roles.clone(),
+        stored_roles: roles,
+        group_paths: groups.map(|id| realm.groups.path(id)).collect(),
+        claims,
+        ..through(realm, client, now)
+    }
 }
 
 /// A client, with its service account if it has one: Keycloak's `ClientModelIdentity`.
-pub fn of_client(realm: &RealmView, client: &ClientView, service_account: Option<&UserRecord>) -> Requester {
-    todo!()
+pub fn of_client(
+    realm: &RealmView,
+    client: &ClientView,
+    service_account: Option<&UserRecord>,
+    now: UnixMs,
+) -> Requester {
+    let requester = match service_account {
+        Some(user) => of_user(realm, user, Some(client), now),
+        None => through(realm, Some(client), now),
+    };
+    Requester { service_account_of: Some(client.client.id.clone()), ..requester }
+}
+
+/// A request without a user.
+fn through(realm: &RealmView, client: Option<&ClientView>, now: UnixMs) -> Requester {
+    let context = [
+        ("kc.realm.name", Some(realm.name.clone())),
+        (CLIENT_ATTRIBUTE, client.map(|view| view.client.client_id.clone())),
+    ];
+    Requester {
+        client: client.map(|view| view.client.id.clone()),
+        context: single_values(context).collect(),
+        has_partial_context: true,
+        now,
+        ..Requester::default()
+    }
+}
+
+fn single_values<const N: usize>(
+    values: [(&str, Option<String>); N],
+) -> impl Iterator<Item = (String, Vec<String>)> {
+    values.into_iter().filter_map(|(name, value)| Some((name.to_owned(), vec![value?])))
+}
+
+/// Returns the roles in a token's `realm_access`, or in one client's entry of `resource_access`.
+fn roles_in(realm: &RealmView, client: Option<&ClientUuid>, access: Option<&Value>) -> HashSet<RoleId> {
+    let names = access.and_then(|access| access.get("roles")?.as_array()).into_iter().flatten();
+    names.filter_map(|name| Some(realm.roles.find_by_name(client, name.as_str()?)?.id.clone())).collect()
+}
+
+fn scope_ids<'a>(realm: &RealmView, names: impl Iterator<Item = &'a str>) -> HashSet<ScopeId> {
+    names.filter_map(|name| Some(realm.scope_by_name(name)?.id.clone())).collect()
 }

@@ -174,7 +174,8 @@ async fn decide(
             stored => stored?,
         }
     }
-    if decision.is_granted {
+    let is_decision = cx.params.get("response_mode") == Some("decision");
+    if decision.is_granted && (decision.is_confirmed || !is_decision) {
         return Ok(granted);
     }
     Err(Refusal::denied(if submits { "request_submitted" } else { "not_authorized" }))

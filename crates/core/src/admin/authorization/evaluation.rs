@@ -253,7 +253,7 @@ impl Core {
                 format!("An evaluation can list at most {MAX_RESOURCES} resources."),
             ));
         }
-        let requester = self.requester_of_token(realm, user, &claims, origin).await?;
+        let requester = self.requester_of_trial(realm, user, &claims, origin).await?;
         let results = if self.has_authorization_schema(realm, &client.client.id) {
             let entry = entries.first().ok_or_else(|| invalid("resources", "No resources provided"))?;
             let kind = input.resource_type.as_deref();

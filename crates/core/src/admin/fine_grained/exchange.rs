@@ -65,7 +65,8 @@ impl Core {
         let of_version_1: Option<&PolicySet> =
             policies.as_ref().filter(|(version, _)| *version == AdminPermissions::V1).map(|(_, set)| &**set);
         let through = impersonator.map(|_| client);
-        if of_version_1.is_some_and(|set| !v1::is_impersonatable(set, realm, user, through)) {
+        let now = self.sessions.view().await?.now();
+        if of_version_1.is_some_and(|set| !v1::is_impersonatable(set, realm, user, through, now)) {
             return Ok(false);
         }
         let Some(principal) = impersonator else {
@@ -95,7 +96,8 @@ impl Core {
     ) -> Result<bool, Error> {
         let Some((AdminPermissions::V1, set)) = self.admin_policies(realm).await? else { return Ok(false) };
         let account = self.service_account(realm, &client.client.id).await?;
-        let requester = &requester::of_client(realm, client, account.as_deref());
+        let requester =
+            &requester::of_client(realm, client, account.as_deref(), self.sessions.view().await?.now());
         Ok(v1::is_granted(Context { set: &set, realm, requester }, subject, &[scope]))
     }
 

@@ -85,6 +85,7 @@ fn add_of_version_1(edit: &mut Edit, dice: &mut Dice) {
 
 fn grants_of(version: AdminPermissions, edit: Edit) -> Grants {
     Grants {
+        now: keyraft_model::UnixMs::default(),
         version,
         set: Arc::new(edit.finish().0),
         requester: Some(Arc::new(Requester { user: Some("admin".into()), ..Requester::default() })),

@@ -9,7 +9,7 @@ use keyraft_authz::{
     PolicySet,
     evaluation::{self, Access, Context},
 };
-use keyraft_model::RoleId;
+use keyraft_model::{RoleId, UnixMs};
 
 use super::{
     Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible,
@@ -127,9 +127,10 @@ pub(super) fn is_impersonatable(
     realm: &RealmView,
     user: &UserRecord,
     client: Option<&ClientView>,
+    now: UnixMs,
 ) -> bool {
     !restricts_impersonation(set) || {
-        let requester = &requester::of_user(realm, user, client);
+        let requester = &requester::of_user(realm, user, client, now);
         is_granted(Context { set, realm, requester }, Subject::Users, &[USER_IMPERSONATED])
     }
 }
@@ -195,7 +196,7 @@ fn allows_user(
     let on_users = |scopes: &[&str]| has(grants, realm, Subject::Users, scopes);
     if action == UserAction::Impersonate {
         return (Permission::Impersonate.allows(roles) || on_users(&[action.scope()]))
-            && user.is_none_or(|user| is_impersonatable(&grants.set, realm, user, None));
+            && user.is_none_or(|user| is_impersonatable(&grants.set, realm, user, None, grants.now));
     }
     let is_read = action == UserAction::View;
     let (of_users, of_members) = scopes_for_users(is_read);

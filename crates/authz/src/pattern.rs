@@ -1,5 +1,6 @@
-//! Regular expressions from realm settings. They must match the whole string, like Java's `matches()`.
+//! Regular expressions from realm settings and policies. They must match the whole string, like Java's `matches()`.
 
+mod dialect;
 mod properties;
 
 use regex_lite::{Regex, RegexBuilder};
@@ -17,19 +18,25 @@ const USUAL_GROUPS: usize = 32;
 /// A compiled pattern. Leading look-aheads (`^(?=.*\d)(?!.*x).{8,}$`), which most password patterns use, are compiled
 /// separately. The engine supports them nowhere else.
 #[derive(Clone, Debug)]
-pub(crate) struct Pattern {
+pub struct Pattern {
     ahead: Vec<(bool, Regex)>,
     whole: Regex,
 }
 
 impl Pattern {
     /// Compiles a pattern; `None` if it is invalid, too large, or cannot run in linear time.
-    pub(crate) fn new(text: &str) -> Option<Self> {
+    pub fn new(text: &str) -> Option<Self> {
         Self::one_of(1, text)
     }
 
+    /// Compiles a pattern only if it has the meaning that it has in Java. A policy needs that, because a failure to match
+    /// can grant access too.
+    pub(crate) fn exact(text: &str) -> Option<Self> {
+        Self::new(&dialect::translate(text)?)
+    }
+
     /// Compiles one of `count` patterns that share one memory limit.
-    pub(crate) fn one_of(count: usize, text: &str) -> Option<Self> {
+    pub fn one_of(count: usize, text: &str) -> Option<Self> {
         if text.len() > MAX_TEXT {
             return None;
         }
@@ -52,7 +59,7 @@ impl Pattern {
     }
 
     /// Whether all of `text` matches.
-    pub(crate) fn matches(&self, text: &str) -> bool {
+    pub fn matches(&self, text: &str) -> bool {
         self.ahead.iter().all(|(wanted, regex)| regex.is_match(text) == *wanted) && self.whole.is_match(text)
     }
 }
@@ -69,7 +76,7 @@ fn compile(text: &str, size: usize) -> Option<Regex> {
 }
 
 /// Returns the position that closes the group that was opened just before `text`.
-pub(crate) fn group_end(text: &str) -> Option<usize> {
+pub fn group_end(text: &str) -> Option<usize> {
     let (mut depth, mut in_class, mut escaped) = (0usize, false, false);
     for (at, c) in text.char_indices() {
         match c {

@@ -1,0 +1,63 @@
+//! Describes the decisions of an [`Evaluator`], policy by policy.
+
+use keyraft_model::{PolicyId, authorization::Policy};
+
+use super::{
+    Access, Error, Explanation, PolicyResult,
+    budget::MAX_DEPTH,
+    policies::{Evaluator, is_inverted},
+};
+
+/// The steps for one [`PolicyResult`]. A policy is listed below everything that applies it, so a small set of policies
+/// can have a very large explanation.
+const STEPS_PER_RESULT: usize = 50;
+
+impl<'a> Evaluator<'a> {
+    pub(super) fn explain(&mut self, asked: &Access<'a>) -> Result<Explanation<'a>, Error> {
+        let outcome = self.decide(asked)?;
+        let permissions = outcome.permissions.iter().map(|covering| {
+            let (policy, is_granted) = (covering.permission, covering.is_granted);
+            if covering.is_owners {
+                let reason = "The requester owns the resource, so its policies are not evaluated.".to_owned();
+                Ok(PolicyResult { policy, is_granted, reason, applied: Vec::new() })
+            } else {
+                self.explain_policy(policy, &mut Vec::new())
+            }
+        });
+        let permissions = permissions.collect::<Result<_, _>>()?;
+        let claims = self.budget.copy(&asked.claims)?;
+        Ok(Explanation {
+            asked: Access { scopes: asked.scopes.clone(), claims, ..*asked },
+            is_granted: outcome.scopes.is_some(),
+            granted_scopes: outcome.scopes.unwrap_or_default(),
+            reason: outcome.reason.to_owned(),
+            permissions,
+        })
+    }
+
+    /// Explains a policy that is applied through the policies in `above`.
+    pub(super) fn explain_policy(
+        &mut self,
+        policy: &'a Policy,
+        above: &mut Vec<&'a PolicyId>,
+    ) -> Result<PolicyResult<'a>, Error> {
+        self.budget.spend(STEPS_PER_RESULT)?;
+        let verdict = self.verdict(policy, above.len())?;
+        let mut applied = Vec::new();
+        if above.len() <= MAX_DEPTH && !above.contains(&&policy.id) {
+            let set = self.context.set;
+            above.push(&policy.id);
+            for each in policy.policies.iter().filter_map(|id| set.policy(id)) {
+                applied.push(self.explain_policy(each, above)?);
+            }
+            above.pop();
+        }
+        let consequence = match verdict.grants {
+            None => " It denies, whatever its logic is.",
+            Some(_) if is_inverted(policy) => " Its negative logic inverts the result.",
+            Some(_) => "",
+        };
+        let reason = format!("{}{consequence}", verdict.reason);
+        Ok(PolicyResult { policy, is_granted: verdict.is_granted(), reason, applied })
+    }
+}

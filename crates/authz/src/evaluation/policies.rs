@@ -1,0 +1,121 @@
+//! Combines the results of policies by logic and decision strategy.
+
+use std::collections::HashMap;
+
+use keyraft_model::{
+    Hashing, PolicyId,
+    authorization::{DecisionStrategy, Logic, Policy},
+};
+
+use super::{
+    Context, Error,
+    budget::{Budget, MAX_DEPTH},
+    inheritance::Inheritance,
+};
+
+/// The result of a policy. Its reason is a constant, so a decision that is not explained formats nothing.
+#[derive(Clone, Copy)]
+pub(super) struct Verdict {
+    /// Whether it grants; `None` if it cannot be evaluated. Negative logic keeps `None`, and a permission denies on it.
+    pub(super) grants: Option<bool>,
+    /// The reason for the result before the policy's logic was applied.
+    pub(super) reason: &'static str,
+}
+
+impl Verdict {
+    pub(super) const fn grant(reason: &'static str) -> Self {
+        Self { grants: Some(true), reason }
+    }
+
+    pub(super) const fn deny(reason: &'static str) -> Self {
+        Self { grants: Some(false), reason }
+    }
+
+    pub(super) const fn unknown(reason: &'static str) -> Self {
+        Self { grants: None, reason }
+    }
+
+    pub(super) fn is_granted(self) -> bool {
+        self.grants == Some(true)
+    }
+}
+
+/// The state of one evaluation.
+pub(super) struct Evaluator<'a> {
+    pub(super) context: Context<'a>,
+    pub(super) budget: Budget,
+    pub(super) inheritance: Inheritance<'a>,
+    /// The results so far. None depends on the resource, so each policy is evaluated once.
+    verdicts: HashMap<&'a PolicyId, Verdict, Hashing>,
+}
+
+impl<'a> Evaluator<'a> {
+    pub(super) fn new(context: Context<'a>) -> Self {
+        let inheritance = Inheritance::new(context.set);
+        Self { context, budget: Budget::default(), inheritance, verdicts: HashMap::default() }
+    }
+
+    /// Returns the result of a policy or permission that is `depth` levels below the one that was asked for.
+    pub(super) fn verdict(&mut self, policy: &'a Policy, depth: usize) -> Result<Verdict, Error> {
+        self.budget.spend(1)?;
+        if let Some(known) = self.verdicts.get(&policy.id) {
+            return Ok(*known);
+        }
+        if depth > MAX_DEPTH {
+            return Ok(Verdict::unknown("The policy is nested too deeply."));
+        }
+        let mut verdict = if let Some(verdict) = self.rule(policy) {
+            verdict
+        } else {
+            // A cycle finds this entry, and ends there.
+            self.verdicts.insert(&policy.id, Verdict::unknown("The policy applies itself."));
+            self.combine(policy, depth)?
+        };
+        if is_inverted(policy) {
+            verdict.grants = verdict.grants.map(|grants| !grants);
+        }
+        self.verdicts.insert(&policy.id, verdict);
+        Ok(verdict)
+    }
+
+    fn combine(&mut self, policy: &'a Policy, depth: usize) -> Result<Verdict, Error> {
+        let all = policy.policies.len();
+        if all == 0 {
+            return Ok(Verdict::deny("It applies no policy."));
+        }
+        let (mut granted, mut unknown) = (0, 0);
+        for id in &policy.policies {
+            let applied = self.context.set.policy(id).map(|applied| self.verdict(applied, depth + 1));
+            match applied.transpose()?.and_then(|verdict| verdict.grants) {
+                Some(true) => granted += 1,
+                Some(false) => {}
+                None => unknown += 1,
+            }
+        }
+        let (needed, enough, too_few) = match policy.decision_strategy {
+            DecisionStrategy::Unanimous => {
+                (all, "All of its policies grant.", "Not all of its policies grant.")
+            }
+            DecisionStrategy::Affirmative => {
+                (1, "At least one of its policies grants.", "None of its policies grants.")
+            }
+            DecisionStrategy::Consensus => (
+                all / 2 + 1,
+                "More than half of its policies grant.",
+                "No more than half of its policies grant.",
+            ),
+        };
+        Ok(if granted >= needed {
+            Verdict::grant(enough)
+        } else if granted + unknown >= needed {
+            Verdict::unknown("The result depends on a policy that cannot be evaluated.")
+        } else {
+            Verdict::deny(too_few)
+        })
+    }
+}
+
+/// Whether a policy's result is inverted. Keycloak ignores the logic of a permission.
+pub(super) fn is_inverted(policy: &Policy) -> bool {
+    policy.logic == Logic::Negative && !policy.rule.is_permission()
+}

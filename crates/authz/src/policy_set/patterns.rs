@@ -1,0 +1,43 @@
+//! The compiled patterns of a resource server's regex policies.
+
+use std::sync::{Arc, OnceLock};
+
+use keyraft_model::{
+    PolicyId,
+    authorization::{Policy, Rule},
+};
+use rpds::RedBlackTreeMapSync;
+
+use crate::pattern::Pattern;
+
+/// Patterns by policy. Each is compiled when it is first used, and clones share the result.
+#[derive(Clone, Default)]
+pub(crate) struct Patterns(RedBlackTreeMapSync<PolicyId, Arc<Entry>>);
+
+struct Entry {
+    text: String,
+    compiled: OnceLock<Option<Pattern>>,
+}
+
+impl Patterns {
+    pub(super) fn put(&mut self, policy: &Policy) {
+        if let Rule::Regex { pattern, .. } = &policy.rule {
+            let entry = Entry { text: pattern.clone(), compiled: OnceLock::new() };
+            self.0.insert_mut(policy.id.clone(), Arc::new(entry));
+        } else {
+            self.remove(&policy.id);
+        }
+    }
+
+    pub(super) fn remove(&mut self, id: &PolicyId) {
+        self.0.remove_mut(id);
+    }
+
+    /// Calls `test` with a policy's pattern; `None` if it does not compile. The policy need not be stored.
+    pub(crate) fn with<T>(&self, id: &PolicyId, text: &str, test: impl FnOnce(&Pattern) -> T) -> Option<T> {
+        match self.0.get(id).filter(|entry| entry.text == text) {
+            Some(entry) => entry.compiled.get_or_init(|| Pattern::exact(text)).as_ref().map(test),
+            None => Pattern::exact(text).as_ref().map(test),
+        }
+    }
+}
