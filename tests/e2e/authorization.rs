@@ -7,5 +7,6 @@ pub(crate) mod delegation;
 mod lifecycle;
 mod photos;
 mod protection;
+mod recorded;
 mod sharing;
 mod transfer;
