@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{Client, ClientUuid, Realm, UnixMs};
+use keyraft_authz::PolicySet;
+use keyraft_model::{Client, ClientUuid, Realm, ResourceId, UnixMs};
 use keyraft_store::{clients, realms};
 use serde_json::json;
 
@@ -55,24 +55,6 @@ fn build_client(realm: &RealmView) -> Result<Client, Error> {
     })
 }
 
-/// Removes an entity's resource of version 2, and the permissions that name no other.
-fn remove_resource(edit: &mut Edit, name: &str) -> Result<(), Error> {
-    let Some(id) = edit.resource_by_name(None, name).map(|resource| resource.id.clone()) else {
-        return Ok(());
-    };
-    let permissions: Vec<_> = edit.permissions_on_resource(&id).cloned().collect();
-    for mut permission in permissions {
-        permission.resources.retain(|resource| *resource != id);
-        if permission.resources.is_empty() {
-            edit.remove_policy(&permission.id);
-        } else {
-            edit.put_policy(permission)?;
-        }
-    }
-    edit.remove_resource(&id);
-    Ok(())
-}
-
 /// The entities that are deleted together.
 #[derive(Debug, Default)]
 pub(crate) struct Deleted {
@@ -116,18 +98,17 @@ impl Deleted {
         Self { provider: id, ..Self::default() }
     }
 
-    /// The names of their resources in version 2.
-    fn names<'a>(&'a self, set: &PolicySet) -> Vec<&'a str> {
-        // Callers can choose ids, so an id may also be that of an entity of another type, or the name of a type.
-        let is_protected = |kind: EntityType, id: &str| {
-            set.resource_by_name(None, id).is_some_and(|resource| {
-                let mut types = set
-                    .permissions_on_resource(&resource.id)
-                    .filter_map(|found| found.resource_type.as_deref());
-                EntityType::from_name(id).is_none() && types.all(|name| name == kind.name())
-            })
-        };
-        self.entities.iter().filter(|(kind, id)| is_protected(*kind, id)).map(|(_, id)| id.as_str()).collect()
+    /// Their resources in version 2.
+    fn resources(&self, set: &PolicySet) -> Vec<ResourceId> {
+        // Callers can choose ids, so an id may also be the name of a type, or the id of an entity of another type.
+        let entities = self.entities.iter().filter(|(_, id)| EntityType::from_name(id).is_none());
+        let found = entities.filter_map(|(kind, id)| {
+            let resource = &set.resource_by_name(None, id)?.id;
+            let mut types =
+                set.permissions_on_resource(resource).filter_map(|found| found.resource_type.as_deref());
+            types.all(|name| name == kind.name()).then(|| resource.clone())
+        });
+        found.collect()
     }
 
     /// Those that have permissions of version 1.
@@ -239,11 +220,11 @@ impl Core {
     ) -> Result<(), Error> {
         let client = schema::client_of(realm);
         if let Some(set) = self.resource_server_of(realm, client.as_ref()).await?
-            && !deleted.names(&set).is_empty()
+            && !deleted.resources(&set).is_empty()
         {
             Box::pin(self.edit_resource_server(realm, &set.server.id, |edit| {
-                for name in deleted.names(edit) {
-                    remove_resource(edit, name)?;
+                for resource in deleted.resources(edit) {
+                    edit.remove_resource(&resource);
                 }
                 Ok(((), Audit::default()))
             }))
