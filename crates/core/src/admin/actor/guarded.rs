@@ -143,7 +143,7 @@ impl Actor {
             resources = of_type.map_or_else(|| set.resources().collect(), |resource| vec![resource]);
         }
         resources.into_iter().all(|resource| {
-            let Some((kind, id)) = entity(resource) else { return true };
+            let Some((kind, id)) = entity(permission, resource) else { return true };
             let scopes = if permission.scopes.is_empty() { &resource.scopes } else { &permission.scopes };
             let mut scopes = scopes.iter().filter_map(|id| set.scope(id));
             scopes.all(|scope| self.holds_scope(realm, (kind, id), &scope.name))
@@ -214,9 +214,13 @@ fn member_of(group: Option<&GroupId>) -> UserRecord {
 }
 
 /// The kind and id of the entity that a resource of either version stands for; no id means all of that kind.
-fn entity(resource: &Resource) -> Option<(EntityType, Option<&str>)> {
+fn entity<'a>(permission: &Policy, resource: &'a Resource) -> Option<(EntityType, Option<&'a str>)> {
     if let Some(kind) = EntityType::from_name(&resource.name) {
         return Some((kind, None));
+    }
+    // In version 2, an entity's resource has no type of its own.
+    if let Some(kind) = permission.resource_type.as_deref().and_then(EntityType::from_name) {
+        return Some((kind, Some(&resource.name)));
     }
     let (kind, id) = match resource.name.split_once(".resource.") {
         Some(("group", id)) => (EntityType::Groups, id),
@@ -232,6 +236,14 @@ mod tests {
     use keyraft_model::authorization::Entity;
 
     use super::*;
+
+    #[test]
+    fn resource_of_version_2_has_the_type_of_its_permission() {
+        let permission = Policy { resource_type: Some("Users".to_owned()), ..Policy::default() };
+        let resource = Resource { name: "ann".to_owned(), ..Resource::default() };
+
+        assert_eq!(entity(&permission, &resource), Some((EntityType::Users, Some("ann"))));
+    }
 
     #[test]
     fn negative_logic_on_the_way_to_a_policy_decides_who_gains() {
