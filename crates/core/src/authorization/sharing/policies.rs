@@ -10,7 +10,7 @@ use keyraft_model::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Caller, SharingError, subjects::parts_of};
+use super::{Caller, SharingError};
 use crate::{
     Core, Error,
     admin::{
@@ -210,11 +210,8 @@ impl Core {
             if edit.tickets_for(&resource.id).any(|ticket| ticket.policy.as_ref() == Some(&permission.id)) {
                 return Err(SharingError::Conflict);
             }
-            let (parts, recorded) = (parts_of(edit, permission), summary(permission));
+            let recorded = summary(permission);
             edit.remove_policy(&id.into());
-            for part in &parts {
-                edit.remove_policy(&part.id);
-            }
             let (kind, path) = (ResourceType::AuthorizationPolicy, format!("{PATH}/{id}"));
             Ok(((), actor.audit(&caller.realm, Operation::Delete, kind, path).verbatim(|| recorded)))
         })

@@ -68,7 +68,7 @@ impl Subjects {
 }
 
 /// Returns the policies that exist only for a permission. Its owner may change no other policy through it.
-pub(super) fn parts_of(set: &PolicySet, permission: &Policy) -> Vec<Policy> {
+fn parts_of(set: &PolicySet, permission: &Policy) -> Vec<Policy> {
     let applied = permission.policies.iter().filter_map(|id| set.policy(id));
     let is_part = |part: &&Policy| {
         part.owner == permission.owner && set.dependents(&part.id).all(|other| other.id == permission.id)
