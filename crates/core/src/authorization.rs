@@ -3,6 +3,5 @@
 pub mod representation;
 pub mod requester;
 pub mod requests;
-mod resource_servers;
 pub(crate) mod resource_servers;
 pub mod sharing;
