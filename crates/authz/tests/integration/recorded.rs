@@ -127,7 +127,10 @@ fn requester(recorded: &Value, request: &Value) -> Requester {
         list(&claims["resource_access"]["web"]["roles"]).map(|role| format!("web/{}", text(role)).into());
     Requester {
         user: typed(&claims["preferred_username"]),
-        service_account_of: (request["by"] == "server").then(|| "server".into()),
+        service_account_of: request["by"]
+            .as_str()
+            .filter(|by| ["server", "robot"].contains(by))
+            .map(Into::into),
         client: typed(&claims["azp"]),
         token_roles: of_realm.chain(of_client).collect(),
         stored_roles: typed(&recorded["roles"]),

@@ -55,12 +55,9 @@ impl Core {
             None => None,
         };
         let mut requester = of_user(realm, user, client.as_deref(), self.sessions.view().await?.now());
-        if let Some(client) = &client
-            && user.user.service_account_client.as_ref() == Some(&client.client.id)
-            && self.resource_server(realm, client).await?.is_some()
-        {
-            requester.service_account_of = Some(client.client.id.clone());
-        }
+        // A service account acts as its client.
+        let own_client = user.user.service_account_client.clone();
+        requester.service_account_of = own_client.filter(|own| requester.client.as_ref() == Some(own));
         requester.token_roles = roles_in(realm, None, claims.get("realm_access"));
         let no_clients = JsonObject::new();
         for (client_id, access) in
@@ -100,6 +97,13 @@ impl Core {
         origin: &Origin,
     ) -> Result<Requester, Error> {
         let mut requester = self.requester_of_token(realm, user, claims, origin).await?;
+        // Keycloak's trial, unlike its token endpoint, lets only a resource server's service account act as its client.
+        if let Some(id) = &requester.service_account_of
+            && let Some(client) = self.client_by_id(realm, id).await?
+            && self.resource_server(realm, &client).await?.is_none()
+        {
+            requester.service_account_of = None;
+        }
         requester.context.extend(origin.claims.clone());
         if let Some(client_id) = origin.claims.get(CLIENT_ATTRIBUTE).and_then(|values| values.first()) {
             requester.client = self.client(realm, client_id).await?.map(|view| view.client.id.clone());
