@@ -16,14 +16,14 @@ use crate::{CALLBACK, SECRET};
 const PASSWORD: &str = "alice likes long walks";
 
 /// A folder below the target folder for an installed tool.
-fn tool_folder(name: &str) -> Result<PathBuf> {
+pub(crate) fn tool_folder(name: &str) -> Result<PathBuf> {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     std::fs::create_dir_all(&folder)?;
     Ok(folder)
 }
 
 /// Runs a program that must succeed, and returns its standard output.
-fn run(command: &mut Command) -> Result<String> {
+pub(crate) fn run(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("starting {command:?}"))?;
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(output.status.success(), "{command:?}: {}\n{stdout}\n{stderr}", output.status);

@@ -23,6 +23,7 @@ mod recorder;
 mod schemathesis;
 mod script;
 mod terraform;
+mod uma;
 
 use anyhow::Result;
 use keyraft_harness::Realm;

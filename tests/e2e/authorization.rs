@@ -10,3 +10,4 @@ mod protection;
 mod recorded;
 mod sharing;
 mod transfer;
+pub(crate) mod uma_grant;

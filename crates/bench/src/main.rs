@@ -21,6 +21,7 @@ mod server;
 mod session_memory;
 mod setup;
 mod table;
+mod uma;
 mod user_search;
 mod worker;
 
@@ -60,6 +61,8 @@ enum Benchmark {
     LdapSync(ldap_sync::Options),
     /// Measure start, memory and the list of realms with many realms.
     Realms(realms::Options),
+    /// Measure the UMA grant with few and with many resources.
+    Uma(uma::Options),
     /// Run one node of the cluster benchmark.
     #[command(hide = true)]
     Node(cluster::log::NodeOptions),
@@ -120,7 +123,11 @@ fn main() -> Result<()> {
     let mut runtime = match cli.verb {
         Some(Benchmark::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
         Some(
-            Benchmark::Cluster(_) | Benchmark::Import(_) | Benchmark::LdapSync(_) | Benchmark::Realms(_),
+            Benchmark::Cluster(_)
+            | Benchmark::Import(_)
+            | Benchmark::LdapSync(_)
+            | Benchmark::Realms(_)
+            | Benchmark::Uma(_),
         )
         | None => tokio::runtime::Builder::new_current_thread(),
     };
@@ -134,6 +141,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
+        Some(Benchmark::Uma(options)) => runtime.block_on(uma::run(&options)),
         Some(Benchmark::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(run(cli.options)),
     }

@@ -20,6 +20,8 @@ pub(crate) enum Operation {
     BrowserLogin,
     Jwks,
     Discovery,
+    UmaDecision,
+    UmaToken,
 }
 
 impl Scenario {
@@ -45,6 +47,12 @@ impl Scenario {
             Self::new("discovery", Op::Discovery, BENCH),
         ]
     };
+
+    /// The scenarios of the `uma` benchmark, which need a resource server.
+    pub(crate) const UMA: [Self; 2] = [
+        Self::new("UMA decision", Operation::UmaDecision, BENCH),
+        Self::new("UMA grant of an RPT, RS256", Operation::UmaToken, BENCH),
+    ];
 }
 
 impl Operation {

@@ -146,14 +146,14 @@ async fn discover(issuer: &str) -> Result<Target> {
 }
 
 /// A client of Keycloak's admin API.
-struct AdminClient {
+pub(crate) struct AdminClient {
     http: Http,
     base: String,
     token: String,
 }
 
 impl AdminClient {
-    async fn open(base: &str, (username, password): (&str, &str)) -> Result<Self> {
+    pub(crate) async fn open(base: &str, (username, password): (&str, &str)) -> Result<Self> {
         let mut http = Http::default();
         let token = admin_token(&mut http, base, (username, password)).await?;
         Ok(Self { http, base: base.to_owned(), token: format!("Bearer {token}") })
@@ -170,7 +170,7 @@ impl AdminClient {
         Ok(())
     }
 
-    async fn post(&mut self, path: &str, document: Value) -> Result<()> {
+    pub(crate) async fn post(&mut self, path: &str, document: Value) -> Result<()> {
         self.send(Method::POST, path, Some(document)).await.map(|_| ())
     }
 

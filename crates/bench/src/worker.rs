@@ -9,6 +9,7 @@ use crate::{
     http::{Http, HttpRequest},
     scenario::{Operation, Scenario},
     setup::{Target, USER},
+    uma,
 };
 
 /// A worker with its own session and tokens.
@@ -34,7 +35,14 @@ impl Worker {
             bearer: String::new(),
             refresh_token: String::new(),
         };
-        if matches!(scenario.operation, Operation::Refresh | Operation::Introspection | Operation::Userinfo) {
+        if matches!(
+            scenario.operation,
+            Operation::Refresh
+                | Operation::Introspection
+                | Operation::Userinfo
+                | Operation::UmaDecision
+                | Operation::UmaToken
+        ) {
             worker.sign_in().await.context("cannot sign in")?;
         }
         Ok(worker)
@@ -100,6 +108,14 @@ impl Worker {
                 Browser::default().sign_in(http, target, scenario.client, USER.0).await?;
                 Ok(())
             }
+            Operation::UmaDecision => {
+                ensure!(self.uma_grant(Some("decision")).await?["result"] == true, "not granted");
+                Ok(())
+            }
+            Operation::UmaToken => {
+                let tokens = self.uma_grant(None).await?;
+                self.ensure_algorithm(&text(&tokens, "access_token")?)
+            }
             Operation::Jwks => self.http.get(&self.target.jwks, HttpRequest::plain()).await?.ok().map(|_| ()),
             Operation::Discovery => {
                 self.http.get(&self.target.discovery, HttpRequest::plain()).await?.ok().map(|_| ())
@@ -109,6 +125,18 @@ impl Worker {
 
     async fn token(&mut self, form: &[(&str, &str)]) -> Result<Value> {
         let ask = HttpRequest::form(form).authorized(&self.basic);
+        self.http.post(&self.target.token, ask).await?.ok()?.json()
+    }
+
+    /// Asks for one permission with the user's access token.
+    async fn uma_grant(&mut self, response_mode: Option<&str>) -> Result<Value> {
+        let mut form = vec![
+            ("grant_type", "urn:ietf:params:oauth:grant-type:uma-ticket"),
+            ("audience", uma::AUDIENCE),
+            ("permission", uma::PERMISSION),
+        ];
+        form.extend(response_mode.map(|mode| ("response_mode", mode)));
+        let ask = HttpRequest::form(&form).authorized(&self.bearer);
         self.http.post(&self.target.token, ask).await?.ok()?.json()
     }
 

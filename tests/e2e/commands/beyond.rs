@@ -6,11 +6,27 @@ use serde_json::json;
 
 use super::Counted;
 use crate::{
+    authorization::uma_grant,
     device,
     dpop::Holder,
     exchange::{REFRESH, exchange, service},
     shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
+
+#[tokio::test]
+async fn uma_decisions_and_rpts_write_no_command() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = uma_grant::realm(&server.keyraft, "uma").await?;
+    let alice = uma_grant::sign_in(&realm, "app", "alice", "openid").await?;
+    let bearer = format!("bearer={}", alice.text("access_token")?);
+    for caller in [bearer.as_str(), "client_id=web&client_secret=secret"] {
+        for mode in ["", "&response_mode=decision"] {
+            let form = format!("{caller}&audience=api&permission=status{mode}");
+            assert_eq!(server.writes(0, mode, uma_grant::ask(&realm, &form)).await?.status, 200);
+        }
+    }
+    Ok(())
+}
 
 #[tokio::test]
 async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {

@@ -11,6 +11,7 @@ use super::{
     enable_organization, password_grant, person, put, realm, request_reset, submit,
 };
 use crate::{
+    authorization::uma_grant::{GRANT, ask},
     device,
     exchange::{exchange, service},
     keyraft,
@@ -132,7 +133,10 @@ impl Held {
             let request = http.post(format!("{}/clients-registrations/default", realm.issuer()));
             reply(request.bearer_auth(token).json(&json!({ "clientId": name }))).await
         };
+        let of_subject = [("grant_type", GRANT), ("audience", "resources"), ("subject_token", access)];
         let replies = [
+            ("UMA grant", ask(realm, &format!("bearer={access}&audience=resources")).await?),
+            ("UMA subject token", api.token(&of_subject).await?),
             ("password grant", password_grant(shop, alice, "openid").await?),
             ("code grant", shop.redeem(&self.code).await?),
             ("device grant", device::poll(shop, &self.device_code, &[]).await?),
@@ -187,8 +191,11 @@ impl Held {
     }
 }
 
-/// The client that the user signs in to. Its tokens are meant for the client `api`.
+/// The client that the user signs in to. Its tokens are meant for the client `api`. The UMA grant asks `resources`.
 async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
+    let open = json!({ "policyEnforcementMode": "PERMISSIVE", "resources": [{ "name": "page" }] });
+    let server = json!({ "serviceAccountsEnabled": true, "authorizationServicesEnabled": true, "authorizationSettings": open });
+    realm.client("resources", server).await?;
     let shop = service(realm, "shop", &["api"]).await?;
     let device = json!({ "attributes": { "oauth2.device.authorization.grant.enabled": "true" } });
     put(realm, &format!("/clients/{}", shop.uuid), device).await?;

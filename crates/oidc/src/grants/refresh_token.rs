@@ -16,7 +16,9 @@ use crate::tokens::issue::{Authorization, Rotated, not_before};
 use crate::tokens::verify::{self, Invalid, Token};
 
 /// Redeems the grant. A `scope` parameter narrows this response, except for an offline token; the new refresh token
-/// keeps the full scope. The second value is the `authorization` claim if the token came with an RPT.
+/// keeps the full scope.
+///
+/// The second value is the `authorization` claim if the token came with an RPT.
 ///
 /// # Errors
 ///
