@@ -72,10 +72,7 @@ fn missing(
         let scopes = resource.scopes.iter().filter(is_requested);
         wanted.extend(scopes.map(|id| (resource.id.clone(), Some(id.clone()))));
     }
-    if !wanted.is_empty() {
-        for ticket in set.tickets_of(requester) {
-            wanted.remove(&(ticket.resource.clone(), ticket.scope.clone()));
-        }
-    }
+    wanted
+        .retain(|(resource, scope)| set.tickets_on(resource, requester).all(|ticket| ticket.scope != *scope));
     wanted
 }
