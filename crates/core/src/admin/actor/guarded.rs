@@ -143,7 +143,10 @@ impl Actor {
             resources = of_type.map_or_else(|| set.resources().collect(), |resource| vec![resource]);
         }
         resources.into_iter().all(|resource| {
-            let Some((kind, id)) = entity(permission, resource) else { return true };
+            // An identity provider's only scope, `token-exchange`, is granted to clients. An unknown resource is not held.
+            let Some((kind, id)) = entity(permission, resource) else {
+                return resource.name.starts_with("idp.resource.");
+            };
             let scopes = if permission.scopes.is_empty() { &resource.scopes } else { &permission.scopes };
             let mut scopes = scopes.iter().filter_map(|id| set.scope(id));
             scopes.all(|scope| self.holds_scope(realm, (kind, id), &scope.name))
