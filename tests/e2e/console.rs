@@ -2,6 +2,7 @@
 
 mod agent;
 mod authentication;
+mod authorization;
 mod branding;
 mod client_policies;
 mod client_scopes;

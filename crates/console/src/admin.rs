@@ -50,8 +50,8 @@ mod prelude {
         reply::Reply,
         route::Route,
         ui::{
-            Code, Column, Columns, Empty, Facts, Filters, Link, Notice, Page, Paging, Paragraph, Row, Rows,
-            Section, State, Table, Text, count,
+            Code, Column, Columns, Empty, Facts, Filters, Folded, Link, Notice, Page, Paging, Paragraph, Row,
+            Rows, Section, State, Table, Text, count,
         },
     };
 }

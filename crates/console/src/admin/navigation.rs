@@ -30,6 +30,7 @@ impl Navigation {
                     link("Clients", "clients"),
                     link("Client scopes", "client-scopes").count(realm.scopes.len()),
                     link("Realm roles", "roles").count(realm.roles.of(None).count()),
+                    link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)),
                     link("Sessions", "sessions"),
                     link("Events", "events"),
                 ],

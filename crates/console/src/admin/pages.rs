@@ -1,6 +1,7 @@
 //! The pages of the console, one module for each area.
 
 mod authentication;
+mod authorization;
 mod branding;
 mod client_policies;
 mod client_registration;
@@ -33,6 +34,7 @@ use super::route::Route;
 pub(super) fn routes() -> Vec<Route> {
     let areas = [
         authentication::routes(),
+        authorization::routes(),
         client_policies::routes(),
         client_registration::routes(),
         client_scopes::routes(),

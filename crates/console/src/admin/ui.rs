@@ -11,9 +11,9 @@ mod text;
 
 use std::fmt::Display;
 
-pub(super) use blocks::{Code, Columns, Empty, Facts, Notice, Paragraph, Rows, Section};
+pub(super) use blocks::{Code, Columns, Empty, Facts, Folded, Notice, Paragraph, Rows, Section};
 pub(super) use link::Link;
-pub(super) use lists::{Filters, Paging};
+pub(super) use lists::{Filters, Pager, Paging};
 pub(super) use page::Page;
 pub(super) use table::{Column, Row, Table};
 pub(super) use text::{State, Text, count, number};

@@ -174,6 +174,9 @@ impl Form<'_> {
 fn typed(field: &Field, posted: &Posted) -> String {
     let text = if field.control == Control::Checkboxes {
         posted.fields.all(&field.key).map(value::quote).collect::<Vec<_>>().join("\n")
+    } else if field.control == Control::Lines {
+        // The field may have been shown as checkboxes, when there were fewer options.
+        posted.fields.all(&field.key).collect::<Vec<_>>().join("\n")
     } else {
         posted.fields.get(&field.key).unwrap_or_default().to_owned()
     };

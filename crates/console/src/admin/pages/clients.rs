@@ -2,6 +2,7 @@
 
 pub(super) mod access;
 mod advanced;
+mod authorization;
 mod branding;
 mod create;
 mod credentials;
@@ -21,7 +22,7 @@ use keyraft_core::{
 use keyraft_model::Client;
 
 use self::kind::Kind;
-use super::roles;
+use super::{authorization::management, roles};
 use crate::admin::{history, prelude::*};
 
 /// The route of a client's first page, which is also its path in the admin API.
@@ -40,6 +41,7 @@ pub(super) fn routes() -> Vec<Route> {
     let parts = [
         own,
         advanced::routes(),
+        authorization::routes(),
         branding::routes(),
         create::routes(),
         credentials::routes(),
@@ -139,6 +141,12 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
             link("Scope", "/scope"),
             link("Mappers", "/mappers").count(client.protocol_mappers.len()),
             link("Service account", "/service-account").only_if(client.service_accounts_enabled),
+            link("Authorization", "/authorization").only_if(authorization::has_tab(
+                cx,
+                client,
+                is_management,
+            )),
+            management::tab(cx, &client_path(client, "")),
             link("Sessions", "/sessions"),
             link("Setup", "/setup").only_if(is_oidc && !is_management),
             link("History", "/history"),

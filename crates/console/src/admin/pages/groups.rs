@@ -5,11 +5,14 @@ mod list;
 pub(super) mod members;
 mod settings;
 
-use keyraft_core::admin::actor::Resource;
-use keyraft_core::{admin::organizations::groups_of, realm::group_index::Groups};
+use keyraft_core::{
+    admin::{actor::Resource, fine_grained::Protected, organizations::groups_of},
+    realm::group_index::Groups,
+};
 use keyraft_model::{Group, GroupId, Organization, text};
 
 use super::{
+    authorization::management,
     organizations,
     role_mappings::{self, Holder, Tab},
 };
@@ -49,6 +52,8 @@ pub(super) fn routes() -> Vec<Route> {
         map_roles: Permission::MapRoles,
     });
     routes.extend(defaults::routes());
+    let (group, access) = ("groups/{group-id}", (Permission::ViewGroups, Permission::ManageUsers));
+    routes.push(management::route(group, access, permissions).api(management::operations(group)));
     routes
 }
 
@@ -228,6 +233,7 @@ impl<'a> Tree<'a> {
                 cx.link("Subgroups", &format!("{base}/children")).count(children),
                 cx.link("Members", &format!("{base}/members")),
                 cx.link("Roles", &format!("{base}/roles")).count(group.roles.len()),
+                management::tab(cx, &base).only_if(self.organization.is_none()),
                 cx.link("History", &format!("{base}/history")),
             ])
     }
@@ -245,6 +251,12 @@ async fn roles(cx: Context) -> Result<(Page, Holder), Error> {
                  mapper adds them.";
     let page = tree.frame(group).with_all(tree.organization.map(|_| Paragraph::new(scope)));
     Ok((page, Holder::group(group)))
+}
+
+async fn permissions(cx: Context) -> Result<Reply, Error> {
+    let tree = Tree::of(&cx)?;
+    let group = tree.group()?;
+    management::serve(&cx, tree.frame(group), Protected::Group(&group.id)).await
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {

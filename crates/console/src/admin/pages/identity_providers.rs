@@ -4,9 +4,13 @@ mod create;
 mod mappers;
 mod test;
 
-use keyraft_core::admin::identity_providers::{self as providers, Provider, connection::signs_in};
+use keyraft_core::admin::{
+    fine_grained::Protected,
+    identity_providers::{self as providers, Provider, connection::signs_in},
+};
 use keyraft_model::{IdentityProvider, JsonObject, secrets::MASKED, text};
 
+use super::authorization::management;
 use crate::admin::{form::provider, history, prelude::*};
 
 const PATH: &str = "identity-providers";
@@ -29,6 +33,8 @@ pub(super) fn routes() -> Vec<Route> {
             .api([format!("DELETE {API}/{{alias}}")]),
         Route::action(format!("{PATH}/{{alias}}/test"), Manage, test::test),
         Route::page(format!("{PATH}/{{alias}}/history"), View, show_history),
+        management::route(&format!("{PATH}/{{alias}}"), (View, Manage), permissions)
+            .api(management::operations(&format!("{API}/{{alias}}"))),
     ];
     routes.extend(create::routes());
     routes.extend(mappers::routes());
@@ -80,6 +86,7 @@ fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
         .tabs([
             cx.link("Settings", &base),
             cx.link("Mappers", &format!("{base}/mappers")).count(mappers),
+            management::tab(cx, &base),
             cx.link("History", &format!("{base}/history")),
         ])
 }
@@ -221,6 +228,11 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         Ok(cx.done(PATH, format!("The identity provider {} is deleted.", idp.alias)))
     })
     .await
+}
+
+async fn permissions(cx: Context) -> Result<Reply, Error> {
+    let idp = idp(&cx)?;
+    management::serve(&cx, frame(&cx, &idp), Protected::IdentityProvider(&idp.alias)).await
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {

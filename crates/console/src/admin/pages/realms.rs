@@ -12,7 +12,7 @@ pub(super) use self::json_file::read_upload;
 use crate::admin::prelude::*;
 
 /// The maximum size of an import's form: the admin API's limit for the file, and room for the other fields.
-const MAX_IMPORT: usize = 64 * 1024 * 1024 + 16 * 1024;
+pub(super) const MAX_IMPORT: usize = 64 * 1024 * 1024 + 16 * 1024;
 
 /// The retention of a new realm's events, in seconds.
 const EVENTS_KEPT_FOR: i64 = 30 * 86_400;

@@ -4,11 +4,16 @@
 
 use std::sync::Arc;
 
-use keyraft_core::admin::actor::Resource;
-use keyraft_core::{ClientView, admin::roles::representation};
+use keyraft_core::{
+    ClientView,
+    admin::{actor::Resource, fine_grained::Protected, roles::representation},
+};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 
-use super::role_mappings::{self, Holder, Tab};
+use super::{
+    authorization::management,
+    role_mappings::{self, Holder, Tab},
+};
 use crate::admin::{history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -32,6 +37,9 @@ pub(super) fn routes() -> Vec<Route> {
             Route::page(format!("{role}/users"), view_members, users).api([format!("GET {by_name}/users")]),
             Route::page(format!("{role}/groups"), view, groups).api([format!("GET {by_name}/groups")]),
             Route::page(format!("{role}/history"), view, show_history),
+            management::route(&role, (view, manage), permissions)
+                .api(management::operations("roles-by-id/{role-id}"))
+                .api(management::operations(&by_name)),
         ]);
         let tab =
             Tab { path: format!("{role}/composites"), api: format!("{by_name}/composites"), view, manage };
@@ -133,6 +141,7 @@ async fn frame(cx: &Context, role: &Role) -> Result<Page, Error> {
             cx.link("Included roles", &format!("{base}/composites")).count(role.composites.len()),
             cx.link("Users", &format!("{base}/users")),
             cx.link("Groups", &format!("{base}/groups")),
+            management::tab(cx, &base),
             cx.link("History", &format!("{base}/history")),
         ]);
     with_crumbs(cx, page).await
@@ -218,6 +227,11 @@ async fn groups(cx: Context) -> Result<Page, Error> {
         .rows(groups.into_iter().map(|(name, id)| Row::new(cx.link(name, &path!("groups/{}", id)))))
         .empty("No group has this role directly.");
     Ok(frame(&cx, role).await?.with(table.pager(pager)))
+}
+
+async fn permissions(cx: Context) -> Result<Reply, Error> {
+    let role = role(&cx)?;
+    management::serve(&cx, frame(&cx, role).await?, Protected::Role(&role.id)).await
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {

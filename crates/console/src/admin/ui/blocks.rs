@@ -59,6 +59,20 @@ impl Code {
     }
 }
 
+/// Code that is shown on request.
+#[derive(Template)]
+#[template(source = "<details><summary>{{ summary }}</summary>{{ code|safe }}</details>", ext = "html")]
+pub(in crate::admin) struct Folded {
+    summary: &'static str,
+    code: Code,
+}
+
+impl Folded {
+    pub(in crate::admin) fn new(summary: &'static str, code: Code) -> Self {
+        Self { summary, code }
+    }
+}
+
 /// Names with their values.
 #[derive(Template)]
 #[template(path = "console/facts.html")]

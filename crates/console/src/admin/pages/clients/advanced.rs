@@ -108,11 +108,7 @@ fn unsupported(client: &Client) -> Vec<Notice> {
         };
         Some(Notice::warning(Text::code(name) + sentence))
     };
-    let authorization =
-        "Authorization services are turned on for this client, but Keyraft does not run them.";
-    let authorization =
-        (client.authorization_services_enabled == Some(true)).then(|| Notice::warning(authorization));
-    client.attributes.iter().filter_map(notice).chain(authorization).collect()
+    client.attributes.iter().filter_map(notice).collect()
 }
 
 /// The fields of an OpenID Connect client.

@@ -15,6 +15,7 @@ const VERBS: &[(&str, &str, &str, &str)] = &[
     ("REFRESH_TOKEN", "refreshed tokens", "refresh tokens", "for"),
     ("CLIENT_LOGIN", "got a service account token", "get a service account token", "for"),
     ("TOKEN_EXCHANGE", "exchanged a token", "exchange a token", "through"),
+    ("PERMISSION_TOKEN", "was authorized by the UMA grant", "be authorized by the UMA grant", "through"),
     ("GRANT_CONSENT", "gave consent", "give consent", "to"),
     ("UPDATE_CONSENT", "changed their consent", "change their consent", "for"),
     ("REVOKE_GRANT", "revoked a grant", "revoke a grant", "through"),
@@ -47,6 +48,12 @@ fn predicate(kind: &str) -> (String, &'static str) {
 
 /// A resource type in words, such as "realm role mapping".
 fn noun(resource_type: &str) -> String {
+    if resource_type == ResourceType::AuthorizationResourceServer.as_str() {
+        return "authorization settings".to_owned();
+    }
+    if resource_type == ResourceType::AuthorizationPolicy.as_str() {
+        return "policy or permission".to_owned();
+    }
     let words = resource_type.to_lowercase().replace('_', " ");
     words.strip_prefix("auth ").map_or_else(|| words.clone(), |rest| format!("authentication {rest}"))
 }
@@ -171,6 +178,7 @@ mod tests {
         assert_eq!(predicate("LOGIN_ERROR"), ("failed to sign in".to_owned(), "to"));
         assert_eq!(predicate("LATER_ERROR").0, "caused the event LATER_ERROR");
         assert_eq!(noun("AUTH_FLOW"), "authentication flow");
+        assert_eq!(noun("AUTHORIZATION_RESOURCE_SERVER"), "authorization settings");
         assert_eq!(shortened(&"é".repeat(121)), "é".repeat(120) + "…");
     }
 }

@@ -16,6 +16,7 @@ const MAIN: &[Entry] = &[
     ("Clients", "clients", "applications"),
     ("Client scopes", "client-scopes", "mappers claims"),
     ("Realm roles", "roles", ""),
+    ("Permissions", "permissions", "fine-grained admin policies"),
     ("Sessions", "sessions", "offline"),
     ("Events", "events", "log sign-ins logins"),
     ("Authentication", "authentication", "flows"),
@@ -68,6 +69,7 @@ fn is_offered(cx: &Context, path: &str) -> bool {
     cx.link("", path).is_allowed()
         && match path {
             "organizations" | "organizations/new" => cx.realm.organizations_enabled(),
+            "permissions" => cx.core.admin_permissions_enabled(&cx.realm),
             "realms/new" | "realms/import" => cx.actor.may_create_realms(),
             "cluster" => {
                 home.name == MASTER && cx.actor.privileges().allows(&home.id, Permission::RealmAdmin)

@@ -180,11 +180,9 @@ async fn with_claims(
         user.user.id,
         scope
     );
-    let json = Folded { summary: "Show as JSON", code: Code::json("the claims", &explained.token) };
-    let call = Folded {
-        summary: "Show as API call",
-        code: Code::new("the API call", ApiCall::new("GET", call).command(cx)),
-    };
+    let json = Folded::new("Show as JSON", Code::json("the claims", &explained.token));
+    let call =
+        Folded::new("Show as API call", Code::new("the API call", ApiCall::new("GET", call).command(cx)));
     columns = columns.first(claims.with(json).with(call));
     let without_claim: Vec<_> =
         explained.mappers.iter().filter(|mapper| mapper.effect != Effect::Wrote).collect();
@@ -192,14 +190,6 @@ async fn with_claims(
         columns = columns.first(reasons::mappers(cx, client, &without_claim));
     }
     Ok((frame(cx, lede).detail("Nothing is issued: this token has no signature and works nowhere."), columns))
-}
-
-/// Code that is shown on request.
-#[derive(Template)]
-#[template(source = "<details><summary>{{ summary }}</summary>{{ code|safe }}</details>", ext = "html")]
-struct Folded {
-    summary: &'static str,
-    code: Code,
 }
 
 fn origins(cx: &Context, client: &ClientView, explained: &Explanation, claim: &ExplainedClaim) -> Text {

@@ -3,6 +3,7 @@
 use http::Uri;
 use keyraft_core::{
     admin::actor::MASTER,
+    features::AdminPermissions,
     realm::{
         settings::{Settings, realm::ATTRIBUTES},
         support::Support,
@@ -18,6 +19,10 @@ use crate::admin::{layout, pages::roles::role_path, prelude::*};
 
 /// The key of the field for the attributes that have no field of their own. It is not part of the representation.
 pub(super) const OTHER_ATTRIBUTES: &str = "otherAttributes";
+
+const USER_MANAGED_ACCESS: &str = "userManagedAccessAllowed";
+
+const ADMIN_PERMISSIONS: &str = "adminPermissionsEnabled";
 
 pub(super) fn fields() -> Groups {
     let ssl = [
@@ -37,6 +42,10 @@ pub(super) fn fields() -> Groups {
         Field::radios("sslRequired", "Require HTTPS for", ssl).required(),
         Field::toggle("organizationsEnabled", "Organizations")
             .hint("Lets users belong to organizations, each with its own domains and invitations."),
+        Field::toggle(USER_MANAGED_ACCESS, "User-managed access")
+            .hint("Lets users share the resources that they own, in the account pages (UMA)."),
+        Field::toggle(ADMIN_PERMISSIONS, "Admin permissions")
+            .hint("Lets policies give administrators access to some users, groups, clients and roles."),
     ];
     let advanced = vec![
         Field::json(attribute(ACR_LOA_MAP), "ACR to level of authentication").hint(
@@ -46,6 +55,19 @@ pub(super) fn fields() -> Groups {
             .hint("The attributes that have no field of their own. Write name = value on each line."),
     ];
     vec![("", realm), ("Advanced", advanced)]
+}
+
+/// The fields, without the switches of features that the server does not run.
+fn offered_fields(cx: &Context) -> Groups {
+    let (features, mut groups) = (cx.core.features(), fields());
+    for (_, fields) in &mut groups {
+        fields.retain(|field| match field.key.as_str() {
+            USER_MANAGED_ACCESS => features.authorization,
+            ADMIN_PERMISSIONS => features.admin_permissions == Some(AdminPermissions::V2),
+            _ => true,
+        });
+    }
+    groups
 }
 
 /// Whether an attribute has a field of its own, or stands for one.
@@ -165,7 +187,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     };
     let mut current = stored(&cx);
     current[OTHER_ATTRIBUTES] = others.clone().into();
-    let form = form(current, fields(), |patch| {
+    let form = form(current, offered_fields(&cx), |patch| {
         check(&cx, patch)?;
         patch_attributes(patch, &others)
     });

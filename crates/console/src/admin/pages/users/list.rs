@@ -12,7 +12,7 @@ use keyraft_model::{
 };
 
 use super::{bulk, lockout::Lockout, state, user_path};
-use crate::admin::prelude::*;
+use crate::admin::{pages::authorization::management, prelude::*};
 
 /// The query parameters that filter the list.
 const FILTERS: [&str; 4] = ["q", "state", "attribute", "value"];
@@ -101,6 +101,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let total = cx.core.count_users(&cx.actor, &cx.realm, &UserQuery::default()).await?;
     let whose = if cx.has(Permission::ViewUsers) { "This realm has" } else { "You may view" };
     let page = Page::new("Users", format!("{whose} {}.", count(total, "user", "users")));
+    let page = page.action(management::tab(&cx, "users").button());
     let create = cx.link("Create user", "users/new");
     if total == 0 && !view.is_filtered() {
         let call = ApiCall::new("POST", "users").json(&json!({"username": "alice", "enabled": true}));

@@ -1,0 +1,134 @@
+//! Authorization services and fine-grained admin permissions.
+//!
+//! A client's resource server and the admin permissions of version 2 have the same pages for policies, permissions and
+//! the evaluator. `server` tells them apart by the path.
+
+mod evaluate;
+mod explanation;
+pub(super) mod management;
+mod permissions;
+mod policies;
+mod references;
+mod removal;
+mod resources;
+mod rules;
+mod scopes;
+mod server;
+mod settings;
+mod targets;
+
+use keyraft_model::ClientUuid;
+
+use self::server::{ADMIN, tab_path};
+use super::realms::MAX_IMPORT;
+use crate::admin::prelude::*;
+
+/// The route of a client's Authorization tab.
+const TAB: &str = "clients/{client-uuid}/authorization";
+
+/// Admin API operations, each given by its method and the rest of its path below a resource server.
+fn api(operations: &[&str]) -> Vec<String> {
+    let whole = |operation: &&str| {
+        let (method, rest) = operation.split_once(' ').unwrap_or((*operation, ""));
+        format!("{method} clients/{{client-uuid}}/authz/resource-server{rest}")
+    };
+    operations.iter().map(whole).collect()
+}
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageAuthorization, ManageRealm, ViewAuthorization, ViewRealm};
+    let mut routes = routes_of_client((ViewAuthorization, ManageAuthorization));
+    routes.extend(shared_routes(
+        TAB,
+        &format!("{TAB}/permissions"),
+        (ViewAuthorization, ManageAuthorization),
+    ));
+    // The operations are those of a client's pages. For this client, they require the permissions for the realm.
+    let of_admins = shared_routes(ADMIN, ADMIN, (ViewRealm, ManageRealm));
+    routes.extend(of_admins.into_iter().map(|route| Route { api: Vec::new(), ..route }));
+    routes.push(
+        management::route("users", (ViewRealm, ManageRealm), management::of_users)
+            .api(["GET users-management-permissions", "PUT users-management-permissions"]),
+    );
+    routes
+}
+
+fn routes_of_client((view, manage): (Permission, Permission)) -> Vec<Route> {
+    let at = |rest: &str| format!("{TAB}/{rest}");
+    vec![
+        Route::edit(at("settings"), view, manage, settings::edit).fresh().api(api(&["GET", "PUT"])),
+        Route::action(at("import"), manage, settings::import)
+            .fresh()
+            .max_body(MAX_IMPORT)
+            .api(api(&["POST /import"])),
+        Route::action(at("export"), manage, settings::export).fresh().api(api(&["GET /settings"])),
+        Route::page(at("resources"), view, resources::list)
+            .api(api(&["GET /resource", "GET /resource/search"])),
+        Route::action(at("resources/new"), manage, resources::create).fresh().api(api(&["POST /resource"])),
+        Route::edit(at("resources/{resource-id}"), view, manage, resources::edit).fresh().api(api(&[
+            "GET /resource/{resource-id}",
+            "PUT /resource/{resource-id}",
+            "GET /resource/{resource-id}/attributes",
+            "GET /resource/{resource-id}/permissions",
+            "GET /resource/{resource-id}/scopes",
+        ])),
+        Route::action(at("resources/{resource-id}/delete"), manage, resources::delete)
+            .fresh()
+            .api(api(&["DELETE /resource/{resource-id}"])),
+        Route::page(at("scopes"), view, scopes::list).api(api(&["GET /scope", "GET /scope/search"])),
+        Route::action(at("scopes/new"), manage, scopes::create).fresh().api(api(&["POST /scope"])),
+        Route::edit(at("scopes/{scope-id}"), view, manage, scopes::edit).fresh().api(api(&[
+            "GET /scope/{scope-id}",
+            "PUT /scope/{scope-id}",
+            "GET /scope/{scope-id}/permissions",
+            "GET /scope/{scope-id}/resources",
+        ])),
+        Route::action(at("scopes/{scope-id}/delete"), manage, scopes::delete)
+            .fresh()
+            .api(api(&["DELETE /scope/{scope-id}"])),
+    ]
+}
+
+/// The routes of policies, permissions and the evaluator. `list` is the path of the list of permissions.
+fn shared_routes(base: &str, list: &str, (view, manage): (Permission, Permission)) -> Vec<Route> {
+    let of_policies = format!("{base}/policies");
+    let mut routes = vec![
+        Route::page(&of_policies, view, policies::list).api(api(&["GET /policy", "GET /policy/search"])),
+        Route::page(format!("{of_policies}/new"), manage, policies::choose_type)
+            .api(api(&["GET /policy/providers"])),
+        Route::action(format!("{of_policies}/new/{{type}}"), manage, policies::create)
+            .fresh()
+            .api(api(&["POST /policy"])),
+        Route::page(list, view, permissions::list).api(api(&["GET /permission", "GET /permission/search"])),
+        Route::page(format!("{list}/new"), manage, permissions::choose_type)
+            .api(api(&["GET /permission/providers"])),
+        Route::action(format!("{list}/new/{{type}}"), manage, permissions::create)
+            .fresh()
+            .api(api(&["POST /permission"])),
+        Route::action(format!("{base}/evaluate"), view, evaluate::show)
+            .api(api(&["POST /policy/evaluate", "POST /permission/evaluate"])),
+    ];
+    for list in [of_policies.as_str(), list] {
+        routes.extend([
+            Route::edit(format!("{list}/{{policy-id}}"), view, manage, policies::edit).fresh(),
+            Route::action(format!("{list}/{{policy-id}}/delete"), manage, policies::delete).fresh(),
+        ]);
+    }
+    routes
+}
+
+/// The parts of a client's resource server, each with the button that opens it.
+pub(super) fn parts(cx: &Context, client: &ClientUuid) -> Rows {
+    let parts = [
+        ("Resources", "What the client protects, such as pages, endpoints or objects."),
+        ("Scopes", "The actions on resources."),
+        ("Policies", "The conditions for access, such as a role or a time of day."),
+        ("Permissions", "Which policies protect which resources and scopes."),
+        ("Evaluate", "What a user would be granted, and why."),
+        ("Settings", "The enforcement mode, import and export."),
+    ];
+    parts.into_iter().fold(Rows::default(), |rows, (name, purpose)| {
+        let link = cx.link(name, &format!("{}/{}", tab_path(client), name.to_lowercase()));
+        if link.is_allowed() { rows.with(purpose, [link.button()]) } else { rows }
+    })
+}

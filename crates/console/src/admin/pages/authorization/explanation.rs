@@ -1,0 +1,58 @@
+//! Shows a decision: scope by scope, then permission by permission and policy by policy.
+
+use keyraft_core::admin::authorization::{PolicyVerdict, Verdict};
+
+use super::{policies::type_label, server::Server};
+use crate::admin::prelude::*;
+
+/// The maximum number of rows in each table of one decision.
+const MAX_ROWS: usize = 200;
+
+fn verdict(is_granted: bool) -> Text {
+    if is_granted { Text::state(State::On, "Granted") } else { Text::state(State::Failed, "Denied") }
+}
+
+/// Returns a row for each result, followed by those of the policies that it applies, up to one more than [`MAX_ROWS`].
+fn rows(server: &Server, permissions: &[PolicyVerdict]) -> Vec<Row> {
+    let (mut rows, mut pending) =
+        (Vec::new(), permissions.iter().rev().map(|top| (top, 0)).collect::<Vec<_>>());
+    while let Some((result, depth)) = pending.pop().filter(|_| rows.len() <= MAX_ROWS) {
+        let name = Text::from(server.policy_link(&result.policy)) + Text::meta(type_label(&result.policy));
+        rows.push(Row::new(name).depth(depth).cell(verdict(result.is_granted) + Text::meta(&result.reason)));
+        pending.extend(result.applied.iter().rev().map(|applied| (applied, depth + 1)));
+    }
+    rows
+}
+
+/// The section for the decision on one resource.
+pub(super) fn section(server: &Server, decision: &Verdict) -> Section {
+    let name = decision.resource.as_ref().map_or("Without a resource", |(_, name)| name);
+    let scopes = decision.scopes.iter().take(MAX_ROWS).map(|scope| {
+        let is_granted = decision.granted_scopes.iter().any(|granted| granted.id == scope.id);
+        Row::new(server.scope_link(scope)).cell(verdict(is_granted))
+    });
+    let scopes =
+        Table::new(format!("Scopes of {name}"), [Column::new("Scope"), Column::new("Decision")]).rows(scopes);
+    let rows = rows(server, &decision.permissions);
+    let is_cut = rows.len() > MAX_ROWS || decision.scopes.len() > MAX_ROWS;
+    let reasons = Table::new(
+        format!("Permissions on {name}"),
+        [Column::new("Permission or policy"), Column::new("Result")],
+    )
+    .rows(rows.into_iter().take(MAX_ROWS))
+    .empty("No permission covers this.");
+    let summary = if decision.is_granted && decision.granted_scopes.len() < decision.scopes.len() {
+        Text::state(State::Care, "Partly granted")
+    } else {
+        verdict(decision.is_granted)
+    };
+    let mut section = Section::new(name);
+    if let Some((id, _)) = decision.resource.as_ref().filter(|_| !server.is_admin) {
+        section = section.action(server.link("Open", &path!("resources/{}", id)).quiet().about(name));
+    }
+    section
+        .with(Paragraph::new(summary + " " + &decision.reason))
+        .with_all((!decision.scopes.is_empty()).then_some(scopes))
+        .with(reasons)
+        .with_all(is_cut.then(|| Notice::warning(format!("Only the first {MAX_ROWS} rows are shown."))))
+}

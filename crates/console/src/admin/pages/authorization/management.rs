@@ -1,0 +1,99 @@
+//! Admin permissions of version 1: the Permissions tab of clients, groups, roles, identity providers and all users.
+
+use keyraft_core::{admin::fine_grained::Protected, features::AdminPermissions};
+
+use super::server::tab_path;
+use crate::admin::prelude::*;
+
+/// The last segment of the tab's path.
+const TAB: &str = "permissions";
+
+/// Whether the server runs version 1.
+pub(in crate::admin::pages) fn is_on(cx: &Context) -> bool {
+    cx.core.features().admin_permissions == Some(AdminPermissions::V1)
+}
+
+/// The tab of the object at `base`.
+pub(in crate::admin::pages) fn tab(cx: &Context, base: &str) -> Link {
+    cx.link("Permissions", &format!("{base}/{TAB}")).only_if(is_on(cx))
+}
+
+/// The operations of the object at a path of the admin API.
+pub(in crate::admin::pages) fn operations(path: &str) -> [String; 2] {
+    ["GET", "PUT"].map(|method| format!("{method} {path}/management/permissions"))
+}
+
+/// The route of the tab below `base`.
+pub(in crate::admin::pages) fn route<F, R>(
+    base: &str,
+    (view, manage): (Permission, Permission),
+    handler: F,
+) -> Route
+where
+    F: Fn(Context) -> R + Send + Sync + 'static,
+    R: Future<Output = Result<Reply, Error>> + Send + 'static,
+{
+    Route::edit(format!("{base}/{TAB}"), view, manage, handler).fresh()
+}
+
+/// What the permission for a scope allows.
+fn meaning(protected: Protected<'_>, scope: &str) -> &'static str {
+    match (scope, protected) {
+        ("view", _) => "View it.",
+        ("manage", _) => "Change and delete it.",
+        ("configure", _) => "Change it, except for its scope mappings and mappers.",
+        ("token-exchange", Protected::Client(_)) => "Exchange a token for one that is issued to this client.",
+        ("token-exchange", _) => "Exchange tokens of this provider, and get them by exchange.",
+        ("map-roles", Protected::Users) => "Assign roles to users.",
+        ("map-roles", _) => "Assign its roles to users and groups.",
+        ("map-roles-client-scope", _) => "Add its roles to the scope of a client.",
+        ("map-roles-composite", _) => "Include its roles in other roles.",
+        ("map-role", _) => "Assign it to users and groups.",
+        ("map-role-client-scope", _) => "Add it to the scope of a client.",
+        ("map-role-composite", _) => "Include it in other roles.",
+        ("view-members", _) => "View its members.",
+        ("manage-members", _) => "Change and delete its members.",
+        ("manage-membership", _) => "Add and remove members.",
+        ("manage-group-membership", _) => "Change which groups users are in.",
+        ("impersonate", _) => "Sign in as other users.",
+        ("user-impersonated", _) => "Be impersonated. Its policies test the user, not the administrator.",
+        _ => "",
+    }
+}
+
+/// Adds the switch, and a link to the permission for each scope.
+pub(in crate::admin::pages) async fn serve(
+    cx: &Context,
+    page: Page,
+    protected: Protected<'_>,
+) -> Result<Reply, Error> {
+    let found = cx.core.management_permissions(&cx.actor, &cx.realm, protected).await?;
+    let table = found.as_ref().map(|found| {
+        let rows = found.scope_permissions.iter().map(|(scope, id)| {
+            let link = cx.link(*scope, &(tab_path(&found.client) + &path!("/permissions/{}", id)));
+            Row::new(link).cell(match (*scope, protected) {
+                ("view", Protected::Users) => "View all users.",
+                ("manage", Protected::Users) => "Create, change and delete all users.",
+                _ => meaning(protected, scope),
+            })
+        });
+        Table::new("Permissions by scope", [Column::new("Permission"), Column::new("Allows")]).rows(rows)
+    });
+    let switch = Field::toggle("enabled", "Fine-grained permissions").hint(
+        "Turning it on creates a permission without policies for each scope. Turning it off deletes these permissions.",
+    );
+    let form = Form::edit(json!({"enabled": found.is_some()})).field(switch);
+    form.serve(cx, page.with_all(table), async |submission| {
+        let is_on = submission.is_on("enabled");
+        cx.core.switch_management_permissions(&cx.actor, &cx.realm, protected, is_on).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+/// The page for the permissions on all users.
+pub(super) async fn of_users(cx: Context) -> Result<Reply, Error> {
+    let page =
+        Page::new("Permissions", "These permissions apply to all users.").crumb(cx.link("Users", "users"));
+    serve(&cx, page, Protected::Users).await
+}

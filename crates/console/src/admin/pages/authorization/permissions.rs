@@ -1,0 +1,168 @@
+//! Permissions: those of a client's resource server, and the admin permissions of version 2.
+
+use keyraft_core::admin::fine_grained::schema::EntityType;
+use keyraft_model::authorization::Policy;
+
+use super::{
+    policies::{self, name_fields, policies_field, strategy_field},
+    server::{Server, page_of},
+    targets,
+};
+use crate::admin::prelude::*;
+
+/// The types of a client's permissions, with their labels and purposes.
+const TYPES: [(&str, &str, &str); 2] = [
+    ("resource", "Resource", "Protects some resources, or all resources of a type, with all their scopes."),
+    ("scope", "Scope", "Protects some scopes: on all resources, on some, or on those of a type."),
+];
+
+pub(super) async fn list(cx: Context) -> Result<Page, Error> {
+    let server = Server::of(&cx).await?;
+    let page = server.frame(if server.is_admin {
+        "Permissions give administrators access to some users, groups, clients, roles or organizations."
+    } else {
+        "A permission says which policies protect which resources and scopes."
+    });
+    let create = server.link("Create permission", "permissions/new");
+    if cx.search().is_none() && policies::matching(&server, true).next().is_none() {
+        let mut example = json!({"name": "Viewing", "scopes": ["view"], "policies": ["Editors"]});
+        if server.is_admin {
+            example["resourceType"] = "Users".into();
+        }
+        let command = ApiCall::new("POST", server.api("permission/scope")).json(&example).command(&cx);
+        return Ok(page.with(Empty::new(
+            "Create a policy first, then a permission that applies it.",
+            create,
+            command,
+        )));
+    }
+    let kind = cx.query.get("type").filter(|kind| !kind.is_empty());
+    let matches = policies::matching(&server, true)
+        .filter(|found| kind.is_none() || found.resource_type.as_deref() == kind);
+    let (permissions, pager) = page_of(&cx, matches);
+    let mut rows = Vec::new();
+    for permission in permissions {
+        let resources = match (targets::type_of(&server, permission), &permission.resource_type) {
+            (Some(kind), _) => targets::cell(&server, kind, permission).await?,
+            (None, Some(kind)) if permission.resources.is_empty() => {
+                Text::from("The type ") + Text::code(kind)
+            }
+            _ if permission.resources.is_empty() && !permission.scopes.is_empty() => "All".into(),
+            _ => server.resources_cell(&permission.resources),
+        };
+        let row = Row::new(policies::heading(&server, permission)).cell(resources);
+        rows.push(
+            row.cell(server.scopes_cell(&permission.scopes)).cell(server.policies_cell(&permission.policies)),
+        );
+    }
+    let columns = [
+        Column::new("Name"),
+        Column::secondary("Resources"),
+        Column::secondary("Scopes"),
+        Column::secondary("Policies"),
+    ];
+    let types = [("", "All")].into_iter().chain(EntityType::ALL.map(|kind| (kind.name(), kind.name())));
+    let filters =
+        Filters::new(&cx).search("Name or description").facets("type", types.filter(|_| server.is_admin));
+    Ok(page
+        .action(create.primary())
+        .with(filters)
+        .with(Table::new("Permissions", columns).rows(rows).pager(pager)))
+}
+
+pub(super) async fn choose_type(cx: Context) -> Result<Page, Error> {
+    let server = Server::of(&cx).await?;
+    let types = if server.is_admin { targets::types(&cx) } else { TYPES.to_vec() };
+    let page = server.subpage("Permissions", "Create permission", "Choose what the permission protects.");
+    Ok(page.with(policies::type_chooser(&server, "permissions", types)))
+}
+
+/// Adds the fields of a client's permission of the type `resource` or `scope`.
+fn with_fields<'a>(server: &Server, form: Form<'a>, kind: &'a str) -> Form<'a> {
+    let resources = "One on each line: a name, or the id of a resource that a user owns.";
+    let resource_type = "Instead of naming resources, cover all that have this type.";
+    form.fields(name_fields())
+        .fields((kind == "scope").then(|| server.scopes_field().required()))
+        .field(Field::lines("resources", "Resources").hint(resources))
+        .field(Field::text("resourceType", "Resource type").hint(resource_type).when_empty(Value::Null))
+        .field(policies_field(server, None))
+        .field(strategy_field())
+        .map_body(move |body| {
+            let has_resources = body["resources"].as_array().is_some_and(|lines| !lines.is_empty());
+            match (has_resources, body["resourceType"].is_string()) {
+                (true, true) => Err(invalid("resourceType", "Name resources or a type, not both.")),
+                (false, false) if kind == "resource" => {
+                    Err(invalid("resources", "Name resources, or a type."))
+                }
+                _ => Ok(body),
+            }
+        })
+}
+
+/// Replaces the names of resources and scopes by ids, and saves.
+async fn save(
+    server: &Server,
+    (kind, entities): (&str, Option<EntityType>),
+    stored: Option<&Policy>,
+    mut submission: Submission,
+) -> Result<Reply, Error> {
+    let lines = submission.list("resources");
+    let resources: Value = if let Some(entities) = entities {
+        targets::kind(entities).ids(&server.cx, "resources", &lines).await?.into()
+    } else {
+        let ids = lines.iter().map(|line| server.resource_named(line).map(|found| json!(found.id)));
+        ids.collect::<Result<_, _>>()?
+    };
+    let scopes = submission.list("scopes").into_iter();
+    let scopes = scopes.map(|name| server.scope_named(name).map(|found| json!(found.id)));
+    submission.body["scopes"] = scopes.collect::<Result<Value, _>>()?;
+    submission.body["resources"] = resources;
+    policies::save(server, kind, stored, submission).await
+}
+
+pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
+    const UNKNOWN: Error = Error::NotFound("type of permission");
+    let server = Server::of(&cx).await?;
+    let (form, given) = (Form::action("Create permission"), cx.parameter("type"));
+    let (form, kind, entities, lede) = if server.is_admin {
+        let entities = EntityType::from_name(given).ok_or(UNKNOWN)?;
+        let form = form.initial(json!({"resourceType": entities.name()}));
+        (targets::with_fields(&server, form, entities), "scope", Some(entities), targets::purpose(entities))
+    } else {
+        let (kind, _, purpose) = TYPES.into_iter().find(|(name, ..)| *name == given).ok_or(UNKNOWN)?;
+        let form = form.initial(json!({"resources": Vec::from_iter(cx.query.get("resource"))}));
+        (with_fields(&server, form, kind), kind, None, purpose)
+    };
+    let form = form
+        .api_calls(|body| vec![ApiCall::new("POST", server.api(&format!("permission/{kind}"))).json(body)])
+        .cancel(server.link("Cancel", "permissions"));
+    let page = server.subpage("Permissions", "Create permission", lede);
+    form.serve(&cx, page, async |submission| save(&server, (kind, entities), None, submission).await).await
+}
+
+pub(super) async fn edit(server: &Server, permission: &Policy) -> Result<Reply, Error> {
+    let (kind, entities) = (permission.rule.type_name(), targets::type_of(server, permission));
+    let mut current = policies::common_values(server, permission);
+    current["scopes"] = server.scope_names(&permission.scopes).into();
+    current["resourceType"] = json!(permission.resource_type);
+    let form = if let Some(entities) = entities {
+        targets::add_values(server, entities, permission, &mut current).await?;
+        targets::with_fields(server, Form::edit(current), entities)
+    } else {
+        let resources = permission.resources.iter().filter_map(|id| server.set.resource(id));
+        current["resources"] = resources.map(|found| server.resource_line(found)).collect();
+        with_fields(server, Form::edit(current), kind)
+    };
+    let call = server.api(&path!("permission/{}/{}", kind, permission.id));
+    let form = form.api_calls(|body| vec![ApiCall::new("PUT", &call).json(body)]);
+    let lede = match permission.policies.len() {
+        0 => "This permission has no policy, so it grants nothing.".to_owned(),
+        policies => format!("This permission applies {}.", count(policies, "policy", "policies")),
+    };
+    let create = server.link("Create policy", "policies/new").button();
+    let page = policies::frame(server, permission, &lede).await?.action(create);
+    form.serve(&server.cx, page, async |submission| {
+        save(server, (kind, entities), Some(permission), submission).await
+    })
+    .await
+}

@@ -1,0 +1,267 @@
+//! Policies, and what their pages share with those of permissions.
+
+use keyraft_authz::evaluation::is_supported;
+use keyraft_model::authorization::{EntityId, Logic, Policy, Rule};
+
+use super::{
+    permissions,
+    references::Kind,
+    removal,
+    rules::{self, TYPES},
+    server::{Server, first_few, is_match, names_field, page_of},
+};
+use crate::admin::prelude::*;
+
+/// The type of a policy or permission in words.
+pub(super) fn type_label(policy: &Policy) -> &str {
+    match &policy.rule {
+        Rule::Resource if policy.resource_type.is_some() => "Resource type permission",
+        Rule::Resource => "Resource permission",
+        Rule::Scope => "Scope permission",
+        Rule::Uma => "User-managed permission",
+        Rule::Js { .. } => "JavaScript",
+        rule => TYPES
+            .iter()
+            .find(|(name, ..)| *name == rule.type_name())
+            .map_or(rule.type_name(), |found| found.1),
+    }
+}
+
+/// The policies or the permissions that administrators manage and that match the search.
+pub(super) fn matching(server: &Server, is_permission: bool) -> impl Iterator<Item = &Policy> {
+    server.set.policies().filter(move |found| {
+        found.rule.is_permission() == is_permission
+            && found.owner.is_none()
+            && is_match(&server.cx, found.id.as_str(), std::iter::once(&found.name).chain(&found.description))
+    })
+}
+
+/// The first cell of a row: the name and the description.
+pub(super) fn heading(server: &Server, policy: &Policy) -> Text {
+    Text::from(server.policy_link(policy)) + policy.description.as_ref().map(Text::meta)
+}
+
+pub(super) async fn list(cx: Context) -> Result<Page, Error> {
+    let server = Server::of(&cx).await?;
+    let page = server.frame("A policy is a condition for access. Permissions apply it.");
+    let create = server.link("Create policy", "policies/new");
+    if cx.search().is_none() && matching(&server, false).next().is_none() {
+        let example = json!({"name": "Editors", "roles": [{"id": "editor"}]});
+        let command = ApiCall::new("POST", server.api("policy/role")).json(&example).command(&cx);
+        return Ok(page.with(Empty::new("A policy says who is granted, or when.", create, command)));
+    }
+    let kind = cx.query.get("type").unwrap_or_default();
+    let matches = matching(&server, false).filter(|found| kind.is_empty() || found.rule.type_name() == kind);
+    let (policies, pager) = page_of(&cx, matches);
+    let row = |policy: &Policy| {
+        let note = if is_supported(policy) {
+            (policy.logic == Logic::Negative).then(|| Text::meta("Negative"))
+        } else {
+            Some(Text::from(" ") + Text::state(State::Care, "Always denies"))
+        };
+        Row::new(heading(&server, policy))
+            .cell(Text::from(type_label(policy)) + note)
+            .cell(dependents(&server, policy))
+    };
+    let types = [("", "All")].into_iter().chain(TYPES.map(|(name, label, _)| (name, label)));
+    let columns = [Column::new("Name"), Column::new("Type"), Column::secondary("Applied by")];
+    Ok(page
+        .action(create.primary())
+        .with(Filters::new(&cx).search("Name or description").select("type", "Type", types))
+        .with(Table::new("Policies", columns).rows(policies.into_iter().map(row)).pager(pager)))
+}
+
+fn dependents(server: &Server, policy: &Policy) -> Text {
+    first_few(server.set.dependents(&policy.id).map(|found| server.policy_link(found)))
+}
+
+/// Offers some types, each given as its name, label and purpose. `list` is `policies` or `permissions`.
+pub(super) fn type_chooser<'a>(
+    server: &Server,
+    list: &str,
+    types: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>,
+) -> Table {
+    let rows = types.into_iter().map(|(name, label, purpose)| {
+        Row::new(server.link(label, &format!("{list}/new/{name}"))).cell(purpose)
+    });
+    Table::new("Types", [Column::new("Type"), Column::new("Purpose")]).rows(rows)
+}
+
+pub(super) async fn choose_type(cx: Context) -> Result<Page, Error> {
+    let server = Server::of(&cx).await?;
+    let page = server.subpage("Policies", "Create policy", "Choose what the policy tests.");
+    Ok(page.with(type_chooser(&server, "policies", TYPES)))
+}
+
+pub(super) fn name_fields() -> [Field; 2] {
+    [Field::text("name", "Name").required(), Field::text("description", "Description")]
+}
+
+/// The field for the policies that an aggregate or permission applies. `own` is the one that is edited.
+pub(super) fn policies_field(server: &Server, own: Option<&Policy>) -> Field {
+    let offered = server.set.policies().filter(|found| {
+        !found.rule.is_permission() && found.owner.is_none() && own.is_none_or(|own| own.id != found.id)
+    });
+    let choices = offered.map(|found| Choice::from(found.name.as_str()).hint(type_label(found)));
+    names_field("policies", "Policies", choices)
+}
+
+pub(super) fn strategy_field() -> Field {
+    let choices = [
+        Choice::new("UNANIMOUS", "Unanimous").hint("All policies must grant."),
+        Choice::new("AFFIRMATIVE", "Affirmative").hint("At least one policy must grant."),
+        Choice::new("CONSENSUS", "Consensus").hint("More policies must grant than deny."),
+    ];
+    Field::radios("decisionStrategy", "Decision strategy", choices).default("UNANIMOUS").required()
+}
+
+fn with_fields<'a>(server: &Server, form: Form<'a>, kind: &'a str, own: Option<&Policy>) -> Form<'a> {
+    let logic = [
+        Choice::new("POSITIVE", "Positive").hint("Grants if the condition holds."),
+        Choice::new("NEGATIVE", "Negative").hint("Denies if the condition holds, and grants otherwise."),
+    ];
+    let combined = (kind == "aggregate").then(|| [policies_field(server, own).required(), strategy_field()]);
+    form.fields(name_fields())
+        .fields(rules::fields(kind))
+        .fields(combined.into_iter().flatten())
+        .field(Field::radios("logic", "Logic", logic).default("POSITIVE").required())
+        .map_body(move |body| Ok(rules::representation(kind, body)))
+}
+
+/// The values that the forms of all policies and permissions have.
+pub(super) fn common_values(server: &Server, policy: &Policy) -> Value {
+    let mut values =
+        json!({"name": policy.name, "logic": policy.logic, "decisionStrategy": policy.decision_strategy});
+    if let Some(description) = &policy.description {
+        values["description"] = json!(description);
+    }
+    if policy.rule == Rule::Aggregate || policy.rule.is_permission() {
+        let applied = policy.policies.iter().filter_map(|id| server.set.policy(id));
+        values["policies"] = applied.map(|found| found.name.as_str()).collect();
+    }
+    values
+}
+
+/// Creates a policy or permission of a type, or replaces `stored`.
+pub(super) async fn save(
+    server: &Server,
+    kind: &str,
+    stored: Option<&Policy>,
+    mut submission: Submission,
+) -> Result<Reply, Error> {
+    let cx = &server.cx;
+    let id_of = |name: &str| {
+        let found = server.set.policy_by_name(name).map(|found| json!(found.id));
+        found.ok_or_else(|| invalid("policies", format!("There is no policy {name}.")))
+    };
+    if submission.body.get("policies").is_some() {
+        let ids = submission.list("policies").into_iter().map(id_of).collect::<Result<Value, Error>>()?;
+        submission.body["policies"] = ids;
+    }
+    rules::resolve(cx, kind, &mut submission.body).await?;
+    submission.body["type"] = kind.into();
+    if let Some(stored) = stored {
+        cx.core
+            .update_authz_policy(&cx.actor, &cx.realm, &server.client, &stored.id, &submission.input()?)
+            .await?;
+        return Ok(cx.saved());
+    }
+    let policy =
+        cx.core.create_authz_policy(&cx.actor, &cx.realm, &server.client, &submission.input()?).await?;
+    let (list, noun) = if matches!(kind, "resource" | "scope") {
+        ("permissions", "permission")
+    } else {
+        ("policies", "policy")
+    };
+    let page = server.path(&path!("{}/{}", list, policy.id.unwrap_or_default()));
+    Ok(cx.done(&page, format!("The {noun} {} is created.", submission.text("name"))))
+}
+
+pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
+    let server = Server::of(&cx).await?;
+    let found = TYPES.into_iter().find(|(name, ..)| *name == cx.parameter("type"));
+    let (kind, label, purpose) = found.ok_or(Error::NotFound("type of policy"))?;
+    let form = with_fields(&server, Form::action("Create policy"), kind, None)
+        .api_calls(|body| vec![ApiCall::new("POST", server.api(&format!("policy/{kind}"))).json(body)])
+        .cancel(server.link("Cancel", "policies"));
+    let page = server.subpage("Policies", &format!("Create {} policy", label.to_lowercase()), purpose);
+    form.serve(&cx, page, async |submission| save(&server, kind, None, submission).await).await
+}
+
+/// The head of the page of a policy or permission.
+pub(super) async fn frame(server: &Server, policy: &Policy, lede: &str) -> Result<Page, Error> {
+    let cx = &server.cx;
+    let tab = if policy.rule.is_permission() { "Permissions" } else { "Policies" };
+    let mut facts = Facts::new()
+        .with("Id", Text::id(&policy.id))
+        .with("Type", type_label(policy))
+        .with("Applied by", dependents(server, policy));
+    if let Some(owner) = &policy.owner {
+        facts = facts.with("Managed by", Kind::User.link(cx, owner.as_str()).await?);
+    }
+    let delete = cx.link("Delete…", &(server.policy_path(policy) + "/delete")).button().dialog();
+    Ok(server.subpage(tab, &policy.name, lede).action(delete).with(facts))
+}
+
+/// Shows a policy or permission that has no form.
+pub(super) async fn show(server: &Server, policy: &Policy) -> Result<Page, Error> {
+    let lede = match &policy.rule {
+        _ if policy.owner.is_some() => "A user manages this, to share a resource.",
+        Rule::Js { .. } if is_supported(policy) => "This is Keycloak's default script, which always grants.",
+        _ => "This cannot be changed in the console.",
+    };
+    let facts = Facts::new()
+        .with("Description", policy.description.as_ref())
+        .with("Logic", (policy.logic == Logic::Negative).then_some("Negative"))
+        .with("Resources", server.resources_cell(&policy.resources))
+        .with("Scopes", server.scopes_cell(&policy.scopes))
+        .with("Policies", server.policies_cell(&policy.policies));
+    let settings = match &policy.rule {
+        Rule::Js { code } => Some(Code::new("the script", code)),
+        Rule::Other { .. } => Some(Code::json("the settings", &json!(policy.extra))),
+        rule if rule.is_permission() => None,
+        rule => Some(Code::json("the settings", &rules::values(&server.cx, rule).await?)),
+    };
+    Ok(frame(server, policy, lede).await?.with_all(warning(policy)).with(facts).with_all(settings))
+}
+
+fn warning(policy: &Policy) -> Option<Notice> {
+    let cause = match policy.rule {
+        Rule::Js { .. } => "Keyraft does not run scripts",
+        Rule::Other { .. } => "Keyraft does not know this type of policy",
+        _ => "Keyraft cannot evaluate these settings",
+    };
+    (!is_supported(policy))
+        .then(|| Notice::warning(format!("{cause}, so this policy denies, whatever its logic is.")))
+}
+
+/// The page of a policy or permission.
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let server = Server::of(&cx).await?;
+    let policy = server.policy()?;
+    if matches!(policy.rule, Rule::Resource | Rule::Scope) && policy.owner.is_none() {
+        return permissions::edit(&server, policy).await;
+    }
+    let found =
+        TYPES.into_iter().find(|(name, ..)| *name == policy.rule.type_name() && policy.owner.is_none());
+    let Some((kind, _, purpose)) = found else { return Ok(show(&server, policy).await?.into()) };
+    let mut current = common_values(&server, policy);
+    for (key, value) in rules::values(&cx, &policy.rule).await?.as_object().into_iter().flatten() {
+        current[key] = value.clone();
+    }
+    let call = server.api(&path!("policy/{}/{}", kind, policy.id));
+    let form = with_fields(&server, Form::edit(current), kind, Some(policy))
+        .api_calls(|body| vec![ApiCall::new("PUT", &call).json(body)]);
+    let lede = if policy.logic == Logic::Negative { "Denies if its condition holds." } else { purpose };
+    let page = frame(&server, policy, lede).await?.with_all(warning(policy));
+    form.serve(&cx, page, async |submission| save(&server, kind, Some(policy), submission).await).await
+}
+
+pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
+    let server = Server::of(&cx).await?;
+    let policy = server.policy()?;
+    let delete = cx.core.delete_authz_policy(&cx.actor, &cx.realm, &server.client, &policy.id);
+    let tab = if policy.rule.is_permission() { "Permissions" } else { "Policies" };
+    let names = (tab, policy.name.as_str(), &*server.policy_path(policy));
+    removal::confirm(&server, EntityId::Policy(policy.id.clone()), names, delete).await
+}

@@ -1,0 +1,84 @@
+//! Deletes a resource, scope, policy or permission, after showing what else changes.
+
+use keyraft_authz::Edit;
+use keyraft_model::authorization::{Entity, EntityId};
+
+use super::server::{Server, first_few};
+use crate::admin::prelude::*;
+
+/// Tries the removal on a copy of the resource server, and describes its effects on other entities.
+fn effects(server: &Server, id: &EntityId) -> Vec<Text> {
+    let mut edit = Edit::of(&server.set);
+    match id {
+        EntityId::Scope(id) => edit.remove_scope(id),
+        EntityId::Resource(id) => edit.remove_resource(id),
+        EntityId::Policy(id) => edit.remove_policy(id),
+        EntityId::Ticket(id) => edit.remove_ticket(id),
+    }
+    let (_, changes) = edit.finish();
+    let (mut deleted, mut tickets) = (Vec::new(), 0_usize);
+    for removed in changes.removed.iter().filter(|removed| *removed != id) {
+        match removed {
+            EntityId::Policy(id) => deleted.extend(server.set.policy(id)),
+            EntityId::Ticket(_) => tickets += 1,
+            EntityId::Scope(_) | EntityId::Resource(_) => {}
+        }
+    }
+    let policies = changes.put.iter().filter_map(|changed| match changed {
+        Entity::Policy(policy) => Some(&**policy),
+        _ => None,
+    });
+    let policies: Vec<_> = policies.collect();
+    let sentence = |number: usize, one: &str, many: &str, names: Text| {
+        (number > 0).then(|| Text::from(count(number, one, many)) + names + ".")
+    };
+    let sentences = [
+        sentence(
+            deleted.len(),
+            "policy or permission depends on it and is deleted too: ",
+            "policies and permissions depend on it and are deleted too: ",
+            first_few(deleted.iter().map(|policy| server.policy_link(policy))),
+        ),
+        sentence(
+            policies.len(),
+            "policy or permission loses it, which can change decisions: ",
+            "policies and permissions lose it, which can change decisions: ",
+            first_few(policies.iter().map(|policy| server.policy_link(policy))),
+        ),
+        sentence(tickets, "user's share or request ends", "users' shares or requests end", Text::default()),
+    ];
+    sentences.into_iter().flatten().collect()
+}
+
+/// Serves the confirmation. `tab` is the label of the entity's list, and `back` the path of its page.
+pub(super) async fn confirm(
+    server: &Server,
+    id: EntityId,
+    (tab, name, back): (&str, &str, &str),
+    delete: impl Future<Output = Result<(), Error>> + Send,
+) -> Result<Reply, Error> {
+    let cx = &server.cx;
+    let (noun, call) = match &id {
+        EntityId::Scope(id) => ("scope", path!("scope/{}", id)),
+        EntityId::Resource(id) => ("resource", path!("resource/{}", id)),
+        EntityId::Policy(id) if tab == "Permissions" => ("permission", path!("permission/{}", id)),
+        EntityId::Policy(id) => ("policy", path!("policy/{}", id)),
+        EntityId::Ticket(_) => return Err(Error::NotFound("page")),
+    };
+    let mut effects = effects(server, &id);
+    if noun == "permission" {
+        effects.push("What it grants or denies is then decided by the other permissions.".into());
+    } else if effects.is_empty() {
+        effects.push("Nothing depends on it.".into());
+    }
+    let form = effects
+        .into_iter()
+        .fold(Form::destructive(format!("Delete {name}")), Form::consequence)
+        .api_calls(|_| vec![ApiCall::new("DELETE", server.api(&call))])
+        .cancel(cx.link("Keep it", back));
+    form.serve(cx, server.subpage(tab, name, format!("Delete the {noun} {name}?")), async |_| {
+        delete.await?;
+        Ok(cx.done(&server.path(&tab.to_lowercase()), format!("The {noun} {name} is deleted.")))
+    })
+    .await
+}

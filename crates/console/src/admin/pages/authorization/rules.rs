@@ -1,0 +1,190 @@
+//! The types of policies: their fields, and the conversion between a stored rule, its form and its representation.
+
+use keyraft_model::authorization::Rule;
+
+use super::references::{self, Kind};
+use crate::admin::prelude::*;
+
+/// Keycloak's name of each type that has a form, with its label and its purpose.
+pub(super) const TYPES: [(&str, &str, &str); 8] = [
+    ("role", "Role", "Grants users who have certain roles."),
+    ("user", "User", "Grants the users that it names."),
+    ("group", "Group", "Grants the members of certain groups."),
+    ("client", "Client", "Grants requests through certain clients."),
+    ("client-scope", "Client scope", "Grants tokens that have certain client scopes."),
+    ("time", "Time", "Grants at certain times."),
+    ("regex", "Regex", "Grants if a claim matches a regular expression."),
+    ("aggregate", "Aggregate", "Combines the results of other policies."),
+];
+
+/// The list of entities in a type of policy.
+#[derive(Clone, Copy)]
+struct List {
+    kind: Kind,
+    /// Its key, in the form and in the representation.
+    key: &'static str,
+    label: &'static str,
+    flag: Option<Flag>,
+}
+
+/// A boolean of each entry of a [`List`]. The form has a second field for the entries in which it is set.
+#[derive(Clone, Copy)]
+struct Flag {
+    /// Its name in an entry of the representation.
+    name: &'static str,
+    key: &'static str,
+    label: &'static str,
+    hint: &'static str,
+}
+
+fn list_of(kind: &str) -> Option<List> {
+    let list = |kind, key, label, flag| Some(List { kind, key, label, flag });
+    let flag = |name, key, label, hint| Some(Flag { name, key, label, hint });
+    let required = "The policy denies unless all of these are present.";
+    match kind {
+        "user" => list(Kind::User, "users", "Users", None),
+        "client" => list(Kind::Client, "clients", "Clients", None),
+        "role" => {
+            list(Kind::Role, "roles", "Roles", flag("required", "requiredRoles", "Required roles", required))
+        }
+        "client-scope" => {
+            let flag = flag("required", "requiredClientScopes", "Required client scopes", required);
+            list(Kind::ClientScope, "clientScopes", "Client scopes", flag)
+        }
+        "group" => {
+            let hint = "The members of their subgroups are granted too.";
+            list(
+                Kind::Group,
+                "groups",
+                "Groups",
+                flag("extendChildren", "groupTrees", "Groups with subgroups", hint),
+            )
+        }
+        _ => None,
+    }
+}
+
+/// The ids in a rule's [`List`], each with its [`Flag`].
+fn entries(rule: &Rule) -> Vec<(String, bool)> {
+    match rule {
+        Rule::User { users } => users.iter().map(|id| (id.to_string(), false)).collect(),
+        Rule::Client { clients } => clients.iter().map(|id| (id.to_string(), false)).collect(),
+        Rule::Role { roles, .. } => roles.iter().map(|role| (role.id.to_string(), role.required)).collect(),
+        Rule::ClientScope { client_scopes } => {
+            client_scopes.iter().map(|scope| (scope.id.to_string(), scope.required)).collect()
+        }
+        Rule::Group { groups, .. } => {
+            groups.iter().map(|group| (group.id.to_string(), group.extend_children)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The fields that only policies of this type have.
+pub(super) fn fields(kind: &str) -> Vec<Field> {
+    let mut fields = Vec::new();
+    if let Some(list) = list_of(kind) {
+        fields.push(Field::lines(list.key, list.label).hint(list.kind.hint() + " One of them is enough."));
+        fields.extend(list.flag.map(|flag| Field::lines(flag.key, flag.label).hint(flag.hint)));
+    }
+    fields.extend(match kind {
+        "role" => vec![
+            Field::toggle("fetchRoles", "Use the user's stored roles")
+                .hint("While it is off, only the roles in the token count."),
+        ],
+        "group" => vec![
+            Field::text("groupsClaim", "Groups claim")
+                .hint("The claim that lists the user's groups. Without it, the stored memberships count."),
+        ],
+        "regex" => vec![
+            Field::text("targetClaim", "Claim").hint("A name, or a path such as address.country.").required(),
+            Field::text("pattern", "Regular expression").hint("It must match the whole value.").required(),
+            Field::toggle("targetContextAttributes", "Match a context attribute")
+                .hint("The claim is looked up in the request's context instead of the token."),
+        ],
+        "time" => time_fields(),
+        _ => Vec::new(),
+    });
+    fields
+}
+
+fn time_fields() -> Vec<Field> {
+    let text = |key: &str, label: &str| Field::text(key, label).when_empty(Value::Null);
+    let mut fields = vec![
+        text("notBefore", "Not before").hint("Such as 2030-01-31 09:00:00. All times are in UTC."),
+        text("notOnOrAfter", "Not after").hint("An empty field does not restrict, here and below."),
+    ];
+    let units = [
+        ("year", "Year"),
+        ("month", "Month"),
+        ("dayMonth", "Day of the month"),
+        ("hour", "Hour"),
+        ("minute", "Minute"),
+    ];
+    for (key, label) in units {
+        fields.push(text(key, label));
+        fields.push(text(&format!("{key}End"), &format!("{label}, up to and including")));
+    }
+    fields
+}
+
+/// The values of [`fields`] for a stored rule.
+pub(super) async fn values(cx: &Context, rule: &Rule) -> Result<Value, Error> {
+    let mut values = json!(rule);
+    if let Some(values) = values.as_object_mut() {
+        values.retain(|_, value| !value.is_null());
+    }
+    if let Some(list) = list_of(rule.type_name()) {
+        let entries = entries(rule);
+        let ids = |is_set: bool| -> Vec<String> {
+            entries.iter().filter(|(_, flag)| *flag == is_set).map(|(id, _)| id.clone()).collect()
+        };
+        values[list.key] = list.kind.names(cx, ids(false)).await?.into();
+        if let Some(flag) = list.flag {
+            values[flag.key] = list.kind.names(cx, ids(true)).await?.into();
+        }
+    }
+    Ok(values)
+}
+
+/// Turns the values of a form into a representation, by joining the two fields of a list with a flag.
+pub(super) fn representation(kind: &str, mut body: Value) -> Value {
+    let Some((list, flag)) = list_of(kind).and_then(|list| Some((list, list.flag?))) else { return body };
+    let mut entries = Vec::new();
+    for (key, is_set) in [(list.key, false), (flag.key, true)] {
+        let Some(Value::Array(names)) = body.as_object_mut().and_then(|body| body.shift_remove(key)) else {
+            continue;
+        };
+        entries.extend(names.iter().filter_map(Value::as_str).map(|name| {
+            let key = if list.kind == Kind::Group && name.starts_with('/') { "path" } else { "id" };
+            json!({key: name, flag.name: is_set})
+        }));
+    }
+    body[list.key] = entries.into();
+    body
+}
+
+/// Replaces the names in a representation by ids. An unknown name is an error at its field.
+pub(super) async fn resolve(cx: &Context, kind: &str, body: &mut Value) -> Result<(), Error> {
+    let Some(list) = list_of(kind) else { return Ok(()) };
+    let entries = body[list.key].as_array().cloned().unwrap_or_default();
+    if entries.is_empty() {
+        return Err(invalid(list.key, format!("Name at least one {}.", list.kind.noun())));
+    }
+    references::check_length(list.key, entries.len())?;
+    let (mut ids, mut resolved) = (Vec::new(), Vec::new());
+    for entry in entries {
+        let name = entry.as_str().or(entry["id"].as_str()).or(entry["path"].as_str()).unwrap_or_default();
+        let set = list.flag.filter(|flag| entry[flag.name] == true);
+        let field = set.map_or(list.key, |flag| flag.key);
+        let id = list.kind.id(cx, field, name).await?;
+        if ids.contains(&id) {
+            return Err(invalid(field, format!("The {} {name} is named twice.", list.kind.noun())));
+        }
+        resolved
+            .push(list.flag.map_or_else(|| json!(id), |flag| json!({"id": id, flag.name: set.is_some()})));
+        ids.push(id);
+    }
+    body[list.key] = resolved.into();
+    Ok(())
+}

@@ -1,0 +1,100 @@
+//! The scopes of a resource server.
+
+use keyraft_model::authorization::{EntityId, Scope};
+
+use super::{
+    removal,
+    server::{Server, first_few, is_match, page_of},
+};
+use crate::admin::prelude::*;
+
+pub(super) async fn list(cx: Context) -> Result<Page, Error> {
+    let server = Server::of(&cx).await?;
+    let page = server.frame("A scope is an action on resources, such as view.");
+    let create = server.link("Create scope", "scopes/new");
+    if server.set.scopes().next().is_none() {
+        let command = ApiCall::new("POST", server.api("scope")).json(&json!({"name": "view"})).command(&cx);
+        return Ok(page.with(Empty::new(
+            "With scopes, permissions can differ for each action.",
+            create,
+            command,
+        )));
+    }
+    let matches = server.set.scopes().filter(|scope| {
+        is_match(&cx, scope.id.as_str(), std::iter::once(&scope.name).chain(&scope.display_name))
+    });
+    let (scopes, pager) = page_of(&cx, matches);
+    let row = |scope: &Scope| {
+        let resources = server.set.resources_with_scope(&scope.id).map(|found| server.resource_link(found));
+        let permissions = server.set.permissions_on_scope(&scope.id).map(|found| server.policy_link(found));
+        Row::new(Text::from(server.scope_link(scope)) + scope.display_name.as_ref().map(Text::meta))
+            .cell(first_few(resources))
+            .cell(first_few(permissions))
+    };
+    let columns = [Column::new("Name"), Column::secondary("Resources"), Column::secondary("Permissions")];
+    Ok(page
+        .action(create.primary())
+        .with(Filters::new(&cx).search("Name"))
+        .with(Table::new("Scopes", columns).rows(scopes.into_iter().map(row)).pager(pager)))
+}
+
+fn fields() -> [Field; 3] {
+    [
+        Field::text("name", "Name").hint("Applications ask for it by this name.").required(),
+        Field::text("displayName", "Display name").when_empty(Value::Null),
+        Field::text("iconUri", "Icon URI").when_empty(Value::Null),
+    ]
+}
+
+pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
+    let server = Server::of(&cx).await?;
+    let form = Form::action("Create scope").fields(fields()).cancel(server.link("Cancel", "scopes"));
+    let page = server.subpage("Scopes", "Create scope", "Name an action on resources.");
+    form.serve(&cx, page, async |submission| {
+        // The operation would replace a scope of the same name, as in Keycloak.
+        if let Some(taken) = server.set.scope_by_name(submission.text("name")) {
+            return Err(Error::Conflict { what: "scope", name: taken.name.clone() });
+        }
+        let scope =
+            cx.core.create_authz_scope(&cx.actor, &cx.realm, &server.client, &submission.input()?).await?;
+        let page = server.path(&path!("scopes/{}", scope.id.unwrap_or_default()));
+        Ok(cx.done(&page, format!("The scope {} is created.", submission.text("name"))))
+    })
+    .await
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let server = Server::of(&cx).await?;
+    let scope = server.scope()?;
+    let resources = server.set.resources_with_scope(&scope.id).count();
+    let lede = format!("{} the scope {}.", count(resources, "resource has", "resources have"), scope.name);
+    let permissions = server.set.permissions_on_scope(&scope.id).map(|found| server.policy_link(found));
+    let delete = cx.link("Delete…", &(server.scope_path(scope) + "/delete")).button();
+    let page = server
+        .subpage("Scopes", &scope.name, lede)
+        .action(if resources == 0 { delete.dialog() } else { delete })
+        .with(Facts::new().with("Id", Text::id(&scope.id)).with("Permissions", first_few(permissions)));
+    let form = Form::edit(json!(scope)).fields(fields());
+    form.serve(&cx, page, async |submission| {
+        cx.core
+            .update_authz_scope(&cx.actor, &cx.realm, &server.client, &scope.id, &submission.input()?)
+            .await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
+    let server = Server::of(&cx).await?;
+    let scope = server.scope()?;
+    if server.set.resources_with_scope(&scope.id).next().is_some() {
+        let resources = server.set.resources_with_scope(&scope.id).map(|found| server.resource_link(found));
+        let page =
+            server.subpage("Scopes", &scope.name, "A scope cannot be deleted while resources have it.");
+        let advice = Text::from("Remove it from these resources first: ") + first_few(resources) + ".";
+        return Ok(page.with(Notice::warning(advice)).into());
+    }
+    let delete = cx.core.delete_authz_scope(&cx.actor, &cx.realm, &server.client, &scope.id);
+    let names = ("Scopes", scope.name.as_str(), &*server.scope_path(scope));
+    removal::confirm(&server, EntityId::Scope(scope.id.clone()), names, delete).await
+}

@@ -1,0 +1,215 @@
+//! The resource server that a page is about: a client's, or the one that holds the realm's admin permissions.
+
+use std::sync::Arc;
+
+use keyraft_authz::PolicySet;
+use keyraft_core::{ClientView, admin::fine_grained::schema};
+use keyraft_model::{
+    AuthzScopeId, PolicyId, ResourceId,
+    authorization::{Policy, Resource, Scope},
+    text,
+};
+
+use crate::admin::{prelude::*, ui::Pager};
+
+/// The path of the pages for admin permissions of version 2.
+pub(super) const ADMIN: &str = "permissions";
+
+/// The maximum number of entities that a table cell names.
+pub(super) const MAX_IN_CELL: usize = 5;
+
+/// The maximum number of entities that a form offers as checkboxes. With more, it takes their names.
+const MAX_OFFERED: usize = 40;
+
+/// A resource server that the caller may view.
+pub(super) struct Server {
+    pub(super) cx: Context,
+    pub(super) client: Arc<ClientView>,
+    pub(super) set: Arc<PolicySet>,
+    /// Whether it holds the admin permissions of version 2.
+    pub(super) is_admin: bool,
+}
+
+/// The path of a client's Authorization tab.
+pub(super) fn tab_path(client: &impl std::fmt::Display) -> String {
+    path!("clients/{}/authorization", client)
+}
+
+impl Server {
+    /// Returns the resource server of the client in the path, or else that of the admin permissions.
+    pub(super) async fn of(cx: &Context) -> Result<Self, Error> {
+        let is_admin = !cx.parameters.contains_key("client-uuid");
+        let client = if is_admin {
+            let id = schema::client_of(&cx.realm).filter(|_| cx.core.admin_permissions_enabled(&cx.realm));
+            let id = id.ok_or(Error::NotFound("page"))?;
+            cx.core.client_by_id(&cx.realm, &id).await?.ok_or(Error::NotFound("client"))?
+        } else {
+            cx.client().await?
+        };
+        if !is_admin && schema::is_admin_permissions_client(&cx.realm, &client.client.id) {
+            return Err(Error::NotFound("page"));
+        }
+        let set = cx.core.view_resource_server(&cx.actor, &cx.realm, &client).await?;
+        Ok(Self { cx: cx.clone(), client, set, is_admin })
+    }
+
+    /// The path of one of its pages, such as `policies/new`.
+    pub(super) fn path(&self, rest: &str) -> String {
+        match (self.is_admin, rest.strip_prefix("permissions")) {
+            (true, Some(rest)) => format!("{ADMIN}{rest}"),
+            (true, None) => format!("{ADMIN}/{rest}"),
+            (false, _) => format!("{}/{rest}", tab_path(&self.client.client.id)),
+        }
+    }
+
+    /// The path of one of its operations in the admin API.
+    pub(super) fn api(&self, rest: &str) -> String {
+        path!("clients/{}/authz/resource-server/", self.client.client.id) + rest
+    }
+
+    pub(super) fn link(&self, text: impl Into<String>, rest: &str) -> Link {
+        self.cx.link(text, &self.path(rest))
+    }
+
+    /// The head of a page without tabs.
+    fn page(&self, title: &str, lede: impl Into<String>) -> Page {
+        let (cx, client) = (&self.cx, &self.client.client);
+        let page = Page::new(title, lede);
+        if self.is_admin {
+            return page;
+        }
+        page.crumb(cx.link("Clients", "clients")).crumb(cx.link(&client.client_id, &tab_path(&client.id)))
+    }
+
+    /// The head and tabs of its main pages.
+    pub(super) fn frame(&self, lede: impl Into<String>) -> Page {
+        let of_client = |text: &str, rest: &str| self.link(text, rest).only_if(!self.is_admin);
+        self.page(if self.is_admin { "Permissions" } else { "Authorization" }, lede).tabs([
+            of_client("Resources", "resources"),
+            of_client("Scopes", "scopes"),
+            self.link("Permissions", "permissions"),
+            self.link("Policies", "policies"),
+            self.link("Evaluate", "evaluate"),
+            of_client("Settings", "settings"),
+        ])
+    }
+
+    /// The head of a page below one of the tabs, which is given by its label.
+    pub(super) fn subpage(&self, tab: &str, title: &str, lede: impl Into<String>) -> Page {
+        self.page(title, lede).crumb(self.link(tab, &tab.to_lowercase()))
+    }
+
+    /// The resource in the path.
+    pub(super) fn resource(&self) -> Result<&Resource, Error> {
+        self.set.resource(&self.cx.parameter("resource-id").into()).ok_or(Error::NotFound("resource"))
+    }
+
+    /// The scope in the path.
+    pub(super) fn scope(&self) -> Result<&Scope, Error> {
+        self.set.scope(&self.cx.parameter("scope-id").into()).ok_or(Error::NotFound("scope"))
+    }
+
+    /// The policy or permission in the path.
+    pub(super) fn policy(&self) -> Result<&Policy, Error> {
+        self.set.policy(&self.cx.parameter("policy-id").into()).ok_or(Error::NotFound("policy"))
+    }
+
+    pub(super) fn resource_path(&self, resource: &Resource) -> String {
+        self.path(&path!("resources/{}", resource.id))
+    }
+
+    pub(super) fn scope_path(&self, scope: &Scope) -> String {
+        self.path(&path!("scopes/{}", scope.id))
+    }
+
+    pub(super) fn policy_path(&self, policy: &Policy) -> String {
+        let list = if policy.rule.is_permission() { "permissions" } else { "policies" };
+        self.path(&path!("{}/{}", list, policy.id))
+    }
+
+    /// Admin permissions have no pages for resources and scopes, so these two links are text there.
+    pub(super) fn resource_link(&self, resource: &Resource) -> Link {
+        self.cx.link(&resource.name, &self.resource_path(resource)).only_if(!self.is_admin)
+    }
+
+    pub(super) fn scope_link(&self, scope: &Scope) -> Link {
+        self.cx.link(&scope.name, &self.scope_path(scope)).only_if(!self.is_admin)
+    }
+
+    pub(super) fn policy_link(&self, policy: &Policy) -> Link {
+        self.cx.link(&policy.name, &self.policy_path(policy))
+    }
+
+    pub(super) fn resources_cell(&self, ids: &[ResourceId]) -> Text {
+        first_few(ids.iter().filter_map(|id| self.set.resource(id)).map(|found| self.resource_link(found)))
+    }
+
+    pub(super) fn scopes_cell(&self, ids: &[AuthzScopeId]) -> Text {
+        first_few(ids.iter().filter_map(|id| self.set.scope(id)).map(|found| self.scope_link(found)))
+    }
+
+    pub(super) fn policies_cell(&self, ids: &[PolicyId]) -> Text {
+        first_few(ids.iter().filter_map(|id| self.set.policy(id)).map(|found| self.policy_link(found)))
+    }
+
+    pub(super) fn scope_names(&self, ids: &[AuthzScopeId]) -> Vec<&str> {
+        ids.iter().filter_map(|id| self.set.scope(id)).map(|scope| scope.name.as_str()).collect()
+    }
+
+    /// The field `scopes`, for existing scopes by name.
+    pub(super) fn scopes_field(&self) -> Field {
+        names_field("scopes", "Scopes", self.set.scopes().map(|scope| Choice::from(scope.name.as_str())))
+    }
+
+    /// Returns the scope for a line of the field `scopes`.
+    pub(super) fn scope_named(&self, name: &str) -> Result<&Scope, Error> {
+        self.set.scope_by_name(name).ok_or_else(|| invalid("scopes", format!("There is no scope {name}.")))
+    }
+
+    /// The line for a resource in the field `resources`: its name, or its id if that is ambiguous.
+    pub(super) fn resource_line<'a>(&self, resource: &'a Resource) -> &'a str {
+        let is_clear = self.resource_named(&resource.name).is_ok_and(|found| found.id == resource.id);
+        if is_clear { &resource.name } else { resource.id.as_str() }
+    }
+
+    /// Returns the resource for a line of the field `resources`. Users choose the names of their own resources, so
+    /// only an id selects one of those.
+    pub(super) fn resource_named(&self, line: &str) -> Result<&Resource, Error> {
+        let found = self.set.resource(&line.into()).or_else(|| self.set.resource_by_name(None, line));
+        found.ok_or_else(|| {
+            invalid(
+                "resources",
+                format!("The client has no resource {line}. For a user's resource, write its id."),
+            )
+        })
+    }
+}
+
+/// A field for some entities by name: checkboxes if there are few, or else lines.
+pub(super) fn names_field(key: &str, label: &str, all: impl Iterator<Item = Choice>) -> Field {
+    let offered: Vec<_> = all.take(MAX_OFFERED + 1).collect();
+    if offered.len() > MAX_OFFERED {
+        Field::lines(key, label).hint("One name on each line.")
+    } else {
+        Field::checkboxes(key, label, offered)
+    }
+}
+
+/// Joins the first items, and says if more follow.
+pub(super) fn first_few(items: impl Iterator<Item = impl Into<Text>>) -> Text {
+    let mut items = items.map(Into::into);
+    let first: Vec<Text> = items.by_ref().take(MAX_IN_CELL).collect();
+    Text::join(first, ", ") + items.next().map(|_| " and more")
+}
+
+/// Whether the search, if there is one, is a whole id or a part of one of the texts.
+pub(super) fn is_match<'a>(cx: &Context, id: &str, texts: impl IntoIterator<Item = &'a String>) -> bool {
+    cx.search().is_none_or(|search| search == id || texts.into_iter().any(|own| text::holds(own, search)))
+}
+
+/// Returns the requested page of a list, and reads no further.
+pub(super) fn page_of<T>(cx: &Context, items: impl Iterator<Item = T>) -> (Vec<T>, Pager) {
+    let paging = Paging::of(cx);
+    let size = |number: i64| usize::try_from(number).unwrap_or(usize::MAX);
+    paging.queried(cx, items.skip(size(paging.offset())).take(size(Paging::LIMIT)).collect())
+}

@@ -1,0 +1,123 @@
+//! What an admin permission of version 2 protects: scopes on all entities of a type, or on chosen ones.
+
+use keyraft_core::admin::fine_grained::schema::EntityType;
+use keyraft_model::authorization::Policy;
+
+use super::{
+    policies::{name_fields, policies_field},
+    references::Kind,
+    server::{MAX_IN_CELL, Server, first_few},
+};
+use crate::admin::prelude::*;
+
+/// The key of the choice between all entities and chosen ones. It is not part of the representation.
+const APPLIES_TO: &str = "appliesTo";
+
+pub(super) fn kind(entities: EntityType) -> Kind {
+    match entities {
+        EntityType::Clients => Kind::Client,
+        EntityType::Groups => Kind::Group,
+        EntityType::Organizations => Kind::Organization,
+        EntityType::Roles => Kind::Role,
+        EntityType::Users => Kind::User,
+    }
+}
+
+pub(super) fn purpose(entities: EntityType) -> &'static str {
+    match entities {
+        EntityType::Clients => "Lets administrators view or manage clients, and assign their roles.",
+        EntityType::Groups => "Lets administrators view or manage groups and their members.",
+        EntityType::Organizations => "Lets administrators view or manage organizations.",
+        EntityType::Roles => "Lets administrators assign roles.",
+        EntityType::Users => "Lets administrators view, manage or impersonate users.",
+    }
+}
+
+/// The name, label and purpose of each type that the realm has.
+pub(super) fn types(cx: &Context) -> Vec<(&'static str, &'static str, &'static str)> {
+    let all = EntityType::ALL.into_iter();
+    let offered = all.filter(|kind| *kind != EntityType::Organizations || cx.realm.organizations_enabled());
+    offered.map(|kind| (kind.name(), kind.name(), purpose(kind))).collect()
+}
+
+/// What a scope lets an administrator do.
+fn meaning(entities: EntityType, scope: &str) -> &'static str {
+    match scope {
+        "view" => "See them.",
+        "manage" => "Change and delete them.",
+        "impersonate" => "Sign in as them.",
+        "reset-password" => "Set their passwords.",
+        "manage-group-membership" => "Change which groups they are in.",
+        "map-roles" if entities == EntityType::Users => "Assign roles to them.",
+        "map-roles" => "Assign their roles to users and groups.",
+        "map-roles-client-scope" => "Add their roles to the scope of a client.",
+        "map-roles-composite" => "Include their roles in other roles.",
+        "map-role" => "Assign them to users and groups.",
+        "map-role-client-scope" => "Add them to the scope of a client.",
+        "map-role-composite" => "Include them in other roles.",
+        "view-members" => "See their members.",
+        "manage-members" => "Change and delete their members.",
+        "impersonate-members" => "Sign in as their members.",
+        "manage-membership" => "Add and remove members.",
+        "manage-membership-of-members" => "Change which groups their members are in.",
+        _ => "",
+    }
+}
+
+/// The type of entities that a permission protects, if it is an admin permission.
+pub(super) fn type_of(server: &Server, permission: &Policy) -> Option<EntityType> {
+    permission.resource_type.as_deref().filter(|_| server.is_admin).and_then(EntityType::from_name)
+}
+
+/// The ids of the entities that a permission names; none if it protects all.
+fn ids(server: &Server, entities: EntityType, permission: &Policy) -> Vec<String> {
+    let resources = permission.resources.iter().filter_map(|id| server.set.resource(id));
+    resources.map(|found| found.name.clone()).filter(|name| name != entities.name()).collect()
+}
+
+/// Describes the protected entities in a table cell.
+pub(super) async fn cell(server: &Server, entities: EntityType, permission: &Policy) -> Result<Text, Error> {
+    let mut links = Vec::new();
+    for id in ids(server, entities, permission).iter().take(MAX_IN_CELL + 1) {
+        links.push(kind(entities).link(&server.cx, id).await?);
+    }
+    if links.is_empty() {
+        return Ok(format!("All {}", entities.name().to_lowercase()).into());
+    }
+    Ok(first_few(links.into_iter()) + Text::meta(entities.name()))
+}
+
+/// Adds the protected entities to the values of a form.
+pub(super) async fn add_values(
+    server: &Server,
+    entities: EntityType,
+    permission: &Policy,
+    values: &mut Value,
+) -> Result<(), Error> {
+    let names = kind(entities).names(&server.cx, ids(server, entities, permission)).await?;
+    values[APPLIES_TO] = if names.is_empty() { "all" } else { "chosen" }.into();
+    values["resources"] = names.into();
+    Ok(())
+}
+
+/// Adds the fields of an admin permission.
+pub(super) fn with_fields<'a>(server: &Server, form: Form<'a>, entities: EntityType) -> Form<'a> {
+    let plural = entities.name().to_lowercase();
+    let scopes = entities.scopes().iter().map(|scope| Choice::from(*scope).hint(meaning(entities, scope)));
+    let extent = [("chosen", format!("The {plural} named below")), ("all", format!("All {plural}"))];
+    form.fields(name_fields())
+        .field(Field::checkboxes("scopes", "Scopes", scopes).required())
+        .field(Field::radios(APPLIES_TO, "Applies to", extent).default("chosen").required())
+        .field(Field::lines("resources", entities.name()).hint(kind(entities).hint()))
+        .field(policies_field(server, None).required())
+        .map_body(move |mut body| {
+            // The API takes an empty list for all entities, which an administrator must not get by forgetting a field.
+            let is_all =
+                body.as_object_mut().and_then(|body| body.shift_remove(APPLIES_TO)) == Some(json!("all"));
+            match (is_all, body["resources"].as_array().is_none_or(Vec::is_empty)) {
+                (true, false) => Err(invalid("resources", format!("Leave this empty for all {plural}."))),
+                (false, true) => Err(invalid("resources", format!("Name some {plural}, or choose all."))),
+                _ => Ok(body),
+            }
+        })
+}
