@@ -4,15 +4,21 @@ use anyhow::{Context as _, Result};
 use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
-use super::{Console, MARKUP, realms::upload};
+use super::{Console, MARKUP, administrator, realms::upload};
 use crate::keyraft;
 
-/// Creates a client with a resource server. Returns the path of its tab, and that of the resource server in the API.
-async fn resource_server(realm: &Realm<'_>, name: &str, settings: Value) -> Result<(String, String)> {
-    let client = json!({
-        "serviceAccountsEnabled": true, "authorizationServicesEnabled": true, "authorizationSettings": settings,
-    });
-    let id = realm.client(name, client).await?;
+/// The client `shop`, with a resource server.
+fn shop(settings: &Value) -> Value {
+    json!({
+        "clientId": "shop", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true,
+        "authorizationSettings": settings,
+    })
+}
+
+/// Returns the path of a client's Authorization tab, and that of its resource server in the admin API.
+async fn paths(realm: &Realm<'_>, client_id: &str) -> Result<(String, String)> {
+    let found = realm.keyraft().read(&realm.path(&format!("/clients?clientId={client_id}"))).await?;
+    let id = found[0]["id"].as_str().context("no such client")?;
     Ok((format!("clients/{id}/authorization"), realm.path(&format!("/clients/{id}/authz/resource-server"))))
 }
 
@@ -52,7 +58,7 @@ async fn resource_server_is_built_explained_exported_and_switched_off() -> Resul
         [("name", permission.as_str()), ("scopes", &scope), ("resources", &resource), ("policies", &policy)];
     let permission_id = console.submit(&page("permissions/new/scope"), &fields).await?.last_segment();
     let applied = format!("{server}/policy/{permission_id}/associatedPolicies");
-    assert_eq!(names(&keyraft, &applied).await?, [policy.clone()]);
+    assert_eq!(names(&keyraft, &applied).await?, [policy.as_str()]);
 
     for (user, verdict) in [("alice", "Granted"), ("bob", "Denied")] {
         let result = console.submit(&page("evaluate"), &[("userId", user), ("resources", &resource)]).await?;
@@ -83,10 +89,13 @@ async fn resource_server_is_built_explained_exported_and_switched_off() -> Resul
 #[tokio::test]
 async fn each_type_of_policy_is_created_and_survives_an_edit() -> Result<()> {
     let keyraft = keyraft().await?;
-    let settings = json!({"roles": {"realm": [{"name": "editor"}]}, "groups": [{"name": "staff"}]});
-    let realm = keyraft.realm("console-policies", settings).await?;
     let script = json!({"name": "script", "type": "js", "config": {"code": MARKUP}});
-    let (tab, server) = resource_server(&realm, "shop", json!({"policies": [script]})).await?;
+    let settings = json!({
+        "roles": {"realm": [{"name": "editor"}]}, "groups": [{"name": "staff"}],
+        "clients": [shop(&json!({"policies": [script]}))],
+    });
+    let realm = keyraft.realm("console-policies", settings).await?;
+    let (tab, server) = paths(&realm, "shop").await?;
     let mut console = Console::of(&realm).await?;
     let cases = [
         (
@@ -142,7 +151,8 @@ async fn long_lists_are_paged_and_never_offered_whole() -> Result<()> {
     let resource =
         |index| json!({"name": format!("r{index:02}"), "scopes": [{"name": format!("s{index:02}")}]});
     let resources: Value = (0..60).map(resource).collect();
-    let (tab, server) = resource_server(&realm, "shop", json!({"resources": resources})).await?;
+    realm.create("/clients", shop(&json!({"resources": resources}))).await?;
+    let (tab, server) = paths(&realm, "shop").await?;
     let mut console = Console::of(&realm).await?;
 
     let first = console.open(&format!("{tab}/resources?q=r")).await?;
@@ -183,7 +193,7 @@ async fn admin_permission_is_created_and_explained() -> Result<()> {
     fields.push(("resources", "bob"));
     let id = console.submit("permissions/new/Users", &fields).await?.last_segment();
     let resources = realm.path(&format!("/clients/{client}/authz/resource-server/policy/{id}/resources"));
-    assert_eq!(names(&keyraft, &resources).await?, [bob.id.clone()]);
+    assert_eq!(names(&keyraft, &resources).await?, [bob.id.as_str()]);
     assert!(console.open("permissions").await?.href("bob")?.ends_with(&bob.id));
 
     let question = [("userId", "alice"), ("resourceType", "Users"), ("resource", "bob")];
@@ -197,6 +207,12 @@ async fn admin_permission_is_created_and_explained() -> Result<()> {
     console.submit(&format!("permissions/{id}"), &[("appliesTo", "all"), ("resources", "")]).await?;
     assert!(console.open("permissions").await?.text().contains("All users"));
     assert!(!names(&keyraft, &resources).await?.contains(&bob.id));
+
+    let mut viewer =
+        Console::as_user(&realm, &administrator(&realm, "viewer", &["view-realm"]).await?).await?;
+    let shown = viewer.open(&format!("permissions/{id}")).await?;
+    assert!(shown.has("[name=name][readonly]") && !shown.has("#submit"));
+    assert_eq!(viewer.post(&shown, &[("name", "Mine")]).await?.status(), 403);
     Ok(())
 }
 
@@ -235,12 +251,11 @@ async fn version_1_has_a_permissions_tab_that_leads_to_each_permission() -> Resu
     let api = realm.path(&format!("/clients/{client}/management/permissions"));
     let id =
         keyraft.read(&api).await?["scopePermissions"]["token-exchange"].as_str().context("no id")?.to_owned();
-    let holder = keyraft.read(&realm.path("/clients?clientId=realm-management")).await?;
-    let holder = format!("clients/{}", holder[0]["id"].as_str().context("no client")?);
+    let (tab, server) = paths(&realm, "realm-management").await?;
     let policy = [("name", "Shop"), ("clients", "shop")];
-    console.submit(&format!("{holder}/authorization/policies/new/client"), &policy).await?;
-    console.submit(&format!("{holder}/authorization/permissions/{id}"), &[("policies", "Shop")]).await?;
-    let applied = realm.path(&format!("/{holder}/authz/resource-server/policy/{id}/associatedPolicies"));
+    console.submit(&format!("{tab}/policies/new/client"), &policy).await?;
+    console.submit(&format!("{tab}/permissions/{id}"), &[("policies", "Shop")]).await?;
+    let applied = format!("{server}/policy/{id}/associatedPolicies");
     assert_eq!(names(&keyraft, &applied).await?, ["Shop"]);
     console.submit(&format!("clients/{client}/permissions"), &[("enabled", "")]).await?;
     assert_eq!(keyraft.read(&api).await?["enabled"], false);

@@ -91,6 +91,8 @@ async fn each_admin_role_sees_and_does_only_what_it_may() -> Result<()> {
         linked.len(),
         routes().len()
     );
+    // From here on, roles alone decide. The routes of admin permissions still refuse a caller without the role.
+    realm.change(json!({"adminPermissionsEnabled": false})).await?;
     let mut users = Vec::new();
     for role in AdminRole::ALL
         .into_iter()

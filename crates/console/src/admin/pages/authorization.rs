@@ -36,12 +36,12 @@ fn api(operations: &[&str]) -> Vec<String> {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ManageAuthorization, ManageRealm, ViewAuthorization, ViewRealm};
-    let mut routes = routes_of_client((ViewAuthorization, ManageAuthorization));
+    use Permission::{ManageRealm, ManageResourceServer, ViewRealm, ViewResourceServer};
+    let mut routes = routes_of_client((ViewResourceServer, ManageResourceServer));
     routes.extend(shared_routes(
         TAB,
         &format!("{TAB}/permissions"),
-        (ViewAuthorization, ManageAuthorization),
+        (ViewResourceServer, ManageResourceServer),
     ));
     // The operations are those of a client's pages. For this client, they require the permissions for the realm.
     let of_admins = shared_routes(ADMIN, ADMIN, (ViewRealm, ManageRealm));
@@ -93,25 +93,46 @@ fn routes_of_client((view, manage): (Permission, Permission)) -> Vec<Route> {
 fn shared_routes(base: &str, list: &str, (view, manage): (Permission, Permission)) -> Vec<Route> {
     let of_policies = format!("{base}/policies");
     let mut routes = vec![
-        Route::page(&of_policies, view, policies::list).api(api(&["GET /policy", "GET /policy/search"])),
+        Route::page(&of_policies, view, policies::list).api(api(&[
+            "GET /policy",
+            "GET /policy/search",
+            "GET /policy/{type}",
+        ])),
         Route::page(format!("{of_policies}/new"), manage, policies::choose_type)
             .api(api(&["GET /policy/providers"])),
         Route::action(format!("{of_policies}/new/{{type}}"), manage, policies::create)
             .fresh()
-            .api(api(&["POST /policy"])),
-        Route::page(list, view, permissions::list).api(api(&["GET /permission", "GET /permission/search"])),
+            .api(api(&["POST /policy", "POST /policy/{type}"])),
+        Route::page(list, view, permissions::list).api(api(&[
+            "GET /permission",
+            "GET /permission/search",
+            "GET /permission/{type}",
+        ])),
         Route::page(format!("{list}/new"), manage, permissions::choose_type)
             .api(api(&["GET /permission/providers"])),
         Route::action(format!("{list}/new/{{type}}"), manage, permissions::create)
             .fresh()
-            .api(api(&["POST /permission"])),
+            .api(api(&["POST /permission", "POST /permission/{type}"])),
         Route::action(format!("{base}/evaluate"), view, evaluate::show)
             .api(api(&["POST /policy/evaluate", "POST /permission/evaluate"])),
     ];
-    for list in [of_policies.as_str(), list] {
+    for (list, kind) in [(of_policies.as_str(), "policy"), (list, "permission")] {
+        // The API has each of them by its id alone, and by its type and id.
+        let both = |method: &str| {
+            api(&[
+                &format!("{method} /{kind}/{{policy-id}}"),
+                &format!("{method} /{kind}/{{type}}/{{policy-id}}"),
+            ])
+        };
         routes.extend([
-            Route::edit(format!("{list}/{{policy-id}}"), view, manage, policies::edit).fresh(),
-            Route::action(format!("{list}/{{policy-id}}/delete"), manage, policies::delete).fresh(),
+            Route::edit(format!("{list}/{{policy-id}}"), view, manage, policies::edit)
+                .fresh()
+                .api(both("GET"))
+                .api(both("PUT"))
+                .api(api(&[&format!("GET /{kind}/{{type}}/{{policy-id}}/{{what}}")])),
+            Route::action(format!("{list}/{{policy-id}}/delete"), manage, policies::delete)
+                .fresh()
+                .api(both("DELETE")),
         ]);
     }
     routes

@@ -219,6 +219,10 @@ pub enum Permission {
     ViewAuthorization,
     /// Changing authorization settings of a client.
     ManageAuthorization,
+    /// Opening a client's resource server: with the permission for authorization settings, or with that for clients.
+    ViewResourceServer,
+    /// Changing a client's resource server, with either of these permissions.
+    ManageResourceServer,
 }
 
 impl Permission {
@@ -274,6 +278,10 @@ impl Permission {
             Self::ViewProfile => Self::ViewRealm.allows(roles) || Self::QueryUsers.allows(roles),
             Self::ViewAuthorization => any(&[R::ViewAuthorization, R::ManageAuthorization]),
             Self::ManageAuthorization => any(&[R::ManageAuthorization]),
+            Self::ViewResourceServer => {
+                Self::ViewAuthorization.allows(roles) || Self::ViewClients.allows(roles)
+            }
+            Self::ManageResourceServer => any(&[R::ManageAuthorization, R::ManageClients]),
         }
     }
 }

@@ -49,7 +49,13 @@ async fn overview(cx: Context) -> Result<Page, Error> {
     let button = |text: &str, rest: &str| cx.link(text, &client_path(client, rest)).button();
     if cx.core.resource_server(&cx.realm, &view).await?.is_some() {
         let disable = button("Turn off…", "/authorization/disable").dialog().only_if(!is_management);
-        let parts = authorization::parts(&cx, &client.id);
+        let parts = match cx.core.view_resource_server(&cx.actor, &cx.realm, &view).await {
+            Ok(_) => authorization::parts(&cx, &client.id),
+            Err(Error::Denied(_)) => {
+                Rows::default().with("You need the role view-authorization to see more.", [])
+            }
+            Err(error) => return Err(error),
+        };
         return Ok(page.with(parts.with("Authorization services are on for this client.", [disable])));
     }
     let (sentence, action) = match () {
