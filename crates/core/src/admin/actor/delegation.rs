@@ -149,6 +149,8 @@ impl Actor {
             (P::ManageOrganizationIdentityProviders, R::Organization(_)) => {
                 return may(P::ManageOrganizations, resource) && self.has(P::ManageIdentityProviders);
             }
+            (P::ViewResourceServer, _) => return may(P::ViewAuthorization, resource),
+            (P::ManageResourceServer, _) => return may(P::ManageAuthorization, resource),
             (P::ViewAuthorization | P::ManageAuthorization, R::Client(id)) => {
                 let own = if permission == P::ViewAuthorization { P::ViewClients } else { P::ManageClients };
                 return delegation.grants.is_version_2()
