@@ -63,6 +63,7 @@ mod invitations;
 mod keys;
 #[path = "../fixtures/leaves.rs"]
 mod leaves;
+mod legacy_exchange;
 mod lifespans;
 mod limits;
 mod login;

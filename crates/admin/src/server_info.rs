@@ -29,8 +29,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         shown.insert("systemInfo".to_owned(), system(now.0));
         shown.insert("cpuInfo".to_owned(), json!({"processorCount": processors()}));
     }
-    shown.insert("profileInfo".to_owned(), features::profile());
-    shown.insert("features".to_owned(), features::all());
+    shown.insert("profileInfo".to_owned(), features::profile(cx.core.features()));
+    shown.insert("features".to_owned(), features::all(cx.core.features()));
     shown.insert(
         "cryptoInfo".to_owned(),
         json!({

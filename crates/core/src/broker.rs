@@ -1,5 +1,6 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
+pub mod exchange;
 pub mod existing;
 pub mod links;
 pub(crate) mod logins;

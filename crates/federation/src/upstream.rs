@@ -8,6 +8,7 @@ mod cache;
 mod client_auth;
 mod diagnose;
 mod endpoints;
+mod external;
 mod keys;
 mod kinds;
 mod logout;
@@ -28,6 +29,7 @@ pub use oauth2::{HttpRequest, HttpResponse};
 pub use self::{
     client_auth::is_apple_key,
     diagnose::{Finding, Outcome, Step},
+    external::{ExternalToken, accepts_external_tokens},
     kinds::{default_display_name, signs_in},
     logout::{LogoutRequest, logout_url},
     settings::check_settings,

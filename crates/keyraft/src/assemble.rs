@@ -278,7 +278,9 @@ pub(crate) fn build_core(
         Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
             .context("failed to create the client for outbound requests")?;
     let copies = DiskCache::open(&config.general.data_dir.join("copies"), &keys);
-    Ok(Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies))
+    let core = Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies);
+    core.set_features(config.features);
+    Ok(core)
 }
 
 /// The hint for a server without an admin user.

@@ -8,6 +8,7 @@ use keyraft_core::{
         flows::{self, catalog as steps},
         identity_providers,
     },
+    features::{AdminPermissions, Features},
     realm::{
         client_policies,
         policies::password,
@@ -28,8 +29,8 @@ const USER_DEFINED: [&str; 6] =
 /// One of Keycloak's features.
 #[derive(Debug)]
 pub struct Feature {
-    /// Whether Keyraft has it.
-    pub is_built: bool,
+    /// Whether Keyraft has it, and it is switched on.
+    pub is_enabled: bool,
     /// Keycloak's name, such as `DEVICE_FLOW`.
     pub name: &'static str,
     /// Keycloak's type, such as `PREVIEW`.
@@ -39,12 +40,20 @@ pub struct Feature {
 }
 
 /// Lists Keycloak's features.
-pub fn features() -> impl Iterator<Item = Feature> {
+pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
     let lines = include_str!("server_info/features.txt").lines();
-    lines.filter(|line| !line.starts_with('#')).filter_map(|line| {
+    lines.filter(|line| !line.starts_with('#')).filter_map(move |line| {
         let mut words = line.split(' ');
         let (is_built, name, kind) = (words.next()? == "+", words.next()?, words.next()?);
-        Some(Feature { is_built, name, kind, dependencies: words.collect() })
+        let is_enabled = match name {
+            "AUTHORIZATION" => switches.authorization,
+            "ADMIN_FINE_GRAINED_AUTHZ" => switches.admin_permissions == Some(AdminPermissions::V1),
+            "ADMIN_FINE_GRAINED_AUTHZ_V2" => switches.admin_permissions == Some(AdminPermissions::V2),
+            "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
+            "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
+            _ => is_built,
+        };
+        Some(Feature { is_enabled, name, kind, dependencies: words.collect() })
     })
 }
 

@@ -24,7 +24,7 @@ use crate::client_policies::PolicyCheck;
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
 use crate::error_response::{ErrorResponse, json, no_store};
-use crate::grants::token_exchange::ExchangeError;
+use crate::grants::token_exchange::{ExchangeError, legacy};
 use crate::grants::{self, GrantError};
 use crate::protection::{self, Unprotected};
 use crate::realm_request::RealmRequest;
@@ -123,6 +123,9 @@ pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form
             about: &about,
             key: None,
         };
+        if legacy::is_for_provider(grant, &cx) {
+            return Ok(cors.open(Box::pin(legacy::provider_tokens(cx, events)).await));
+        }
         let answer = match redeem(grant, cx).await {
             Ok(tokens) => {
                 events.issued(&client, &tokens);
@@ -151,9 +154,12 @@ pub(crate) fn begin(req: &RealmRequest, params: &Params) -> Result<GrantType, To
     Ok(token_request::grant_type(params)?)
 }
 
-/// Runs the checks that follow client authentication, redeems the grant and issues the tokens.
-pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Result<TokenSet, TokenError> {
-    let grants::GrantContext { oidc, req, client, about, .. } = cx;
+/// Runs the checks that follow client authentication. Returns the key of the `DPoP` proof and the client policies.
+pub(crate) async fn admit(
+    grant: GrantType,
+    cx: grants::GrantContext<'_>,
+) -> Result<(Option<String>, PolicyCheck<'_>), TokenError> {
+    let grants::GrantContext { oidc, req, client, .. } = cx;
     if client.client.bearer_only {
         return Err(TokenError::BearerOnly);
     }
@@ -166,6 +172,13 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     if key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         return Err(ProofError::Missing.into());
     }
+    Ok((key, check))
+}
+
+/// Admits the request, redeems the grant and issues the tokens.
+pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Result<TokenSet, TokenError> {
+    let grants::GrantContext { oidc, req, client, about, .. } = cx;
+    let (key, mut check) = admit(grant, cx).await?;
     let cx = grants::GrantContext { key: key.as_deref(), ..cx };
     let mut permissions = None;
     let mut authorization = match grant {
@@ -185,10 +198,11 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     authorization.key.clone_from(&key);
     about.get_or_init(|| authorization.user.user.id.clone());
     policies::after_grant(&mut check, grant, &authorization.scope)?;
+    let target = authorization.target().unwrap_or(client);
     if scope::is_openid(Some(&authorization.scope)) {
-        protection::check_setting(client, Protected::IdToken)?;
+        protection::check_setting(target, Protected::IdToken)?;
     }
-    protection::check_mappers(&req.realm, client, Some(&authorization.scope))?;
+    protection::check_mappers(&req.realm, target, Some(&authorization.scope))?;
     let reloaded = cx.request_for(&authorization.user).await?;
     let req = reloaded.as_deref().unwrap_or(req);
     match issue::issue(oidc, req, client, authorization, &check.effects, permissions.as_ref()).await {

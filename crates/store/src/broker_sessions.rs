@@ -1,4 +1,4 @@
-//! Indexes brokered sessions by the identity provider's ids, and keeps its sealed ID token for logout.
+//! Indexes brokered sessions by the identity provider's ids, and keeps its sealed tokens for logout and exchange.
 
 use keyraft_model::{RealmId, UnixMs, UserId};
 
@@ -14,6 +14,11 @@ statements! {
            ON CONFLICT (realm_id, usr_id, sid, alias) DO UPDATE SET subject = excluded.subject, \
            upstream_sid = excluded.upstream_sid, sealed = excluded.sealed, check_ms = excluded.check_ms";
     ID_TOKEN = "SELECT sealed FROM broker_session WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
+    PUT_TOKENS = "INSERT INTO broker_session_token (realm_id, usr_id, sid, alias, sealed) VALUES ($1, $2, $3, $4, $5) \
+                  ON CONFLICT (realm_id, usr_id, sid, alias) DO UPDATE SET sealed = excluded.sealed";
+    TOKENS = "SELECT sealed FROM broker_session_token WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
+    REPLACE_TOKENS = "UPDATE broker_session_token SET sealed = $6 \
+                      WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4 AND sealed = $5";
     OF_SUBJECT = "SELECT realm_id, usr_id, sid, alias FROM broker_session \
                   WHERE realm_id = $1 AND alias = $2 AND subject = $3 AND sid > $4 ORDER BY sid LIMIT $5";
     OF_UPSTREAM = "SELECT realm_id, usr_id, sid, alias FROM broker_session \
@@ -85,6 +90,34 @@ pub async fn put(tx: &Tx, key: &Key, upstream: Upstream<'_>, check: UnixMs) -> R
 pub async fn id_token(on: &impl Source, key: &Key) -> Result<Option<String>, Error> {
     let sealed = on.row(ID_TOKEN, key.args()).await?.map(|row| row.text(ID_TOKEN, 0)).transpose()?;
     Ok(sealed.filter(|sealed| !sealed.is_empty()))
+}
+
+/// Stores the sealed token response of a session that has a row.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put_tokens(tx: &Tx, key: &Key, sealed: &str) -> Result<(), Error> {
+    let mut args = key.args();
+    args.extend(args![sealed]);
+    tx.exec(PUT_TOKENS, args).await.map(drop)
+}
+
+/// Returns the sealed token response of a session.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn tokens(on: &impl Source, key: &Key) -> Result<Option<String>, Error> {
+    on.row(TOKENS, key.args()).await?.map(|row| row.text(TOKENS, 0)).transpose()
+}
+
+/// Replaces the token response of a session, unless it has changed since it was read.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn replace_tokens(tx: &Tx, key: &Key, old: &str, new: &str) -> Result<(), Error> {
+    let mut args = key.args();
+    args.extend(args![old, new]);
+    tx.exec(REPLACE_TOKENS, args).await.map(drop)
 }
 
 /// Returns a page of the sessions that a provider names, in the order of their ids and after the id `after`.

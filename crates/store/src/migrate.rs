@@ -54,6 +54,7 @@ const FILES: &[(&str, &str)] = &[
     ("0016", include_str!("../../../migrations/0016_broker_tokens.sql")),
     ("0017", include_str!("../../../migrations/0017_directory_sync.sql")),
     ("0018", include_str!("../../../migrations/0018_authorization.sql")),
+    ("0019", include_str!("../../../migrations/0019_broker_session_tokens.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -11,7 +11,8 @@ use keyraft_cluster::{
     command::{
         AttachClient, Command, EndAndNotify, EndUser, FenceScope, Hash, LogoutNotification, MoveForward,
         NewNotification, NotificationTargets, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode,
-        Redemption, RevokeGrant, RotateRefresh, Rotation, SessionStep, Settled, StartSession, Touch, Used,
+        Redemption, RevokeGrant, RotateRefresh, Rotation, SessionStep, Settled, SignIn, StartSession, Touch,
+        Used,
     },
     session::{Kind, Limits, UserSession},
 };
@@ -143,6 +144,15 @@ impl Sessions {
     /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn start(&self, start: StartSession) -> Result<Started, Error> {
         started(self.write(Command::StartSession(start)).await?)
+    }
+
+    /// Starts an online or offline session for a user who has presented no credential, and keeps their login failures.
+    ///
+    /// # Errors
+    /// As [`Sessions::start`].
+    pub async fn start_unauthenticated(&self, start: StartSession, kind: Kind) -> Result<Started, Error> {
+        let sign_in = SignIn { session: SessionStep::Start(start, kind), attempt: None, is_counted: false };
+        started(self.write(Command::SignIn(sign_in)).await?)
     }
 
     /// Attaches a client to a live user session.

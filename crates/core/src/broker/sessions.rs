@@ -6,11 +6,12 @@ mod inbound;
 mod outbound;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_federation::identity::{BrokeredIdentity, Tokens};
 use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
 use keyraft_store::broker_sessions::{self, Key, Upstream};
 
 pub use self::inbound::UpstreamLogoutError;
+use super::tokens::{Row, succeed};
 use crate::{Core, Error, RealmView};
 
 /// The session note that names the provider of a brokered session.
@@ -34,6 +35,19 @@ impl Core {
         identity: &BrokeredIdentity,
         session: &UserSession,
     ) -> Result<(), Error> {
+        let keeps_tokens = self.features().legacy_token_exchange && provider.store_token != Some(true);
+        self.index_session(provider, identity, session, keeps_tokens).await?;
+        self.store_broker_tokens(realm, provider, identity, &session.user).await
+    }
+
+    /// Writes the row of a session that came from a provider and, with `keeps_tokens`, the provider's tokens.
+    pub(super) async fn index_session(
+        &self,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+        session: &UserSession,
+        keeps_tokens: bool,
+    ) -> Result<(), Error> {
         let key = &key_of(session, &provider.alias);
         let is_sent = provider.config("sendIdTokenOnLogout").is_none_or(is_true);
         let id_token = identity.tokens.get("id_token").filter(|_| is_sent);
@@ -44,8 +58,18 @@ impl Core {
             sealed: sealed.as_deref().unwrap_or_default(),
         };
         let check = next_check(session.last_use, session.expires);
-        self.write(async |tx| broker_sessions::put(&tx, key, upstream, check).await).await?;
-        self.store_broker_tokens(realm, provider, identity, &session.user).await
+        let tokens = &keeps_tokens.then(|| {
+            let tokens = succeed(&Tokens::default(), identity.tokens.clone(), session.last_use);
+            self.seal_tokens(&Row::Session(key.clone()), tokens)
+        });
+        self.write(async |tx| {
+            broker_sessions::put(&tx, key, upstream, check).await?;
+            if let Some(tokens) = tokens {
+                broker_sessions::put_tokens(&tx, key, tokens).await?;
+            }
+            Ok(())
+        })
+        .await
     }
 
     /// Ends the sessions that came from a provider, which is being deleted. As in Keycloak, no client is notified.
@@ -123,7 +147,7 @@ fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
     expires.clamp(now.plus(MIN_CHECK), now.plus(MAX_CHECK))
 }
 
-fn key_of(session: &UserSession, alias: &str) -> Key {
+pub(super) fn key_of(session: &UserSession, alias: &str) -> Key {
     let (realm, user) = (session.realm.clone(), session.user.clone());
     Key { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
 }

@@ -1,11 +1,12 @@
-//! Stores and refreshes the tokens of identity providers with `storeToken`.
+//! Stores and refreshes the tokens of identity providers: with a link if the provider has `storeToken`, and with a
+//! session for token exchange version 1.
 //!
 //! They are sealed and bound to their row. As in Keycloak, no export or representation contains them.
 
+mod row;
+
 use std::{sync::Arc, time::Duration};
 
-use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_crypto::digest;
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     upstream::UpstreamError,
@@ -15,12 +16,13 @@ use keyraft_store::broker_tokens::{self, Link};
 use serde_json::Value;
 use tokio::time::Instant;
 
+pub(super) use self::row::Row;
 use crate::{Core, Error, RealmView};
 
 /// The purpose of the key that seals the tokens.
 const PURPOSE: &str = "broker token";
 /// Keycloak's member for the Unix time at which the access token expires.
-const EXPIRATION: &str = "accessTokenExpiration";
+pub(super) const EXPIRATION: &str = "accessTokenExpiration";
 /// Keycloak's default of `minValidityToken`.
 const MIN_VALIDITY_SECS: i64 = 5;
 /// The time for which one request alone may refresh a row. It exceeds the deadline of the request to the provider.
@@ -65,21 +67,19 @@ impl Core {
             return Ok(());
         }
         let link = &link_of(realm, user, provider, identity.subject.clone());
+        let row = &Row::Link(link.clone());
         let now = self.sessions.view().await?.now();
         self.write(async |tx| {
             let previous = broker_tokens::find(&tx, link).await?;
-            let previous = previous.and_then(|sealed| self.open_tokens(link, &sealed)).unwrap_or_default();
+            let previous = previous.and_then(|sealed| self.open_tokens(row, &sealed)).unwrap_or_default();
             let tokens = succeed(&previous, identity.tokens.clone(), now);
-            broker_tokens::put(&tx, link, &self.seal_tokens(link, tokens)).await
+            broker_tokens::put(&tx, link, &self.seal_tokens(row, tokens)).await
         })
         .await?;
         Ok(())
     }
 
     /// Returns a user's stored tokens, after refreshing an access token that is about to expire.
-    ///
-    /// One request in the cluster refreshes, and the others wait for it: a provider that rotates refresh tokens would
-    /// take a second use for theft.
     ///
     /// # Errors
     /// [`BrokerTokenError`].
@@ -94,22 +94,34 @@ impl Core {
         }
         let identity = user.federated_identities().find(|one| one.identity_provider == provider.alias);
         let subject = identity.ok_or(BrokerTokenError::NotLinked)?.user_id.unwrap_or_default();
-        let link = link_of(realm, &user.id, provider, subject);
+        self.current_tokens(realm, provider, Row::Link(link_of(realm, &user.id, provider, subject))).await
+    }
+
+    /// Returns the tokens of a row, refreshed if necessary.
+    ///
+    /// One request in the cluster refreshes, and the others wait for it: a provider that rotates refresh tokens would
+    /// take a second use for theft.
+    pub(super) async fn current_tokens(
+        &self,
+        realm: &Arc<RealmView>,
+        provider: &IdentityProvider,
+        row: Row,
+    ) -> Result<Tokens, BrokerTokenError> {
         let validity = provider.config("minValidityToken").and_then(|secs| secs.parse().ok());
         let validity = validity.filter(|secs| *secs > 0).unwrap_or(MIN_VALIDITY_SECS);
         let (deadline, mut awaited) = (Instant::now() + MAX_WAIT, String::new());
         while Instant::now() < deadline {
-            let sealed = broker_tokens::find(&self.store, &link).await.map_err(Error::from)?;
+            let sealed = row.find(&self.store).await.map_err(Error::from)?;
             let sealed = sealed.ok_or(BrokerTokenError::Missing)?;
-            let tokens = self.open_tokens(&link, &sealed).ok_or(BrokerTokenError::Missing)?;
+            let tokens = self.open_tokens(&row, &sealed).ok_or(BrokerTokenError::Missing)?;
             if !needs_refresh(&tokens, self.sessions.view().await?.now(), validity) {
                 return Ok(tokens);
             }
-            if sealed != awaited && self.sessions.take_once(lease_of(&link, &sealed), REFRESH_LEASE).await? {
+            if sealed != awaited && self.sessions.take_once(row.lease(&sealed), REFRESH_LEASE).await? {
                 let (core, realm, provider) = (self.clone(), Arc::clone(realm), provider.clone());
                 // A task, so that a caller who disconnects does not lose a rotated refresh token.
                 let refresh =
-                    async move { core.refresh_row(&realm, &provider, &link, (&sealed, tokens)).await };
+                    async move { core.refresh_row(&realm, &provider, &row, (&sealed, tokens)).await };
                 return tokio::spawn(refresh).await.map_err(|error| Error::Internal(error.to_string()))?;
             }
             awaited = sealed;
@@ -123,26 +135,24 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &IdentityProvider,
-        link: &Link,
+        row: &Row,
         (sealed, tokens): (&str, Tokens),
     ) -> Result<Tokens, BrokerTokenError> {
         let now = self.sessions.view().await?.now();
         let refresh_token = tokens.get("refresh_token").unwrap_or_default();
         let answer = self.refresh_upstream_tokens(realm, provider, refresh_token).await;
         let answer = answer.map(|new| succeed(&tokens, new, now));
-        let next = &self.seal_tokens(link, answer.clone().unwrap_or(tokens));
-        self.write(async |tx| broker_tokens::replace(&tx, link, sealed, next).await)
-            .await
-            .map_err(Error::from)?;
+        let next = &self.seal_tokens(row, answer.clone().unwrap_or(tokens));
+        self.write(async |tx| row.replace(&tx, sealed, next).await).await.map_err(Error::from)?;
         answer.map_err(BrokerTokenError::Refresh)
     }
 
-    fn seal_tokens(&self, link: &Link, tokens: Tokens) -> String {
-        self.keys.derive(PURPOSE, "").seal(&aad(link), Value::Object(tokens.0).to_string().as_bytes())
+    pub(super) fn seal_tokens(&self, row: &Row, tokens: Tokens) -> String {
+        self.keys.derive(PURPOSE, "").seal(&row.aad(), Value::Object(tokens.0).to_string().as_bytes())
     }
 
-    fn open_tokens(&self, link: &Link, sealed: &str) -> Option<Tokens> {
-        let opened = self.keys.derive(PURPOSE, "").open(&aad(link), sealed);
+    fn open_tokens(&self, row: &Row, sealed: &str) -> Option<Tokens> {
+        let opened = self.keys.derive(PURPOSE, "").open(&row.aad(), sealed);
         let opened =
             opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens"));
         serde_json::from_slice(&opened.ok()?).ok()
@@ -153,25 +163,10 @@ fn link_of(realm: &RealmView, user: &UserId, provider: &IdentityProvider, subjec
     Link { realm: realm.id.clone(), user: user.clone(), alias: provider.alias.clone(), subject }
 }
 
-/// Binds sealed tokens to their row.
-fn aad(link: &Link) -> Vec<u8> {
-    serde_json::json!([link.realm, link.user, link.alias, link.subject]).to_string().into_bytes()
-}
-
-/// Returns the single-use marker for refreshing a row with these contents.
-fn lease_of(link: &Link, sealed: &str) -> OnceKey {
-    OnceKey {
-        kind: OnceKind::CredentialAction,
-        realm: link.realm.clone(),
-        owner: link.user.to_string(),
-        id: digest::sha256(format!("broker token refresh|{sealed}").as_bytes()),
-    }
-}
-
 /// Completes a token response with its expiry and with the tokens that it does not replace.
 ///
 /// Google, for one, sends a refresh token only with the first consent.
-fn succeed(previous: &Tokens, mut new: Tokens, now: UnixMs) -> Tokens {
+pub(super) fn succeed(previous: &Tokens, mut new: Tokens, now: UnixMs) -> Tokens {
     for (token, members) in
         [("refresh_token", &["refresh_token", "refresh_expires_in"][..]), ("id_token", &["id_token"][..])]
     {

@@ -96,6 +96,16 @@ impl Core {
         }
     }
 
+    /// Whether brute-force detection refuses a user for now, which holds for a provider's login too.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn is_locked_out(&self, realm: &RealmView, user: &UserId) -> Result<bool, Error> {
+        let view = self.sessions.view().await?;
+        let failures = view.failures(&realm.id, user).filter(|_| realm.brute_force_protected);
+        Ok(failures.is_some_and(|failures| view.now() < failures.not_before))
+    }
+
     /// Creates the user of a first login, with default and mapped roles and groups, `trustEmail` applied, and the link, in
     /// one transaction. `reviewed` is [`super::mappers::propose_user`] after the review.
     ///

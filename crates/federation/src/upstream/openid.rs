@@ -108,7 +108,7 @@ impl Upstream<'_> {
         Ok(claims)
     }
 
-    async fn user_info(
+    pub(super) async fn user_info(
         &self,
         endpoints: &Endpoints,
         bearer: &str,
@@ -176,7 +176,7 @@ impl Upstream<'_> {
     }
 
     /// Checks Google's `hd` claim. As in Keycloak, `*` admits every account.
-    fn check_hosted_domain(&self, claims: &JsonObject) -> Result<(), UpstreamError> {
+    pub(super) fn check_hosted_domain(&self, claims: &JsonObject) -> Result<(), UpstreamError> {
         let own = text(claims, "hd").unwrap_or_default();
         if self.kind.id != "google"
             || matches!(self.settings.text("hostedDomain"), None | Some("*"))

@@ -22,13 +22,7 @@ pub(super) fn run(settings: Settings) -> anyhow::Result<()> {
     let transient = origins.filter(|origin| !matches!(origin, Origin::File(..) | Origin::Default));
     let mut provided: Vec<_> =
         transient.map(|origin| origin.to_string()).filter(|name| !name.starts_with("KEYRAFT_")).collect();
-    provided.extend(
-        loaded
-            .config
-            .disabled_features
-            .iter()
-            .map(|feature| format!("--feature-{}=disabled", feature.name())),
-    );
+    provided.extend(loaded.config.feature_options());
     if !provided.is_empty() {
         warn(&[format!("`build` stores no options; `start` needs these too: {}", provided.join(", "))]);
     }

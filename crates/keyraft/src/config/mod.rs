@@ -106,6 +106,8 @@ pub(crate) struct Config {
     pub roots: Vec<CertificateDer<'static>>,
     /// Keycloak's features that the operator switched off.
     pub disabled_features: Vec<Feature>,
+    /// The state of the features that change what operations do.
+    pub features: keyraft_core::features::Features,
     /// The data folder of `dev-mem`, which is removed when the last copy of this value is dropped.
     pub temporary_folder: Option<Arc<TemporaryFolder>>,
 }
@@ -153,6 +155,13 @@ impl Loaded {
 }
 
 impl Config {
+    /// Returns the options that switch features as this configuration does.
+    pub(crate) fn feature_options(&self) -> Vec<String> {
+        let hidden =
+            self.disabled_features.iter().map(|feature| format!("--feature-{}=disabled", feature.name()));
+        hidden.chain(keycloak::features::options_of(self.features)).collect()
+    }
+
     /// Reads all sources, without the production checks.
     pub(crate) fn read(mode: Mode, sources: &Sources) -> Loaded {
         let (mut problems, mut warnings) = (Vec::new(), Vec::new());
@@ -178,6 +187,7 @@ impl Config {
             telemetry,
             bootstrap_admin: BootstrapAdmin::read(v, mode, p),
             roots: Vec::new(),
+            features: keycloak::features::of_core(&values.ignored),
             disabled_features: keycloak::features::disabled(&values.ignored),
             temporary_folder: None,
         };

@@ -64,11 +64,7 @@ impl AuthContext {
         if eligibility::check_user(realm, user).is_err() {
             return Ok(Some("user_disabled"));
         }
-        let view = self.core().sessions.view().await?;
-        let failures = view.failures(&realm.id, &user.user.id).filter(|_| realm.brute_force_protected);
-        Ok(failures
-            .is_some_and(|failures| view.now() < failures.not_before)
-            .then_some("user_temporarily_disabled"))
+        Ok(self.core().is_locked_out(realm, &user.user.id).await?.then_some("user_temporarily_disabled"))
     }
 
     /// Continues with the post broker login flow or the required actions, once [`AuthContext::user`] is linked.

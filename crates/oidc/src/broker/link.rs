@@ -115,9 +115,13 @@ fn is_redirect_uri(req: &RealmRequest, client: &Client, uri: &str) -> bool {
 
 /// Whether `hash` proves that the caller knows the session's id.
 fn is_hash(hash: &str, nonce: &str, session: &UserSession, client: &Client, alias: &str) -> bool {
-    let expected = digest::sha256(format!("{nonce}{}{}{alias}", session.sid, client.client_id).as_bytes());
     let given = encoding::from_base64url(hash.trim_end_matches('=')).unwrap_or_default();
-    digest::constant_time_eq(&given, &expected)
+    digest::constant_time_eq(&given, &hash_of(nonce, session, client, alias))
+}
+
+/// Returns the `hash` of a request to link an account.
+pub(crate) fn hash_of(nonce: &str, session: &UserSession, client: &Client, alias: &str) -> [u8; 32] {
+    digest::sha256(format!("{nonce}{}{}{alias}", session.sid, client.client_id).as_bytes())
 }
 
 /// Returns the authorization request that runs the action. It issues no code, so its PKCE challenge has no verifier.

@@ -1,7 +1,10 @@
 //! `urn:ietf:params:oauth:grant-type:token-exchange` (RFC 8693): a client exchanges a user's access token for one of
 //! its own.
 //!
-//! The client must have token exchange enabled and must be in the subject token's audience.
+//! The client must have token exchange enabled and must be in the subject token's audience. Other requests go to
+//! [`legacy`] if that feature is on.
+
+pub mod legacy;
 
 use std::sync::Arc;
 
@@ -25,7 +28,7 @@ use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Exchange, Issued};
 use crate::tokens::verify::{self, Token};
 
-/// The unsupported parameters of Keycloak's legacy exchange and of RFC 8693. Ignoring one would issue a different token
+/// The parameters that only version 1 has. Ignoring one would issue a different token
 /// than requested.
 const UNSUPPORTED: [&str; 3] = ["requested_subject", "requested_issuer", "subject_issuer"];
 
@@ -33,6 +36,10 @@ const UNSUPPORTED: [&str; 3] = ["requested_subject", "requested_issuer", "subjec
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
 pub enum ExchangeError {
+    #[error(transparent)]
+    Legacy(#[from] legacy::Refusal),
+    #[error("Unsupported grant_type")]
+    FeatureOff,
     #[error("Standard token exchange is not enabled for the requested client")]
     Off,
     #[error("Public client is not allowed to exchange token")]
@@ -78,6 +85,8 @@ impl ExchangeError {
     /// Returns the error response for the client.
     pub(super) fn error_response(&self) -> ErrorResponse {
         let code = match self {
+            Self::Legacy(refusal) => return refusal.error_response(),
+            Self::FeatureOff => ErrorCode::UnsupportedGrantType,
             Self::NotForClient => {
                 return ErrorResponse::new(StatusCode::FORBIDDEN, ErrorCode::AccessDenied, self.to_string());
             }
@@ -91,6 +100,7 @@ impl ExchangeError {
     /// Returns the event's `error`.
     pub(crate) const fn event_error(&self) -> &'static str {
         match self {
+            Self::Legacy(refusal) => refusal.event_error(),
             Self::Subject | Self::Actor => "invalid_token",
             Self::NotForClient => "not_allowed",
             Self::PublicClient => "invalid_client",
@@ -109,17 +119,10 @@ impl ExchangeError {
 /// See [`GrantError`].
 pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let GrantContext { oidc, req, client, params, .. } = cx;
-    if !client.client.is_attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED) {
-        return Err(ExchangeError::Off.into());
+    if legacy::applies(&cx) {
+        return Box::pin(legacy::redeem(cx)).await;
     }
-    if let Some(name) = UNSUPPORTED.into_iter().find(|name| params.get(name).is_some()) {
-        return Err(ExchangeError::Unsupported(name).into());
-    }
-    let presented = params.get("subject_token").ok_or(ExchangeError::Missing("subject_token"))?;
-    let kind = params.get("subject_token_type").ok_or(ExchangeError::Missing("subject_token_type"))?;
-    if Issued::named(kind) != Some(Issued::AccessToken) {
-        return Err(ExchangeError::SubjectType.into());
-    }
+    let presented = standard_subject(&cx)?;
     let view = oidc.core.sessions.view().await?;
     let now = view.now();
     let token = access_token(&cx, presented, now).ok_or(ExchangeError::Subject)?;
@@ -149,15 +152,15 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     }
     let is_held = held.is_some();
     let is_guest = live.session.is_some() && !is_held && issued != Issued::RefreshToken;
-    let stored_consent = (&live.client.client, &*token);
+    let subject = (&live.client.client, &*token);
     let (session, now) = match live.session {
         None => (None, now),
         Some(session) if is_held && !(issued == Issued::RefreshToken && wanted.is_some()) => {
-            link_to_subject_client(&cx, &session, stored_consent, issued).await?;
+            link_to_subject_client(&cx, &session, subject, issued).await?;
             (Some(Arc::unwrap_or_clone(session)), now)
         }
         Some(session) if issued == Issued::RefreshToken => {
-            let (session, now) = join(&cx, &session, stored_consent, scope.clone()).await?;
+            let (session, now) = join(&cx, &client.client, &session, subject, scope.clone()).await?;
             (Some(session), now)
         }
         Some(session) => {
@@ -178,11 +181,33 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
             issued,
             wants_id_token: keyraft_wire::oauth::scope::is_openid(wanted),
             is_guest,
+            target: None,
         }),
         scope,
         session,
         now,
     })
+}
+
+/// Returns the subject token, if the request is one for the standard exchange.
+fn standard_subject<'a>(cx: &GrantContext<'a>) -> Result<&'a str, ExchangeError> {
+    let GrantContext { oidc, client, params, .. } = *cx;
+    if !oidc.core.features().standard_token_exchange {
+        return Err(ExchangeError::FeatureOff);
+    }
+    if !client.client.is_attribute(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED) {
+        return Err(ExchangeError::Off);
+    }
+    if let Some(name) = UNSUPPORTED.into_iter().find(|name| params.get(name).is_some()) {
+        return Err(ExchangeError::Unsupported(name));
+    }
+    let presented = params.get("subject_token").ok_or(ExchangeError::Missing("subject_token"))?;
+    let kind = params.get("subject_token_type").ok_or(ExchangeError::Missing("subject_token_type"))?;
+    if Issued::named(kind) == Some(Issued::AccessToken) {
+        Ok(presented)
+    } else {
+        Err(ExchangeError::SubjectType)
+    }
 }
 
 /// Verifies an unexpired access token of this realm.
@@ -290,25 +315,19 @@ async fn check_consent(cx: &GrantContext<'_>, user: &UserRecord, scope: &str) ->
     Ok(())
 }
 
-/// Adds the client to the session, as a refresh token requires, and links it like [`link_to_subject_client`].
+/// Adds a client to the session, as a refresh token requires, and links it like [`link_to_subject_client`].
 async fn join(
     cx: &GrantContext<'_>,
+    client: &Client,
     session: &UserSession,
     (subject_client, token): (&Client, &Token),
     scope: String,
 ) -> Result<(UserSession, UnixMs), GrantError> {
-    let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
     let command = AttachClient {
         sid: session.sid.clone(),
-        realm: realm.id.clone(),
+        realm: cx.req.realm.id.clone(),
         user: session.user.clone(),
-        client: NewClientSession {
-            client: client.id.clone(),
-            limits: limits::of_client_session(realm, client, Kind::Online),
-            scope,
-            redirect_uri: None,
-            notes: acr_note(),
-        },
+        client: client_session(cx, client, Kind::Online, scope),
         code: None,
         login: None,
         notes: Notes::new(),
@@ -356,6 +375,16 @@ fn with_guest(mut session: UserSession, client: &Client, scope: String, now: Uni
     };
     session.clients.insert(client.id.clone(), guest);
     session
+}
+
+fn client_session(cx: &GrantContext<'_>, client: &Client, kind: Kind, scope: String) -> NewClientSession {
+    NewClientSession {
+        client: client.id.clone(),
+        limits: limits::of_client_session(&cx.req.realm.settings, client, kind),
+        scope,
+        redirect_uri: None,
+        notes: acr_note(),
+    }
 }
 
 fn acr_note() -> Notes {

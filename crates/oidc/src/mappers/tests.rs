@@ -51,7 +51,7 @@ fn tokens(mappers: Vec<ProtocolMapper>, change: impl Fn(&mut keyraft_model::Clie
     let refresh = RefreshClaims { jti: "R".into(), scope: &all, is_offline: false, reuse_id: None };
     let text = |claims: &Claims<'_>| serde_json::to_string(claims).unwrap();
     Tokens {
-        refresh: text(&builder.refresh_token(&claims, refresh, Some(UnixMs(NOON.0 + 1_800_000)))),
+        refresh: text(&builder.refresh_token(&client, &claims, refresh, Some(UnixMs(NOON.0 + 1_800_000)))),
         id: text(&builder.id_token(
             "I".into(),
             Hashes { access_token: Some("AH".into()), ..Hashes::default() },

@@ -35,6 +35,13 @@ impl GrantEvents<'_> {
         self.oidc.core.events.passed(&self.req.realm.settings, self.kind(), event);
     }
 
+    /// Emits the event of an exchange that returned an identity provider's token.
+    pub(crate) fn exchanged_for_provider(&self, client: &ClientView) {
+        let mut details = self.details(Some(client));
+        details.extend(self.of_exchange(true));
+        self.oidc.core.events.emit(&Event { details, ..self.event(self.kind(), Some(client)) });
+    }
+
     fn of_tokens(&self, client: &ClientView, tokens: &TokenSet) -> Event {
         let made = &tokens.made;
         let mut details = self.details(Some(client));
@@ -153,6 +160,12 @@ impl GrantEvents<'_> {
     /// Returns the details of an exchange: the subject token's client, once verified, and the requested parameters.
     fn of_exchange(&self, is_good: bool) -> Attributes {
         let mut details = events::details([("auth_method", "token_exchange")]);
+        if self.oidc.core.features().legacy_token_exchange {
+            let names = ["audience", "requested_subject", "requested_issuer", "subject_issuer"];
+            details.extend(events::details(
+                names.into_iter().filter_map(|name| Some((name, self.params.get(name)?))),
+            ));
+        }
         let presented = self.params.get("subject_token").filter(|_| is_good);
         if let Some(token) = presented.and_then(|token| jose::decode_unverified(token).ok()) {
             let client = token.claims.get("azp").and_then(serde_json::Value::as_str).unwrap_or_default();
@@ -161,6 +174,12 @@ impl GrantEvents<'_> {
                 ("subject_token_client_id", client),
                 ("requested_token_type", kind),
             ]));
+            if self.params.get("requested_subject").is_some() {
+                let name = ["preferred_username", "sub"]
+                    .into_iter()
+                    .find_map(|claim| token.claims.get(claim)?.as_str());
+                details.extend(events::details(name.map(|name| ("impersonator", name))));
+            }
         }
         details
     }

@@ -120,9 +120,10 @@ impl<'a> TokenBuilder<'a> {
         claims
     }
 
-    /// Builds a refresh token for `access`, the access token that it is issued with.
+    /// Builds a refresh token that `holder` can redeem. `access` is the access token that it is issued with.
     pub fn refresh_token(
         &self,
+        holder: &'a ClientView,
         access: &Claims<'a>,
         refresh: RefreshClaims<'a>,
         end: Option<UnixMs>,
@@ -134,7 +135,8 @@ impl<'a> TokenBuilder<'a> {
             sub: access.sub.clone(),
             nonce: access.nonce.clone(),
             // A confidential client authenticates with its credentials instead.
-            cnf: self.confirmation().filter(|_| self.context.client.client.public_client),
+            cnf: self.confirmation().filter(|_| holder.client.public_client),
+            azp: Some(holder.client.client_id.as_str().into()),
             scope: Some(refresh.scope.into()),
             authorization: access.authorization.clone(),
             aud_x: access.aud.clone(),

@@ -52,8 +52,15 @@ pub struct Authorization {
     pub now: UnixMs,
 }
 
+impl Authorization {
+    /// Returns the client whose scopes and mappers make the tokens, if it is not the one that asked for them.
+    pub(crate) fn target(&self) -> Option<&Arc<ClientView>> {
+        self.exchange.as_ref()?.target.as_ref()
+    }
+}
+
 /// The options of a token exchange (RFC 8693 section 2.2.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Exchange {
     /// The kind of token.
     pub issued: Issued,
@@ -61,6 +68,8 @@ pub struct Exchange {
     pub wants_id_token: bool,
     /// Whether the client has no client session.
     pub is_guest: bool,
+    /// The audience of a version 1 exchange. The tokens are those that it would get, but issued to the requester.
+    pub target: Option<Arc<ClientView>>,
 }
 
 /// A kind of token that an exchange issues.
@@ -183,6 +192,7 @@ pub async fn issue(
     effects: &Effects,
     permissions: Option<&Value>,
 ) -> Result<TokenSet, IssueError> {
+    let (requester, client) = (client, authorization.target().unwrap_or(client));
     let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
     let user = &authorization.user;
     let granted = GrantedScopes::of(realm, client, Some(&authorization.scope)).permitted(realm, user);
@@ -192,7 +202,7 @@ pub async fn issue(
     };
     let all = granted.all();
     // As in Keycloak, a response that is narrowed to exclude `openid` still has an ID token.
-    let exchange = authorization.exchange;
+    let exchange = authorization.exchange.as_ref();
     let is_openid = exchange.map_or(granted.is_openid(), |exchange| exchange.wants_id_token);
     let scopes = match &authorization.narrowed {
         Some(narrowed) => granted.narrowed(client, narrowed),
@@ -221,6 +231,7 @@ pub async fn issue(
     let tokens = TokenFactory {
         realm,
         client,
+        requester,
         authorization: &authorization,
         is_openid,
         omits_refresh_token: effects.omit_refresh_token,
@@ -309,6 +320,8 @@ struct Tokens {
 struct TokenFactory<'a> {
     realm: &'a RealmView,
     client: &'a ClientView,
+    /// The same as `client`, except in a version 1 exchange for another audience.
+    requester: &'a ClientView,
     authorization: &'a Authorization,
     is_openid: bool,
     omits_refresh_token: bool,
@@ -332,6 +345,13 @@ impl<'a> TokenFactory<'a> {
         };
         let mut claims = self.builder.access_token(kind, &random::uuid(), visible, expiries.access);
         claims.authorization = self.permissions.cloned().map(Claim::Json);
+        if self.authorization.target().is_some() {
+            let target = self.client.client.client_id.as_str();
+            claims.azp = Some(self.requester.client.client_id.as_str().into());
+            if !claims.aud.iter().any(|known| known == target) {
+                claims.aud.push(target.into());
+            }
+        }
         restrict(&mut claims, &self.authorization.audience)?;
         let access_token = sign(Use::AccessToken, self.realm, &self.client.client, &claims)?;
         let mut made = IssuedDetails {
@@ -353,7 +373,7 @@ impl<'a> TokenFactory<'a> {
                 let is_offline = session.kind == Kind::Offline;
                 let refresh = RefreshClaims { jti, scope: all, is_offline, reuse_id };
                 let builder = self.builder.bound_to(self.authorization.key.as_deref());
-                let mut claims = builder.refresh_token(&claims, refresh, expiries.refresh);
+                let mut claims = builder.refresh_token(self.requester, &claims, refresh, expiries.refresh);
                 claims.req_aud =
                     self.authorization.audience.iter().map(|client| client.as_str().into()).collect();
                 Some(sign(Use::RefreshToken, self.realm, &self.client.client, &claims)?)
@@ -364,11 +384,11 @@ impl<'a> TokenFactory<'a> {
     }
 
     fn issued(&self) -> Option<Issued> {
-        self.authorization.exchange.map(|exchange| exchange.issued)
+        self.authorization.exchange.as_ref().map(|exchange| exchange.issued)
     }
 
     fn is_guest(&self) -> bool {
-        self.authorization.exchange.is_some_and(|exchange| exchange.is_guest)
+        self.authorization.exchange.as_ref().is_some_and(|exchange| exchange.is_guest)
     }
 
     /// Builds an ID token that is bound to the accompanying access token.

@@ -11,7 +11,8 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn show(cx: Context) -> Result<Page, Error> {
-    let (enabled, absent): (Vec<_>, Vec<_>) = server_info::features().partition(|feature| feature.is_built);
+    let (enabled, absent): (Vec<_>, Vec<_>) =
+        server_info::features(cx.core.features()).partition(|feature| feature.is_enabled);
     // As in the admin API, versions are for those who manage the realm that they signed in to.
     let page = if cx.actor.privileges().allows(&cx.principal().realm.id, Permission::ManageRealm) {
         let (own, keycloak) = (env!("CARGO_PKG_VERSION"), export::VERSION);

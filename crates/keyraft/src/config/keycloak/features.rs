@@ -1,5 +1,7 @@
 //! Reads `--features`, `--features-disabled` and `--feature-<name>`.
 
+use keyraft_core::features::{AdminPermissions, Features};
+
 use super::{
     ignored::{Ignored, effective},
     variable_of,
@@ -7,10 +9,17 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, device-flow and impersonation can be disabled";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, device-flow, impersonation, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
+
+const AUTHORIZATION: &str = "authorization";
+const ADMIN_PERMISSIONS: &str = "admin-fine-grained-authz";
+const LEGACY_EXCHANGE: &str = "token-exchange";
+const STANDARD_EXCHANGE: &str = "token-exchange-standard";
+/// The features that change what operations do, as opposed to those that only have endpoints.
+const OF_CORE: [&str; 4] = [AUTHORIZATION, ADMIN_PERMISSIONS, LEGACY_EXCHANGE, STANDARD_EXCHANGE];
 
 /// Returns the option that switches a feature on (`true`) or off, if there is one.
 pub(super) fn switch<'a>(options: &'a [Ignored], feature: &str) -> Option<(&'a Ignored, bool)> {
@@ -28,18 +37,56 @@ pub(crate) fn disabled(options: &[Ignored]) -> Vec<Feature> {
     Feature::ALL.into_iter().filter(is_off).collect()
 }
 
+/// Returns the state of the features that change what operations do.
+pub(crate) fn of_core(options: &[Ignored]) -> Features {
+    let state = |feature| switch(options, feature).map(|(_, is_on)| is_on);
+    let authorization = state(AUTHORIZATION).unwrap_or(true);
+    let is_preview =
+        effective(options, ENABLED).is_some_and(|option| names(option).any(|name| name == "preview"));
+    let admin_permissions = match switch(options, ADMIN_PERMISSIONS) {
+        Some((_, false)) => None,
+        Some((option, true)) if selects_version_1(option) => Some(AdminPermissions::V1),
+        _ => Some(AdminPermissions::V2),
+    };
+    Features {
+        authorization,
+        admin_permissions: admin_permissions.filter(|_| authorization),
+        legacy_token_exchange: state(LEGACY_EXCHANGE).unwrap_or(is_preview),
+        standard_token_exchange: state(STANDARD_EXCHANGE).unwrap_or(true),
+    }
+}
+
+/// Returns the options that [`of_core`] turns into `features`.
+pub(crate) fn options_of(features: Features) -> Vec<String> {
+    let version = features.admin_permissions;
+    let values = [
+        (AUTHORIZATION, "disabled", !features.authorization),
+        (ADMIN_PERMISSIONS, "disabled", features.authorization && version.is_none()),
+        (ADMIN_PERMISSIONS, "v1", version == Some(AdminPermissions::V1)),
+        (LEGACY_EXCHANGE, "enabled", features.legacy_token_exchange),
+        (STANDARD_EXCHANGE, "disabled", !features.standard_token_exchange),
+    ];
+    let set = values.into_iter().filter(|(_, _, is_set)| *is_set);
+    set.map(|(name, value, _)| format!("--feature-{name}={value}")).collect()
+}
+
+fn selects_version_1(option: &Ignored) -> bool {
+    entries(option).any(|entry| entry == "v1" || entry.split_once(':') == Some((ADMIN_PERMISSIONS, "v1")))
+}
+
 /// Whether the option names only features that can be switched, so that all of it takes effect.
 pub(super) fn is_applied(option: &Ignored) -> bool {
-    let known = Feature::ALL.map(Feature::name);
-    (option.variable == DISABLED && names(option).all(|name| known.contains(&name)))
-        || known.iter().any(|name| option.variable == variable_of(&format!("feature-{name}")))
+    let known = || Feature::ALL.map(Feature::name).into_iter().chain(OF_CORE);
+    let is_list = option.variable == DISABLED || option.variable == ENABLED;
+    (is_list && names(option).all(|name| known().any(|known| known == name)))
+        || known().any(|name| option.variable == variable_of(&format!("feature-{name}")))
+}
+
+fn entries(option: &Ignored) -> impl Iterator<Item = &str> {
+    option.text.split(',').map(|entry| entry.trim_matches([' ', '"', '\'']))
 }
 
 /// Returns the features in a list, without their versions.
 fn names(option: &Ignored) -> impl Iterator<Item = &str> {
-    option
-        .text
-        .split(',')
-        .filter_map(|entry| entry.split(':').next())
-        .map(|name| name.trim_matches([' ', '"', '\'']))
+    entries(option).filter_map(|entry| entry.split(':').next())
 }

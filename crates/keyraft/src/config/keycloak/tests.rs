@@ -98,7 +98,7 @@ fn options_without_a_setting_stop_the_start_only_for_security() {
         ("--fips-mode=disabled", false),
         ("--features=preview,fips", true),
         ("--feature-fips=disabled", false),
-        ("--features-disabled=token-exchange-standard", true),
+        ("--features-disabled=token-exchange-standard", false),
         ("--features-disabled=ciba", false),
         ("--vault=file", true),
     ] {
@@ -202,4 +202,25 @@ fn single_feature_option_overrides_the_list() {
 
     assert_eq!(loaded.config.disabled_features, [Feature::Account, Feature::Impersonation]);
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
+}
+
+#[test]
+fn feature_options_switch_authorization_and_token_exchange() {
+    let (v1, legacy) = ("--feature-admin-fine-grained-authz=v1", "--feature-token-exchange=enabled");
+    let cases: [(&[&str], &[&str]); 9] = [
+        (&["--features=admin-fine-grained-authz,token-exchange-standard:v2"], &[]),
+        (&["--features=admin-fine-grained-authz:v2,scripts:v1"], &[]),
+        (&["--features=token-exchange:v1, admin-fine-grained-authz:v1"], &[v1, legacy]),
+        (&[v1, legacy], &[v1, legacy]),
+        (&["--features=preview"], &[legacy]),
+        (&["--features=preview", "--features-disabled=token-exchange"], &[]),
+        (&["--features-disabled=admin-fine-grained-authz"], &["--feature-admin-fine-grained-authz=disabled"]),
+        (&[v1, "--features-disabled=authorization"], &["--feature-authorization=disabled"]),
+        (&["--features-disabled=token-exchange-standard"], &["--feature-token-exchange-standard=disabled"]),
+    ];
+
+    for (flags, expected) in cases {
+        let features = super::features::of_core(&read(&command_line(flags)).ignored);
+        assert_eq!(super::features::options_of(features), expected, "{flags:?}");
+    }
 }

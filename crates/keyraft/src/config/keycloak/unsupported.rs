@@ -17,9 +17,7 @@ pub(crate) fn problems(config: &Config, options: &[Ignored]) -> Vec<Problem> {
     let is = |variable, wanted: &[&str]| {
         set(variable).filter(|option| wanted.iter().any(|text| option.text.trim().eq_ignore_ascii_case(text)))
     };
-    let switched = |feature, is_on| {
-        features::switch(options, feature).filter(|found| found.1 == is_on).map(|found| found.0)
-    };
+    let fips = features::switch(options, "fips").filter(|found| found.1).map(|found| found.0);
     let management = &config.management;
     let rules = [
         (is("KC_HTTPS_CLIENT_AUTH", &["required"]), "clients without a certificate could connect", USE_PROXY),
@@ -40,12 +38,7 @@ pub(crate) fn problems(config: &Config, options: &[Ignored]) -> Vec<Problem> {
             "algorithms would not be limited to FIPS 140",
             NO_FIPS,
         ),
-        (switched("fips", true), "algorithms would not be limited to FIPS 140", NO_FIPS),
-        (
-            switched("token-exchange-standard", false),
-            "clients that have token exchange enabled could use it",
-            "Turn off standard.token.exchange.enabled in each client, and stop disabling token-exchange-standard.",
-        ),
+        (fips, "algorithms would not be limited to FIPS 140", NO_FIPS),
         (
             set("KC_CONFIG_KEYSTORE"),
             "the options in the keystore would not apply",

@@ -1,0 +1,144 @@
+//! Exchanges tokens with identity providers, in both directions. The caller checks the provider's permission.
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::UserSession;
+use keyraft_federation::upstream::accepts_external_tokens;
+pub use keyraft_federation::{
+    identity::{BrokeredIdentity, Tokens},
+    upstream::{ExternalToken, UpstreamError},
+};
+use keyraft_model::{IdentityProvider, User};
+use serde_json::Value;
+
+use super::{
+    BrokerTokenError, mappers,
+    sessions::key_of,
+    tokens::{EXPIRATION, Row},
+    upstream::Connection,
+};
+use crate::{Core, Error, RealmView, UserRecord, auth::eligibility};
+
+/// A provider's token with the user whom it identifies.
+#[derive(Debug)]
+pub struct ExternalUser {
+    /// The provider's statements about the user.
+    pub identity: BrokeredIdentity,
+    /// The user who is linked to that identity.
+    pub user: Arc<UserRecord>,
+    /// Whether the exchange created the user.
+    pub is_new: bool,
+}
+
+/// The reason why a provider's token identifies no user.
+#[derive(Debug, thiserror::Error)]
+pub enum ExternalError {
+    /// The provider did not confirm the token.
+    #[error(transparent)]
+    Upstream(#[from] UpstreamError),
+    /// Another user has the username or the email address. Only a login can link them.
+    #[error("another user has the username or the email address")]
+    Exists,
+    /// The user is disabled.
+    #[error("the user is disabled")]
+    Disabled,
+    /// The user is locked out for now.
+    #[error("the user is locked out")]
+    LockedOut,
+    /// An internal error.
+    #[error("internal error")]
+    Failure(#[source] Error),
+}
+
+impl From<Error> for ExternalError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Conflict { .. } => Self::Exists,
+            Error::Invalid { .. } => Self::Upstream(UpstreamError::Invalid(error.to_string())),
+            other => Self::Failure(other),
+        }
+    }
+}
+
+/// Returns the provider whose tokens can be exchanged and whose alias or issuer is `issuer`.
+pub fn provider_of_issuer(realm: &RealmView, issuer: &str) -> Option<IdentityProvider> {
+    let is_usable = |provider: &IdentityProvider| {
+        provider.is_enabled() && provider.link_only != Some(true) && accepts_external_tokens(provider)
+    };
+    let has_issuer = |provider: &IdentityProvider| {
+        provider.config("issuer").is_some_and(|list| list.split(',').any(|own| own.trim() == issuer))
+    };
+    match realm.identity_provider(issuer) {
+        Some(provider) => Some(provider).filter(is_usable),
+        None if issuer.is_empty() => None,
+        None => realm.identity_providers().filter(is_usable).find(has_issuer),
+    }
+}
+
+/// Returns the Unix time at which a provider's access token expires, if it is known.
+pub fn expiry(tokens: &Tokens) -> Option<i64> {
+    tokens.0.get(EXPIRATION).and_then(Value::as_i64)
+}
+
+impl Core {
+    /// Verifies a provider's token, and updates or creates its user as a login does. As in Keycloak, no flow runs.
+    ///
+    /// # Errors
+    /// [`ExternalError`].
+    pub async fn user_of_external_token(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        token: ExternalToken<'_>,
+    ) -> Result<ExternalUser, ExternalError> {
+        let identity = Connection::new(self, realm, provider).client()?.identify(token).await?;
+        let identity =
+            mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)?;
+        let Some(user) = self.brokered_user(realm, &provider.alias, &identity.subject).await? else {
+            let proposed = mappers::propose_user(realm, provider, &identity)?;
+            let user = self.create_brokered_user(realm, provider, &identity, proposed).await?;
+            return Ok(ExternalUser { identity, user, is_new: true });
+        };
+        eligibility::check_user(realm, &user).map_err(|_| ExternalError::Disabled)?;
+        if self.is_locked_out(realm, &user.user.id).await? {
+            return Err(ExternalError::LockedOut);
+        }
+        let user = self.sync_brokered_user(realm, provider, &identity, &user.user.id).await?;
+        Ok(ExternalUser { identity, user, is_new: false })
+    }
+
+    /// Records a session that was started for a provider's token, so that the provider's logout ends it and the token
+    /// can be retrieved again.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn record_external_exchange(
+        &self,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+        session: &UserSession,
+    ) -> Result<(), Error> {
+        self.index_session(provider, identity, session, true).await
+    }
+
+    /// Returns the provider's tokens of a session or, failing that, those that are stored with the user's link.
+    ///
+    /// # Errors
+    /// [`BrokerTokenError`].
+    pub async fn tokens_for_exchange(
+        &self,
+        realm: &Arc<RealmView>,
+        provider: &IdentityProvider,
+        user: &User,
+        session: Option<&UserSession>,
+    ) -> Result<Tokens, BrokerTokenError> {
+        let is_linked = user.federated_identities().any(|link| link.identity_provider == provider.alias);
+        if let Some(session) = session.filter(|_| is_linked) {
+            match self.current_tokens(realm, provider, Row::Session(key_of(session, &provider.alias))).await {
+                Err(BrokerTokenError::Missing) => {}
+                found => return found,
+            }
+        }
+        self.broker_tokens(realm, provider, user).await
+    }
+}

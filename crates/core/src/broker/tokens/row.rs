@@ -1,0 +1,53 @@
+//! The two places in which a provider's tokens are stored.
+
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_crypto::digest;
+use keyraft_store::{Db, Error, Tx, broker_sessions, broker_tokens};
+use serde_json::json;
+
+/// The key of stored tokens.
+pub(in crate::broker) enum Row {
+    /// They live as long as a federated identity.
+    Link(broker_tokens::Link),
+    /// They live as long as a session.
+    Session(broker_sessions::Key),
+}
+
+impl Row {
+    pub(super) async fn find(&self, store: &Db) -> Result<Option<String>, Error> {
+        match self {
+            Self::Link(link) => broker_tokens::find(store, link).await,
+            Self::Session(key) => broker_sessions::tokens(store, key).await,
+        }
+    }
+
+    pub(super) async fn replace(&self, tx: &Tx, old: &str, new: &str) -> Result<(), Error> {
+        match self {
+            Self::Link(link) => broker_tokens::replace(tx, link, old, new).await,
+            Self::Session(key) => broker_sessions::replace_tokens(tx, key, old, new).await,
+        }
+    }
+
+    /// Binds sealed tokens to their row.
+    pub(super) fn aad(&self) -> Vec<u8> {
+        let columns = match self {
+            Self::Link(link) => json!([link.realm, link.user, link.alias, link.subject]),
+            Self::Session(key) => json!(["session", key.realm, key.user, key.sid, key.alias]),
+        };
+        columns.to_string().into_bytes()
+    }
+
+    /// Returns the single-use marker for refreshing a row with these contents.
+    pub(super) fn lease(&self, sealed: &str) -> OnceKey {
+        let (realm, user) = match self {
+            Self::Link(link) => (&link.realm, &link.user),
+            Self::Session(key) => (&key.realm, &key.user),
+        };
+        OnceKey {
+            kind: OnceKind::CredentialAction,
+            realm: realm.clone(),
+            owner: user.to_string(),
+            id: digest::sha256(format!("broker token refresh|{sealed}").as_bytes()),
+        }
+    }
+}

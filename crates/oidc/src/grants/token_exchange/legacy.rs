@@ -1,0 +1,160 @@
+//! Version 1 of Keycloak's token exchange, behind the feature `token-exchange`.
+//!
+//! A request first finds its subject: the user of a token of this realm, the user of a provider's token, or a user to
+//! impersonate. It then gets either tokens that carry the scopes and claims of a target client, or a provider's token.
+//! Fine-grained admin permissions decide everything except the exchange of a client's own token.
+
+mod refusal;
+mod session;
+mod subject;
+mod to_provider;
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::Notes;
+use keyraft_core::ClientView;
+use keyraft_model::Client;
+use keyraft_wire::oauth::{scope, token_request::GrantType};
+
+pub use self::refusal::Refusal;
+use self::subject::Subject;
+pub(crate) use self::to_provider::{is_requested as is_for_provider, respond as provider_tokens};
+use super::{ExchangeError, check_consent, check_holder, standard_subject, without_offline};
+use crate::{
+    grants::{GrantContext, GrantError},
+    protection,
+    tokens::{
+        GrantedScopes,
+        issue::{Authorization, Exchange, Issued, uses_refresh_tokens},
+        verify::Token,
+    },
+};
+
+/// Whether version 1 serves the request. As in Keycloak, the standard exchange has priority.
+pub(super) fn applies(cx: &GrantContext<'_>) -> bool {
+    cx.oidc.core.features().legacy_token_exchange && standard_subject(cx).is_err()
+}
+
+/// Redeems a request for this realm's tokens.
+pub(super) async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+    let subject = Subject::find(&cx).await?;
+    let reloaded = cx.request_for(&subject.user).await?;
+    let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
+    let wants_refresh = match cx.params.get("requested_token_type").map(Issued::named) {
+        None | Some(Some(Issued::RefreshToken)) => uses_refresh_tokens(cx.client),
+        Some(Some(Issued::AccessToken)) => false,
+        Some(_) => return Err(ExchangeError::RequestedType.into()),
+    };
+    let target = target(&cx, subject.token()).await?;
+    cx.require_admitted(&cx.client.client, &subject.user).await?;
+    cx.require_admitted(&target.client, &subject.user).await?;
+    let scope = granted_scope(&cx, &subject, &target)?;
+    // The target's settings protect its claims, whichever client asks for them.
+    protection::check(&cx.req.realm, &target, Some(&scope))
+        .map_err(|cause| Refusal::Unprotected(cause.to_string()))?;
+    check_consent(&cx, &subject.user, &scope).await?;
+    let entered = session::enter(&cx, &subject, &target.client, &scope, wants_refresh).await?;
+    let issued =
+        if entered.is_refreshable && wants_refresh { Issued::RefreshToken } else { Issued::AccessToken };
+    Ok(Authorization {
+        grant: GrantType::TokenExchange,
+        user: subject.user,
+        narrowed: None,
+        notes: Notes::new(),
+        nonce: None,
+        acr: Some("1".to_owned()),
+        rotation: None,
+        audience: Vec::new(),
+        key: None,
+        exchange: Some(Exchange {
+            issued,
+            wants_id_token: scope::is_openid(Some(&scope)),
+            is_guest: entered.is_guest,
+            target: Some(target).filter(|target| target.client.id != cx.client.client.id),
+        }),
+        scope,
+        session: entered.session,
+        now: entered.now,
+    })
+}
+
+/// Checks each requested audience and returns the first. Without one, the client itself is the target.
+async fn target(cx: &GrantContext<'_>, token: Option<&Token>) -> Result<Arc<ClientView>, GrantError> {
+    let mut targets = Vec::new();
+    for (_, named) in cx.params.iter().filter(|(name, _)| *name == "audience") {
+        targets.push(cx.oidc.core.client(&cx.req.realm, named).await?.ok_or(ExchangeError::UnknownAudience)?);
+    }
+    if targets.is_empty() {
+        targets.push(Arc::clone(cx.client));
+    }
+    for target in &targets {
+        check_target(cx, target, token).await?;
+    }
+    Ok(targets.swap_remove(0))
+}
+
+async fn check_target(
+    cx: &GrantContext<'_>,
+    target: &ClientView,
+    token: Option<&Token>,
+) -> Result<(), GrantError> {
+    let client = &cx.client.client;
+    if target.client.consent_required {
+        return Err(Refusal::ConsentRequired.into());
+    }
+    if !target.client.enabled {
+        return Err(ExchangeError::DisabledAudience.into());
+    }
+    if token.is_some_and(|token| is_foreign_to_public(client, token)) {
+        return Err(Refusal::NotHolder.into());
+    }
+    if target.client.id == client.id {
+        return Ok(token.map_or(Ok(()), |token| check_holder(client, token))?);
+    }
+    let scope = token.and_then(|token| token.text("scope"));
+    if cx.oidc.core.may_exchange_to_client(&cx.req.realm, cx.client, target, scope).await? {
+        Ok(())
+    } else {
+        Err(Refusal::NotAllowed("client not allowed to exchange to audience").into())
+    }
+}
+
+/// Whether a public client presents another client's token. Anyone can act as a public client.
+fn is_foreign_to_public(client: &Client, token: &Token) -> bool {
+    client.public_client && token.text("azp") != Some(&client.client_id)
+}
+
+/// Returns the target's default scopes with the optional ones that are requested and that a subject token has too.
+fn granted_scope(
+    cx: &GrantContext<'_>,
+    subject: &Subject,
+    target: &ClientView,
+) -> Result<String, GrantError> {
+    let held = subject.token().and_then(|token| token.text("scope"));
+    let requested = narrow(cx.params.standard("scope"), held);
+    let scopes = GrantedScopes::of(&cx.req.realm, target, Some(&requested));
+    let asks_for_offline = scopes.is_offline();
+    let scopes = scopes.permitted(&cx.req.realm, &subject.user);
+    if asks_for_offline && !scopes.is_offline() {
+        return Err(GrantError::OfflineNotAllowed);
+    }
+    // An exchange turns no online session into an offline one.
+    Ok(if subject.continues_online() { without_offline(&scopes.all()) } else { scopes.all() })
+}
+
+fn narrow(requested: Option<&str>, held: Option<&str>) -> String {
+    let is_held = |word: &&str| held.is_none_or(|held| scope::words(held).any(|own| own == *word));
+    scope::words(requested.or(held).unwrap_or_default()).filter(is_held).collect::<Vec<_>>().join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::narrow;
+
+    #[test]
+    fn exchange_adds_no_scope_to_those_of_the_subject_token() {
+        assert_eq!(narrow(None, Some("openid email")), "openid email");
+        assert_eq!(narrow(Some("email phone"), Some("openid email")), "email");
+        assert_eq!(narrow(Some("email phone"), None), "email phone");
+    }
+}

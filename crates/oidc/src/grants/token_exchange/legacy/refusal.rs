@@ -1,0 +1,107 @@
+//! The errors that only version 1 has.
+
+use http::StatusCode;
+use keyraft_core::broker::exchange::{ExternalError, UpstreamError};
+use keyraft_wire::oauth::ErrorCode;
+
+use crate::{
+    error_response::ErrorResponse,
+    grants::{GrantError, token_exchange::ExchangeError},
+};
+
+/// The reason why an exchange is refused. The messages are the `reason` of the event.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum Refusal {
+    /// The response does not say why, which prevents user enumeration.
+    #[error("{0}")]
+    NotAllowed(&'static str),
+    #[error("Client is not the holder of the token")]
+    NotHolder,
+    #[error("Client requires user consent")]
+    ConsentRequired,
+    #[error("{0}")]
+    Unprotected(String),
+    #[error("Parameter 'subject_token' or 'requested_subject' required")]
+    NoSubject,
+    #[error("Invalid token type, must be access token")]
+    SubjectType,
+    #[error("Invalid subject_issuer parameter")]
+    UnknownSubjectIssuer,
+    #[error("invalid token type")]
+    ExternalType,
+    #[error(transparent)]
+    External(ExternalError),
+    #[error("Invalid issuer")]
+    UnknownRequestedIssuer,
+    #[error("response_token_type_unsupported")]
+    ProviderTokenType,
+    #[error("identity provider is not linked")]
+    NotLinked,
+    #[error("identity provider is not linked, can only link to current user session")]
+    NotInSession,
+    #[error("linked token is expired")]
+    TokenExpired,
+}
+
+impl Refusal {
+    /// Returns the error response for the client.
+    pub(crate) fn error_response(&self) -> ErrorResponse {
+        let denied = |text: String| ErrorResponse::new(StatusCode::FORBIDDEN, ErrorCode::AccessDenied, text);
+        let code = match self {
+            Self::NotAllowed(_) => return denied("Client not allowed to exchange".to_owned()),
+            Self::NotHolder => return denied(self.to_string()),
+            Self::External(error) => return external(error),
+            Self::ConsentRequired => ErrorCode::InvalidClient,
+            Self::Unprotected(_) | Self::NoSubject | Self::SubjectType | Self::UnknownRequestedIssuer => {
+                ErrorCode::InvalidRequest
+            }
+            Self::UnknownSubjectIssuer => ErrorCode::InvalidIssuer,
+            Self::ExternalType => ErrorCode::InvalidToken,
+            Self::ProviderTokenType => ErrorCode::InvalidTarget,
+            Self::NotLinked | Self::NotInSession => ErrorCode::NotLinked,
+            Self::TokenExpired => ErrorCode::TokenExpired,
+        };
+        ErrorResponse::bad_request(code, self.to_string())
+    }
+
+    /// Returns the event's `error`.
+    pub(crate) const fn event_error(&self) -> &'static str {
+        match self {
+            Self::NotAllowed(_) | Self::NotHolder | Self::Unprotected(_) => "not_allowed",
+            Self::ConsentRequired => "consent_denied",
+            Self::NoSubject | Self::ProviderTokenType | Self::NotInSession => "invalid_request",
+            Self::UnknownSubjectIssuer => "invalid_issuer",
+            Self::ExternalType => "invalid_token_type",
+            Self::UnknownRequestedIssuer => "unknown_identity_provider",
+            Self::External(ExternalError::Exists) => "federated_identity_account_exists",
+            Self::External(ExternalError::Disabled) => "user_disabled",
+            Self::External(ExternalError::LockedOut) => "user_temporarily_disabled",
+            Self::External(ExternalError::Upstream(UpstreamError::Misconfigured(_))) => "invalid_config",
+            Self::SubjectType | Self::External(_) | Self::NotLinked | Self::TokenExpired => "invalid_token",
+        }
+    }
+}
+
+fn external(error: &ExternalError) -> ErrorResponse {
+    let text = match error {
+        ExternalError::Failure(error) => return ErrorResponse::failure(error),
+        ExternalError::Upstream(UpstreamError::Unreachable(_)) => {
+            let text = "The identity provider did not answer";
+            return ErrorResponse::new(StatusCode::BAD_GATEWAY, ErrorCode::TemporarilyUnavailable, text);
+        }
+        ExternalError::Upstream(_) => "invalid token",
+        ExternalError::Exists => "User already exists",
+        ExternalError::Disabled | ExternalError::LockedOut => "Invalid Token",
+    };
+    ErrorResponse::bad_request(ErrorCode::InvalidToken, text)
+}
+
+impl From<Refusal> for GrantError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::External(ExternalError::Failure(error)) => Self::Failure(error),
+            refusal => Self::Exchange(ExchangeError::Legacy(refusal)),
+        }
+    }
+}

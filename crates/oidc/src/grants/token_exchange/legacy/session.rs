@@ -1,0 +1,150 @@
+//! Joins or starts the session of the exchanged tokens.
+
+use keyraft_cluster::{
+    command::{AttachClient, StartSession},
+    handle,
+    session::{Kind, Notes, UserSession},
+};
+use keyraft_core::{
+    Error,
+    auth::sessions::{Started, new_limits},
+    broker::mappers,
+};
+use keyraft_model::{Client, UnixMs};
+use keyraft_wire::oauth::scope::OFFLINE_ACCESS;
+
+use super::subject::{Origin, Presented, Subject};
+use crate::{
+    grants::{
+        GrantContext, GrantError,
+        token_exchange::{client_session, join, link_to_subject_client, with_guest},
+    },
+    tokens::issue::Issued,
+};
+
+/// The session for the new tokens.
+pub(super) struct Entered {
+    /// It has a client session of the target, which is stored only in an online session.
+    pub(super) session: Option<UserSession>,
+    pub(super) now: UnixMs,
+    /// Whether the requesting client has no stored client session.
+    pub(super) is_guest: bool,
+    /// Whether a refresh token could be redeemed.
+    pub(super) is_refreshable: bool,
+}
+
+pub(super) async fn enter(
+    cx: &GrantContext<'_>,
+    subject: &Subject,
+    target: &Client,
+    scope: &str,
+    wants_refresh: bool,
+) -> Result<Entered, GrantError> {
+    let has_offline = scope.split(' ').any(|word| word == OFFLINE_ACCESS);
+    let (session, now) = match &subject.origin {
+        Origin::Token(presented) => resume(cx, presented, target, scope).await?,
+        Origin::Impersonation(_) | Origin::External(_) => {
+            let kind = if has_offline && wants_refresh { Kind::Offline } else { Kind::Online };
+            let (session, now) = start(cx, subject, target, scope, kind).await?;
+            (Some(session), now)
+        }
+    };
+    let Some(mut session) = session else {
+        return Ok(Entered { session: None, now, is_guest: false, is_refreshable: false });
+    };
+    let is_guest = !session.clients.contains_key(&cx.client.client.id);
+    let is_refreshable = !is_guest && (session.kind == Kind::Online || has_offline);
+    if !session.clients.contains_key(&target.id) {
+        session = with_guest(session, target, scope.to_owned(), now);
+    }
+    Ok(Entered { session: Some(session), now, is_guest, is_refreshable })
+}
+
+/// Adds the client and the target to the subject token's session. Revoking the subject token's client ends both.
+async fn resume(
+    cx: &GrantContext<'_>,
+    presented: &Presented,
+    target: &Client,
+    scope: &str,
+) -> Result<(Option<UserSession>, UnixMs), GrantError> {
+    let mut now = cx.oidc.core.sessions.view().await?.now();
+    let Some(mut session) = presented.live.session.as_deref().cloned() else { return Ok((None, now)) };
+    let subject = (&presented.live.client.client, &*presented.token);
+    if presented.token.is_guest() {
+        // No client session would end a refresh token when the subject token's client is revoked.
+        session.clients.retain(|_, _| false);
+        return Ok((Some(session), now));
+    }
+    if session.clients.contains_key(&cx.client.client.id) {
+        link_to_subject_client(cx, &session, subject, Issued::AccessToken).await?;
+    }
+    for client in [&cx.client.client, target] {
+        if session.kind == Kind::Online && !session.clients.contains_key(&client.id) {
+            (session, now) = join(cx, client, &session, subject, scope.to_owned()).await?;
+        }
+    }
+    Ok((Some(session), now))
+}
+
+async fn start(
+    cx: &GrantContext<'_>,
+    subject: &Subject,
+    target: &Client,
+    scope: &str,
+    kind: Kind,
+) -> Result<(UserSession, UnixMs), GrantError> {
+    let (core, realm, user) = (&cx.oidc.core, &cx.req.realm, &subject.user.user.id);
+    let command = StartSession {
+        sid: handle::new_sid(&realm.id, user),
+        realm: realm.id.clone(),
+        user: user.clone(),
+        limits: new_limits(realm, kind, false),
+        remember_me: false,
+        ip_address: cx.req.ip(),
+        notes: notes(cx, &subject.origin),
+        client: Some(client_session(cx, &cx.client.client, kind, scope.to_owned())),
+        code: None,
+        login: None,
+    };
+    let (mut session, mut now) = started(core.sessions.start_unauthenticated(command, kind).await?)?;
+    if kind == Kind::Online && target.id != cx.client.client.id {
+        let command = AttachClient {
+            sid: session.sid.clone(),
+            realm: realm.id.clone(),
+            user: user.clone(),
+            client: client_session(cx, target, kind, scope.to_owned()),
+            code: None,
+            login: None,
+            notes: Notes::new(),
+        };
+        (session, now) = started(core.sessions.attach_exchange_client(command, &cx.client.client.id).await?)?;
+    }
+    if let Origin::External(external) = &subject.origin {
+        core.record_external_exchange(&external.0, &external.1, &session).await?;
+    }
+    Ok((session, now))
+}
+
+fn started(outcome: Started) -> Result<(UserSession, UnixMs), Error> {
+    match outcome {
+        Started::Started { session, now } => Ok((*session, now)),
+        other => Err(Error::Internal(format!("failed to start the session of an exchange: {other:?}"))),
+    }
+}
+
+/// Returns Keycloak's notes of a new session, which mappers can read.
+fn notes(cx: &GrantContext<'_>, origin: &Origin) -> Notes {
+    let mut notes = Notes::new();
+    if let Origin::External(external) = origin {
+        notes.extend(mappers::session_notes(&cx.req.realm, &external.0, &external.1));
+        notes.insert("EXTERNAL_IDENTITY_PROVIDER".into(), external.0.alias.clone());
+        return notes;
+    }
+    notes.insert("IMPERSONATOR_CLIENT".into(), cx.client.client.id.to_string());
+    if let Origin::Impersonation(Some(presented)) = origin {
+        let impersonator = &presented.live.user.user;
+        notes.insert("IMPERSONATOR_ID".into(), impersonator.id.to_string());
+        notes.insert("IMPERSONATOR_USERNAME".into(), impersonator.username.clone());
+    }
+    notes
+}

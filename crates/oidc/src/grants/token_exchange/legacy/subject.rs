@@ -1,0 +1,184 @@
+//! Finds the user whom an exchange is about.
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::{
+    UserRecord,
+    admin::actor::Principal,
+    broker::exchange::{self, BrokeredIdentity, ExternalToken},
+    directory::Purpose,
+};
+use keyraft_crypto::jose;
+use keyraft_model::{EventType, IdentityProvider, UserId, text};
+
+use super::Refusal;
+use crate::{
+    events,
+    grants::{
+        GrantContext, GrantError,
+        token_exchange::{ExchangeError, access_token, check_binding, check_subject_token},
+    },
+    live::ActiveToken,
+    tokens::{issue::Issued, verify::Token},
+};
+
+const JWT: &str = "urn:ietf:params:oauth:token-type:jwt";
+
+/// A user, and the reason why the client may have tokens for them.
+pub(super) struct Subject {
+    pub(super) user: Arc<UserRecord>,
+    pub(super) origin: Origin,
+}
+
+/// How a request identifies its subject.
+pub(super) enum Origin {
+    /// By their access token.
+    Token(Presented),
+    /// By `requested_subject`, with the impersonator's access token unless the client impersonates them itself.
+    Impersonation(Option<Presented>),
+    /// By a provider's token.
+    External(Box<(IdentityProvider, BrokeredIdentity)>),
+}
+
+/// A valid access token of this realm.
+pub(super) struct Presented {
+    pub(super) token: Arc<Token>,
+    pub(super) live: ActiveToken,
+}
+
+impl Subject {
+    pub(super) async fn find(cx: &GrantContext<'_>) -> Result<Self, GrantError> {
+        let requested = cx.params.get("requested_subject");
+        let presented = match cx.params.get("subject_token") {
+            None => None,
+            Some(token) => match foreign_issuer(cx, token)? {
+                // Ignoring either parameter would issue another token than the client asked for.
+                Some(_) if requested.is_some() || cx.params.get("requested_issuer").is_some() => {
+                    return Err(Refusal::NotAllowed(
+                        "an external token can be exchanged only for its own user's tokens",
+                    )
+                    .into());
+                }
+                Some(issuer) => return Box::pin(external(cx, &issuer, token)).await,
+                None => Some(internal(cx, token).await?),
+            },
+        };
+        let subject = match (requested, presented) {
+            (Some(name), presented) => Self {
+                user: impersonated(cx, name, presented.as_ref()).await?,
+                origin: Origin::Impersonation(presented),
+            },
+            (None, Some(presented)) => {
+                Self { user: Arc::clone(&presented.live.user), origin: Origin::Token(presented) }
+            }
+            (None, None) => return Err(Refusal::NoSubject.into()),
+        };
+        cx.about.get_or_init(|| subject.user.user.id.clone());
+        Ok(subject)
+    }
+
+    /// Returns the request's access token of this realm.
+    pub(super) fn token(&self) -> Option<&Token> {
+        match &self.origin {
+            Origin::Token(presented) | Origin::Impersonation(Some(presented)) => Some(&presented.token),
+            Origin::Impersonation(None) | Origin::External(_) => None,
+        }
+    }
+
+    /// Whether the new tokens join the subject token's session, and that is not an offline one.
+    pub(super) fn continues_online(&self) -> bool {
+        matches!(&self.origin, Origin::Token(presented)
+            if presented.live.session.as_ref().is_none_or(|session| session.kind == Kind::Online))
+    }
+}
+
+/// Returns the issuer of the subject token, unless it is this realm.
+fn foreign_issuer(cx: &GrantContext<'_>, token: &str) -> Result<Option<String>, Refusal> {
+    let issuer = match cx.params.get("subject_issuer") {
+        Some(issuer) => Some(issuer.to_owned()),
+        None if cx.params.get("subject_token_type") == Some(JWT) => {
+            let claims = jose::decode_unverified(token).map_err(|_| Refusal::SubjectType)?.claims;
+            claims.get("iss").and_then(|issuer| issuer.as_str()).map(str::to_owned)
+        }
+        None => None,
+    };
+    Ok(issuer.filter(|issuer| issuer != cx.req.issuer.as_str()))
+}
+
+async fn internal(cx: &GrantContext<'_>, presented: &str) -> Result<Presented, GrantError> {
+    if cx
+        .params
+        .get("subject_token_type")
+        .is_some_and(|kind| Issued::named(kind) != Some(Issued::AccessToken))
+    {
+        return Err(Refusal::SubjectType.into());
+    }
+    let view = cx.oidc.core.sessions.view().await?;
+    let token = access_token(cx, presented, view.now()).ok_or(ExchangeError::Subject)?;
+    let live = check_subject_token(cx, &view, &token).await?;
+    check_binding(&cx.client.client, &token, cx.key)?;
+    Ok(Presented { token, live })
+}
+
+/// Returns the user with that username or id, if the token's user, or else the client, may impersonate them.
+async fn impersonated(
+    cx: &GrantContext<'_>,
+    name: &str,
+    presented: Option<&Presented>,
+) -> Result<Arc<UserRecord>, GrantError> {
+    let (core, realm) = (&cx.oidc.core, &cx.req.realm);
+    if presented.is_none() && cx.client.client.public_client {
+        return Err(Refusal::NotAllowed("public clients not allowed").into());
+    }
+    let by_name = core.find_user(realm, name).await?.filter(|found| found.user.username == text::lower(name));
+    let id = by_name.map_or_else(|| UserId::from(name), |found| found.user.id.clone());
+    let user = core.current_user(realm, &id, Purpose::SignIn).await?;
+    let user = user.filter(|user| user.user.service_account_client.is_none() && cx.is_eligible(user));
+    let user = user.ok_or(Refusal::NotAllowed("requested_subject not found"))?;
+    let impersonator = presented.map(|Presented { token, live }| Principal {
+        realm: Arc::clone(realm),
+        user: Arc::clone(&live.user),
+        client: Arc::clone(&live.client),
+        scopes: token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect(),
+    });
+    if core.may_impersonate_by_exchange(realm, impersonator.as_ref(), cx.client, &user).await? {
+        return Ok(user);
+    }
+    let reason = if presented.is_some() {
+        "subject not allowed to impersonate"
+    } else {
+        "client not allowed to impersonate"
+    };
+    Err(Refusal::NotAllowed(reason).into())
+}
+
+async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Subject, GrantError> {
+    let (core, realm) = (&cx.oidc.core, &cx.req.realm);
+    let provider = exchange::provider_of_issuer(realm, issuer).ok_or(Refusal::UnknownSubjectIssuer)?;
+    if !core.may_exchange_with_provider(realm, cx.client, &provider.alias).await? {
+        return Err(Refusal::NotAllowed("client not allowed to exchange subject_issuer").into());
+    }
+    let kind = cx.params.get("subject_token_type");
+    let token = match kind.map(Issued::named) {
+        None | Some(Some(Issued::AccessToken)) => ExternalToken::Access(token),
+        Some(Some(Issued::IdToken)) => ExternalToken::Id(token),
+        Some(None) if kind == Some(JWT) => ExternalToken::Jwt(token),
+        Some(_) => return Err(Refusal::ExternalType.into()),
+    };
+    let found = core.user_of_external_token(realm, &provider, token).await.map_err(Refusal::External)?;
+    let user = &found.user.user;
+    cx.about.get_or_init(|| user.id.clone());
+    if found.is_new {
+        let mut event = events::event(cx.req, EventType::Register, Some(&cx.client.client.client_id));
+        let details = [("register_method", "token-exchange"), ("identity_provider", provider.alias.as_str())];
+        event.details =
+            events::details(details.into_iter().chain(user.email.as_deref().map(|email| ("email", email))));
+        event.user_id = Some(user.id.to_string());
+        core.events.emit(&event);
+    }
+    if !cx.is_eligible(&found.user) {
+        return Err(GrantError::UserDisabled);
+    }
+    Ok(Subject { user: found.user, origin: Origin::External(Box::new((provider, found.identity))) })
+}

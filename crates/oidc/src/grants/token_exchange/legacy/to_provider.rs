@@ -1,0 +1,127 @@
+//! Answers a request with `requested_issuer`: the user's token from an identity provider.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_cluster::session::UserSession;
+use keyraft_core::broker::{BrokerTokenError, exchange};
+use keyraft_crypto::{encoding, random};
+use keyraft_model::IdentityProvider;
+use keyraft_wire::oauth::token_request::GrantType;
+use serde_json::{Value, json};
+
+use super::{
+    Refusal, is_foreign_to_public,
+    subject::{Origin, Subject},
+};
+use crate::{
+    broker::link::hash_of,
+    error_response::json,
+    grants::{GrantContext, GrantError},
+    token::{TokenError, admit, event::GrantEvents},
+    tokens::issue::Issued,
+};
+
+const LINK_URL: &str = "account-link-url";
+
+/// Whether the request asks for a provider's token.
+pub(crate) fn is_requested(grant: GrantType, cx: &GrantContext<'_>) -> bool {
+    grant == GrantType::TokenExchange && cx.params.get("requested_issuer").is_some() && super::applies(cx)
+}
+
+/// Returns the response, and emits its event. If the user has no token there, the error says where to link them.
+pub(crate) async fn respond(cx: GrantContext<'_>, events: GrantEvents<'_>) -> Response {
+    let mut link_url = None;
+    let (status, mut body) = match retrieve(cx, &mut link_url).await {
+        Ok(body) => {
+            events.exchanged_for_provider(cx.client);
+            (StatusCode::OK, body)
+        }
+        Err(error) => {
+            events.emit_error(Some(cx.client), &error);
+            let refusal = error.error_response();
+            if link_url.is_none() || refusal.status != StatusCode::BAD_REQUEST {
+                return refusal.into_response();
+            }
+            (
+                refusal.status,
+                json!({ "error": refusal.code.as_str(), "error_description": refusal.description }),
+            )
+        }
+    };
+    if let Some(url) = link_url {
+        body[LINK_URL] = url.into();
+    }
+    json(status, body.to_string())
+}
+
+async fn retrieve(cx: GrantContext<'_>, link_url: &mut Option<String>) -> Result<Value, TokenError> {
+    let (key, _) = admit(GrantType::TokenExchange, cx).await?;
+    let cx = GrantContext { key: key.as_deref(), ..cx };
+    let subject = Subject::find(&cx).await?;
+    let provider = permitted_provider(&cx, &subject).await?;
+    let session = match &subject.origin {
+        Origin::Token(presented) => presented.live.session.as_deref(),
+        _ => None,
+    };
+    let (issued, member) = match cx.params.get("requested_token_type").map(Issued::named) {
+        None | Some(Some(Issued::AccessToken)) => (Issued::AccessToken, "access_token"),
+        Some(Some(Issued::IdToken)) => (Issued::IdToken, "id_token"),
+        Some(_) => return Err(GrantError::from(Refusal::ProviderTokenType).into()),
+    };
+    let found = cx.oidc.core.tokens_for_exchange(&cx.req.realm, &provider, &subject.user.user, session).await;
+    // As in Keycloak, only an ID token that was itself exchanged is returned.
+    if issued == Issued::IdToken && !found.as_ref().is_ok_and(|tokens| tokens.get("access_token").is_none()) {
+        return Err(GrantError::from(Refusal::ProviderTokenType).into());
+    }
+    *link_url = session.map(|session| link_url_of(&cx, &provider, session));
+    let tokens = found.map_err(refusal)?;
+    let now = cx.oidc.core.sessions.view().await?.now().secs();
+    let lifetime = exchange::expiry(&tokens).map(|end| end - now);
+    let token = tokens.get(member).filter(|_| lifetime.is_none_or(|secs| secs > 0));
+    Ok(json!({
+        member: token.ok_or(GrantError::from(Refusal::TokenExpired))?,
+        "expires_in": lifetime.unwrap_or(0),
+        "refresh_expires_in": 0,
+        "not-before-policy": 0,
+        "issued_token_type": issued.as_str(),
+    }))
+}
+
+async fn permitted_provider(
+    cx: &GrantContext<'_>,
+    subject: &Subject,
+) -> Result<IdentityProvider, GrantError> {
+    let realm = &cx.req.realm;
+    let provider = realm.identity_provider(cx.params.get("requested_issuer").unwrap_or_default());
+    let provider = provider.filter(IdentityProvider::is_enabled).ok_or(Refusal::UnknownRequestedIssuer)?;
+    if !cx.oidc.core.may_exchange_with_provider(realm, cx.client, &provider.alias).await? {
+        return Err(Refusal::NotAllowed("client not allowed to exchange for requested_issuer").into());
+    }
+    if subject.token().is_some_and(|token| is_foreign_to_public(&cx.client.client, token)) {
+        return Err(Refusal::NotHolder.into());
+    }
+    cx.require_admitted(&cx.client.client, &subject.user).await?;
+    Ok(provider)
+}
+
+fn refusal(error: BrokerTokenError) -> GrantError {
+    match error {
+        BrokerTokenError::NotStoring => Refusal::NotInSession.into(),
+        BrokerTokenError::NotLinked | BrokerTokenError::Missing => Refusal::NotLinked.into(),
+        BrokerTokenError::Refresh(error) => {
+            tracing::warn!(%error, "failed to refresh a broker token for an exchange");
+            Refusal::TokenExpired.into()
+        }
+        BrokerTokenError::Failure(error) => error.into(),
+    }
+}
+
+/// Returns the URL of client-initiated account linking, to which the client adds its `redirect_uri`.
+fn link_url_of(cx: &GrantContext<'_>, provider: &IdentityProvider, session: &UserSession) -> String {
+    let (nonce, client) = (random::uuid(), &cx.client.client);
+    let hash = encoding::base64url(&hash_of(&nonce, session, client, &provider.alias));
+    let mut query = url::form_urlencoded::Serializer::new(String::new());
+    query.extend_pairs([("nonce", &nonce), ("hash", &hash), ("client_id", &client.client_id)]);
+    let alias = url::form_urlencoded::byte_serialize(provider.alias.as_bytes()).collect::<String>();
+    format!("{}/broker/{}/link?{}", cx.req.issuer.as_str(), alias.replace('+', "%20"), query.finish())
+}
