@@ -77,6 +77,10 @@ fn krb5_conf_gives_only_the_kdcs_of_the_realm() {
 
     assert_eq!(found, ["one.test port 88", "two.test port 750", "::1 port 89"]);
     assert_eq!(kdcs_in(file, "C.TEST"), []);
+    for end in ["\r\n", "\r"] {
+        let saved = format!("\u{feff}[realms]{end}A.TEST = {{{end}kdc = one.test{end}}}");
+        assert_eq!(kdcs_in(&saved, "A.TEST")[0].host, "one.test");
+    }
 }
 
 proptest! {
