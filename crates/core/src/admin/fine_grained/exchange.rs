@@ -19,6 +19,7 @@ use crate::{
 
 impl Core {
     /// Whether `client` has the `token-exchange` permission of `target`: Keycloak's `ClientPermissions.canExchangeTo`.
+    /// Policies on client scopes test `token_scope`, the `scope` of the subject token.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -27,9 +28,15 @@ impl Core {
         realm: &RealmView,
         client: &ClientView,
         target: &ClientView,
+        token_scope: Option<&str>,
     ) -> Result<bool, Error> {
-        self.client_is_granted(realm, client, Subject::Client(target.client.id.as_str()), TOKEN_EXCHANGE)
-            .await
+        self.client_is_granted(
+            realm,
+            (client, token_scope),
+            Subject::Client(target.client.id.as_str()),
+            TOKEN_EXCHANGE,
+        )
+        .await
     }
 
     /// Whether `client` has the `token-exchange` permission of an identity provider.
@@ -45,7 +52,7 @@ impl Core {
         let Some(id) = realm.identity_provider(alias).and_then(|provider| provider.internal_id) else {
             return Ok(false);
         };
-        self.client_is_granted(realm, client, Subject::IdentityProvider(&id), TOKEN_EXCHANGE).await
+        self.client_is_granted(realm, (client, None), Subject::IdentityProvider(&id), TOKEN_EXCHANGE).await
     }
 
     /// Whether `user` may be impersonated in a token exchange through `client`, by `impersonator` or else by the client
@@ -71,7 +78,7 @@ impl Core {
         }
         let Some(principal) = impersonator else {
             return Ok(self
-                .client_is_granted(realm, client, Subject::Users, UserAction::Impersonate.scope())
+                .client_is_granted(realm, (client, None), Subject::Users, UserAction::Impersonate.scope())
                 .await?
                 && self.client_has_admin_roles_of(realm, client, user).await?);
         };
@@ -90,15 +97,20 @@ impl Core {
     async fn client_is_granted(
         &self,
         realm: &RealmView,
-        client: &ClientView,
+        (client, token_scope): (&ClientView, Option<&str>),
         subject: Subject<'_>,
         scope: &str,
     ) -> Result<bool, Error> {
         let Some((AdminPermissions::V1, set)) = self.admin_policies(realm).await? else { return Ok(false) };
         let account = self.service_account(realm, &client.client.id).await?;
-        let requester =
-            &requester::of_client(realm, client, account.as_deref(), self.sessions.view().await?.now());
-        Ok(v1::is_granted(Context { set: &set, realm, requester }, subject, &[scope]))
+        let now = self.sessions.view().await?.now();
+        let mut requester = requester::of_client(realm, client, account.as_deref(), now);
+        if let Some(token_scope) = token_scope {
+            let scopes = token_scope.split(' ').filter_map(|name| realm.scope_by_name(name));
+            requester.client_scopes = scopes.map(|scope| scope.id.clone()).collect();
+            requester.claims.insert("scope".to_owned(), vec![token_scope.to_owned()]);
+        }
+        Ok(v1::is_granted(Context { set: &set, realm, requester: &requester }, subject, &[scope]))
     }
 
     /// Prevents privilege escalation: whether the client's service account has every admin role of the user.
