@@ -52,8 +52,13 @@ pub(crate) fn serve(
         scopes: &scopes,
         registration: req.realm.registration_allowed,
     });
-    if !oidc.core.features().authorization {
-        document.grant_types_supported.retain(|grant| *grant != GrantType::UmaTicket.as_str());
+    let features = oidc.core.features();
+    let switched = [
+        (GrantType::UmaTicket, features.authorization),
+        (GrantType::TokenExchange, features.standard_token_exchange || features.legacy_token_exchange),
+    ];
+    for (off, _) in switched.into_iter().filter(|(_, is_on)| !is_on) {
+        document.grant_types_supported.retain(|grant| *grant != off.as_str());
     }
     match render(&document) {
         Ok(body) => {

@@ -132,7 +132,8 @@ impl Rpt<'_> {
         let reuse_id = realm.revoke_refresh_token.then(random::uuid);
         let refresh = RefreshClaims { jti, scope: &granted, is_offline: false, reuse_id };
         let end = limits::refresh_token_end(&realm.settings, &client.client, session, held, self.now);
-        let claims = TokenBuilder::new(context).bound_to(self.key).refresh_token(access, refresh, end);
+        let claims =
+            TokenBuilder::new(context).bound_to(self.key).refresh_token(client, access, refresh, end);
         response.refresh_token = Some(sign(Use::RefreshToken, realm, &client.client, &claims)?);
         response.refresh_expires_in = end.map_or(0, |end| end.secs() - self.now.secs());
         Ok(())
