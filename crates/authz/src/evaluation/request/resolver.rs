@@ -103,7 +103,9 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
         let missing: Vec<_> = scopes.filter(|scope| !has_scope(&access.scopes, scope)).collect();
         self.evaluator.budget.spend(1 + access.scopes.len() + missing.len())?;
         if !access.is_granted {
-            missing.into_iter().for_each(|scope| add_scope(access, scope));
+            for scope in missing {
+                add_scope(access, scope);
+            }
         } else if !missing.is_empty() {
             // Prevents privilege escalation: Keycloak grants these scopes with the shared ones, without evaluating them.
             self.unshared.push(Access { resource: access.resource, scopes: missing, ..Access::default() });
