@@ -48,10 +48,14 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         Some((option, true)) if selects_version_1(option) => Some(AdminPermissions::V1),
         _ => Some(AdminPermissions::V2),
     };
+    let legacy_token_exchange = match switch(options, LEGACY_EXCHANGE) {
+        Some((option, is_on)) => is_on && selects_legacy_exchange(option),
+        None => is_preview,
+    };
     Features {
         authorization,
         admin_permissions: admin_permissions.filter(|_| authorization),
-        legacy_token_exchange: state(LEGACY_EXCHANGE).unwrap_or(is_preview),
+        legacy_token_exchange,
         standard_token_exchange: state(STANDARD_EXCHANGE).unwrap_or(true),
     }
 }
@@ -72,6 +76,12 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
 
 fn selects_version_1(option: &Ignored) -> bool {
     entries(option).any(|entry| entry == "v1" || entry.split_once(':') == Some((ADMIN_PERMISSIONS, "v1")))
+}
+
+/// Whether an option of this feature has a value that Keycloak accepts. `false` or `:v2` must not switch it on.
+fn selects_legacy_exchange(option: &Ignored) -> bool {
+    let values = ["enabled", "v1", LEGACY_EXCHANGE, "token-exchange:v1"];
+    entries(option).any(|entry| values.iter().any(|value| entry.eq_ignore_ascii_case(value)))
 }
 
 /// Whether the option names only features that can be switched, so that all of it takes effect.

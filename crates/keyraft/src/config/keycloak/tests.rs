@@ -207,7 +207,9 @@ fn single_feature_option_overrides_the_list() {
 #[test]
 fn feature_options_switch_authorization_and_token_exchange() {
     let (v1, legacy) = ("--feature-admin-fine-grained-authz=v1", "--feature-token-exchange=enabled");
-    let cases: [(&[&str], &[&str]); 9] = [
+    let cases: [(&[&str], &[&str]); 11] = [
+        (&["--feature-token-exchange=false"], &[]),
+        (&["--features=token-exchange:v2"], &[]),
         (&["--features=admin-fine-grained-authz,token-exchange-standard:v2"], &[]),
         (&["--features=admin-fine-grained-authz:v2,scripts:v1"], &[]),
         (&["--features=token-exchange:v1, admin-fine-grained-authz:v1"], &[v1, legacy]),
