@@ -89,8 +89,15 @@ async fn tokens_are_exchanged_with_a_provider_that_permits_it() -> Result<()> {
     assert_eq!(claims(theirs.text("access_token")?)?["sub"], ada.id);
     assert_eq!((&theirs.body["refresh_token"], &theirs.body["id_token"]), (&Value::Null, &Value::Null));
 
+    let provider = realm.path("/identity-provider/instances/partner");
+    let mut settings = keyraft.read(&provider).await?;
+    settings["config"]["disableUserInfo"] = json!("true");
+    keyraft.admin(Method::PUT, &provider, Some(settings)).await?;
+    assert_eq!(exchange(&app, &[token, ISSUER]).await?.refusal(), (400, "invalid_token"));
+    assert_eq!(exchange(&app, &[token, JWT]).await?.status, 200);
+
     let path = realm.path(&format!("/users/{}", user["sub"].as_str().unwrap_or_default()));
     keyraft.admin(Method::PUT, &path, Some(json!({ "enabled": false }))).await?;
-    assert_eq!(exchange(&app, &[token, ISSUER]).await?.refusal(), (400, "invalid_token"));
+    assert_eq!(exchange(&app, &[token, JWT]).await?.refusal(), (400, "invalid_token"));
     Ok(())
 }

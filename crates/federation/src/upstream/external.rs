@@ -56,6 +56,8 @@ impl Upstream<'_> {
         let (profile, claims) = if (is_jwt || self.kind.id == "keycloak-oidc") && self.validates_signatures()
         {
             self.by_signature(&endpoints, encoded, is_id).await?
+        } else if !self.kind.is_social() && self.settings.is_on("disableUserInfo") {
+            return Err(invalid(format!("{WHAT} needs the userinfo endpoint, which is disabled")));
         } else {
             let (profile, user_info) = self.oauth_profile(&endpoints, encoded).await?;
             self.check_hosted_domain(&user_info)?;
