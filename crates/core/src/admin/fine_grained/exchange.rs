@@ -3,10 +3,12 @@
 //! Only version 1 of admin permissions has `token-exchange` permissions. Without it, only the role `impersonation` and
 //! the scope `impersonate` of version 2 allow anything.
 
+use std::sync::Arc;
+
 use keyraft_authz::{PolicySet, evaluation::Context};
 
 use super::{
-    Check, UserAction, is_admin_role,
+    Check, UserAction,
     v1::{self, Subject, TOKEN_EXCHANGE},
 };
 use crate::{
@@ -14,7 +16,6 @@ use crate::{
     admin::actor::{Permission, Principal},
     authorization::requester,
     features::AdminPermissions,
-    realm::authz,
 };
 
 impl Core {
@@ -63,24 +64,24 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn may_impersonate_by_exchange(
         &self,
-        realm: &RealmView,
+        realm: &Arc<RealmView>,
         impersonator: Option<&Principal>,
-        client: &ClientView,
+        client: &Arc<ClientView>,
         user: &UserRecord,
     ) -> Result<bool, Error> {
         let policies = self.admin_policies(realm).await?;
         let of_version_1: Option<&PolicySet> =
             policies.as_ref().filter(|(version, _)| *version == AdminPermissions::V1).map(|(_, set)| &**set);
-        let through = impersonator.map(|_| client);
+        let through = impersonator.map(|_| &**client);
         let now = self.sessions.view().await?.now();
         if of_version_1.is_some_and(|set| !v1::is_impersonatable(set, realm, user, through, now)) {
             return Ok(false);
         }
         let Some(principal) = impersonator else {
             return Ok(self
-                .client_is_granted(realm, (client, None), Subject::Users, UserAction::Impersonate.scope())
+                .client_is_granted(realm, (&**client, None), Subject::Users, UserAction::Impersonate.scope())
                 .await?
-                && self.client_has_admin_roles_of(realm, client, user).await?);
+                && self.client_has_permissions_of(realm, client, user).await?);
         };
         let actor = self.administrator(principal, realm).await?;
         // Version 1 has checked the user above, with the client. In version 2, Keycloak evaluates the policies for the
@@ -113,18 +114,20 @@ impl Core {
         Ok(v1::is_granted(Context { set: &set, realm, requester: &requester }, subject, &[scope]))
     }
 
-    /// Prevents privilege escalation: whether the client's service account has every admin role of the user.
-    async fn client_has_admin_roles_of(
+    /// Prevents privilege escalation: whether the client, with its service account if it has one, has every admin role
+    /// and fine-grained permission of the user.
+    async fn client_has_permissions_of(
         &self,
-        realm: &RealmView,
-        client: &ClientView,
+        realm: &Arc<RealmView>,
+        client: &Arc<ClientView>,
         user: &UserRecord,
     ) -> Result<bool, Error> {
-        let management = self.management_client_ids(realm).await?;
-        let account = self.service_account(realm, &client.client.id).await?;
-        let held = account.as_deref().map(|account| authz::held_roles(realm, account)).unwrap_or_default();
-        let mut needed = authz::held_roles(realm, user);
-        needed.retain(|role| is_admin_role(realm, &management, role));
-        Ok(needed.iter().all(|role| held.iter().any(|own| own.id == role.id)))
+        let principal = Principal {
+            realm: Arc::clone(realm),
+            user: self.service_account(realm, &client.client.id).await?.unwrap_or_default(),
+            client: Arc::clone(client),
+            scopes: Vec::new(),
+        };
+        Ok(self.administrator(&principal, realm).await?.has_all_permissions_of_user(realm, user))
     }
 }
