@@ -29,14 +29,20 @@ async fn exchange(client: &Shop<'_>, form: &[(&str, &str)]) -> Result<Reply> {
 
 /// Switches on the permissions at `path`, and grants one of their scopes to a client.
 async fn permit(realm: &Realm<'_>, path: &str, scope: &str, client: &Shop<'_>) -> Result<()> {
+    permit_by(realm, path, scope, ("client", &client.uuid)).await
+}
+
+/// Like [`permit`], for the `client` or `user` with that id.
+async fn permit_by(realm: &Realm<'_>, path: &str, scope: &str, (kind, holder): (&str, &str)) -> Result<()> {
     let keyraft = realm.keyraft();
     keyraft.admin(Method::PUT, &realm.path(path), Some(json!({ "enabled": true }))).await?;
     let permissions = keyraft.read(&realm.path(path)).await?;
     let id = permissions["scopePermissions"][scope].as_str().context("no permission")?;
     let server = format!("/clients/{}/authz/resource-server", management(realm).await?);
-    let policy = json!({ "name": format!("{id} for {}", client.client_id), "clients": [client.uuid] });
+    let mut policy = json!({ "name": format!("{id} for {holder}") });
+    policy[format!("{kind}s")] = json!([holder]);
     let name = policy["name"].clone();
-    keyraft.admin(Method::POST, &realm.path(&format!("{server}/policy/client")), Some(policy)).await?;
+    keyraft.admin(Method::POST, &realm.path(&format!("{server}/policy/{kind}")), Some(policy)).await?;
     let path = realm.path(&format!("{server}/permission/scope/{id}"));
     let mut permission = keyraft.read(&path).await?;
     permission["policies"] = json!([name]);
@@ -91,7 +97,8 @@ async fn client_exchanges_a_token_for_an_audience_that_permits_it() -> Result<()
         "{access}"
     );
     assert_eq!(next.text("issued_token_type")?, "urn:ietf:params:oauth:token-type:refresh_token");
-    assert_eq!(claims(next.text("id_token")?)?["aud"], "stock");
+    let id_token = claims(next.text("id_token")?)?;
+    assert_eq!((&id_token["aud"], &id_token["azp"]), (&json!("stock"), &json!("orders")));
     assert!(stock.is_active(next.text("access_token")?).await?);
     assert_eq!(stock.refresh(next.text("refresh_token")?).await?.status, 400);
     assert_eq!(access_claims(&orders.refresh(next.text("refresh_token")?).await?)?["azp"], "orders");
@@ -180,6 +187,8 @@ async fn impersonation_needs_the_permission_of_the_user_or_the_client() -> Resul
             );
             assert_eq!(exchange(&batch, &[("requested_subject", name)]).await?.refusal(), DENIED, "{name}");
         }
+        permit_by(&realm, "/users-management-permissions", "manage", ("user", &alice.id)).await?;
+        assert_eq!(exchange(&batch, &[for_alice]).await?.refusal(), DENIED);
         assert_eq!(exchange(&batch, &[]).await?.refusal(), (400, "invalid_request"));
     }
     Ok(())

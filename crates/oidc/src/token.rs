@@ -168,7 +168,11 @@ pub(crate) async fn admit(
     token_request::is_unambiguous(cx.params, grant)?;
     let key = dpop::proof(oidc, req, &Method::POST, "token", None).await?;
     let mut check = PolicyCheck::new(req, &client.client, cx.params);
-    policies::before_grant(&mut check, grant, &client.client, wanted)?;
+    if grant == GrantType::TokenExchange && legacy::applies(&cx) {
+        policies::before_legacy_exchange(&mut check, wanted)?;
+    } else {
+        policies::before_grant(&mut check, grant, &client.client, wanted)?;
+    }
     if key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         return Err(ProofError::Missing.into());
     }

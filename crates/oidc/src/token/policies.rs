@@ -31,6 +31,14 @@ pub(crate) fn before_grant(
     })
 }
 
+/// Like [`before_grant`], for version 1 of token exchange, which no setting of the client disables.
+pub(super) fn before_legacy_exchange(
+    check: &mut PolicyCheck<'_>,
+    scope: Option<&str>,
+) -> Result<(), TokenError> {
+    check.run(Event::TokenExchange, scope).map_err(refused)
+}
+
 /// Runs the events that come after a grant is redeemed; `scope` is what it granted.
 pub(crate) fn after_grant(
     check: &mut PolicyCheck<'_>,

@@ -9,7 +9,7 @@ mod session;
 mod subject;
 mod to_provider;
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::session::Notes;
 use keyraft_core::ClientView;
@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Whether version 1 serves the request. As in Keycloak, the standard exchange has priority.
-pub(super) fn applies(cx: &GrantContext<'_>) -> bool {
+pub(crate) fn applies(cx: &GrantContext<'_>) -> bool {
     cx.oidc.core.features().legacy_token_exchange && standard_subject(cx).is_err()
 }
 
@@ -80,8 +80,11 @@ pub(super) async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantE
 
 /// Checks each requested audience and returns the first. Without one, the client itself is the target.
 async fn target(cx: &GrantContext<'_>, token: Option<&Token>) -> Result<Arc<ClientView>, GrantError> {
-    let mut targets = Vec::new();
+    let (mut targets, mut seen) = (Vec::new(), HashSet::new());
     for (_, named) in cx.params.iter().filter(|(name, _)| *name == "audience") {
+        if !seen.insert(named) {
+            continue;
+        }
         targets.push(cx.oidc.core.client(&cx.req.realm, named).await?.ok_or(ExchangeError::UnknownAudience)?);
     }
     if targets.is_empty() {

@@ -9,6 +9,7 @@ use keyraft_core::{
     Error,
     auth::sessions::{Started, new_limits},
     broker::mappers,
+    realm::limits,
 };
 use keyraft_model::{Client, UnixMs};
 use keyraft_wire::oauth::scope::OFFLINE_ACCESS;
@@ -75,15 +76,26 @@ async fn resume(
         session.clients.retain(|_, _| false);
         return Ok((Some(session), now));
     }
-    if session.clients.contains_key(&cx.client.client.id) {
+    if is_live(cx, &session, &cx.client.client, now) {
         link_to_subject_client(cx, &session, subject, Issued::AccessToken).await?;
     }
     for client in [&cx.client.client, target] {
-        if session.kind == Kind::Online && !session.clients.contains_key(&client.id) {
+        if is_live(cx, &session, client, now) {
+            continue;
+        }
+        if session.kind == Kind::Online {
             (session, now) = join(cx, client, &session, subject, scope.to_owned()).await?;
+        } else {
+            session.clients.remove(&client.id);
         }
     }
     Ok((Some(session), now))
+}
+
+/// Whether the client has a client session that has not expired. The tokens of an expired one would be invalid at once.
+fn is_live(cx: &GrantContext<'_>, session: &UserSession, client: &Client, now: UnixMs) -> bool {
+    let held = session.clients.get(&client.id);
+    held.is_some_and(|held| now < limits::client_session_end(&cx.req.realm.settings, client, session, held))
 }
 
 async fn start(
