@@ -1,5 +1,6 @@
 //! Authorization services: the resource servers of clients, which `keyraft_authz` evaluates.
 
+mod quota;
 pub mod representation;
 pub mod requester;
 pub mod requests;

@@ -33,6 +33,10 @@ async fn resources_are_managed_by_their_owner_and_the_resource_server() -> Resul
     if keyraft.is_own() {
         // Keycloak overwrites the other user's resource.
         bea.expect(409, &create, json!({ "name": "Mine", "_id": id })).await?;
+        bea.expect(409, &create, json!({ "name": "Mine", "_id": "Gallery" })).await?;
+        let scopes: Vec<_> = (0..1000).map(|number| format!("s{number}")).collect();
+        let full = bea.expect(400, &create, json!({ "name": "Mine", "resource_scopes": scopes })).await?;
+        assert_eq!(full["error_description"], "Users can add scopes only up to a total of 1000");
     }
     assert_eq!(bea.get(&format!("{RESOURCES}?owner=ada")).await?, json!([]));
     assert_eq!(ada.get(RESOURCES).await?, json!([id]));

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use keyraft_authz::PolicySet;
 use keyraft_model::{AuthzScopeId, ResourceId, TicketId, UnixMs, UserId, authorization::Ticket};
 
+use super::quota;
 use crate::{Core, Error, RealmView, admin::audit::Audit};
 
 /// Scopes of a resource that a user was refused.
@@ -20,7 +21,7 @@ impl Core {
     /// Adds a pending ticket for each request that an owner can grant. Writes nothing if all of them exist.
     ///
     /// # Errors
-    /// [`Error::Unavailable`]; [`Error::Invalid`] if the resource server has reached a limit.
+    /// [`Error::Unavailable`]; [`Error::Invalid`] if the requester or the resource server has reached a limit.
     pub async fn request_access(
         &self,
         realm: &RealmView,
@@ -33,7 +34,9 @@ impl Core {
             return Ok(());
         }
         self.edit_resource_server(realm, &set.server.id, |edit| {
-            for (resource, scope) in missing(edit, requester, requests) {
+            let wanted = missing(edit, requester, requests);
+            quota::check_requests(edit, requester, wanted.len())?;
+            for (resource, scope) in wanted {
                 edit.put_ticket(Ticket {
                     id: TicketId::random(),
                     resource,

@@ -12,7 +12,7 @@ mod tickets;
 
 use std::sync::{Arc, OnceLock};
 
-use keyraft_authz::Edit;
+use keyraft_authz::{Edit, PolicySet};
 use keyraft_model::{ClientUuid, UserId, authorization::Resource, text};
 use keyraft_store::users;
 
@@ -22,6 +22,7 @@ pub use self::{
     policies::UmaPolicyInput,
     tickets::{TicketFilter, TicketInput},
 };
+use super::quota;
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
     admin::{
@@ -79,10 +80,13 @@ impl Core {
     }
 
     /// Like [`Self::edit_resource_server`], for a change that a rule of sharing may refuse. A refusal changes nothing.
+    ///
+    /// The quota of `user` applies; the resource server itself has none.
     async fn edit_or_refuse<T: Send>(
         &self,
         realm: &RealmView,
         client: &ClientUuid,
+        user: Option<&UserId>,
         change: impl Fn(&mut Edit) -> Result<(T, Audit), SharingError> + Send + Sync,
     ) -> Result<T, SharingError> {
         // Prevents privilege escalation: the policies of these clients grant admin permissions.
@@ -97,8 +101,15 @@ impl Core {
                 Error::Denied("a rule of sharing refuses the change")
             }
         };
-        let edited =
-            Box::pin(self.edit_resource_server(realm, client, |edit| change(edit).map_err(abort))).await;
+        let edited = Box::pin(self.edit_resource_server(realm, client, |edit| {
+            let before = PolicySet::clone(edit);
+            let outcome = change(edit).map_err(abort)?;
+            if let Some(user) = user {
+                quota::check_owner(&before, edit, user)?;
+            }
+            Ok(outcome)
+        }))
+        .await;
         edited.map_err(|error| refusal.into_inner().unwrap_or_else(|| error.into()))
     }
 

@@ -18,6 +18,9 @@ use crate::{
     storage::read::is_unstorable,
 };
 
+/// The maximum number of scopes in the grants of one change, taken together.
+const MAX_GRANTED_SCOPES: usize = 5_000;
+
 /// A list of a user's resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Selection {
@@ -198,8 +201,12 @@ impl Core {
         grants: &[Grant],
         unlisted: Unlisted,
     ) -> Result<(), SharingError> {
+        if grants.iter().map(|grant| grant.scopes.len()).sum::<usize>() > MAX_GRANTED_SCOPES {
+            let rule = format!("One request can grant at most {MAX_GRANTED_SCOPES} scopes");
+            return Err(SharingError::Invalid(rule));
+        }
         let now = self.sessions.view().await?.now();
-        self.edit_or_refuse(realm, &owned.client.client.id, |edit| {
+        self.edit_or_refuse(realm, &owned.client.client.id, owned.resource.owner.as_ref(), |edit| {
             let current =
                 edit.resource(&owned.resource.id).filter(|found| found.owner == owned.resource.owner);
             let resource = current.ok_or(SharingError::ResourceNotFound)?.clone();

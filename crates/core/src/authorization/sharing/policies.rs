@@ -145,7 +145,7 @@ impl Core {
         caller.shareable(set, resource)?;
         let subjects = self.subjects_of(&caller.realm, input).await?;
         let id = PolicyId::random();
-        let saved = self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        let saved = self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let resource = caller.shareable(edit, resource)?;
             let new = Policy {
                 id: id.clone(),
@@ -182,7 +182,7 @@ impl Core {
     ) -> Result<(), SharingError> {
         caller.policy(set, id)?;
         let (subjects, actor) = (self.subjects_of(&caller.realm, input).await?, self.auditor(caller).await?);
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (stored, resource) = caller.policy(edit, id)?;
             if !input.names_only(resource) {
                 return Err(invalid("Uma permission resource cannot be changed"));
@@ -205,7 +205,7 @@ impl Core {
     /// [`SharingError`].
     pub async fn delete_uma_policy(&self, caller: &Caller, id: &str) -> Result<(), SharingError> {
         let actor = self.auditor(caller).await?;
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (permission, resource) = caller.policy(edit, id)?;
             if edit.tickets_for(&resource.id).any(|ticket| ticket.policy.as_ref() == Some(&permission.id)) {
                 return Err(SharingError::Conflict);

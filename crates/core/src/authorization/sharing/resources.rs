@@ -57,8 +57,13 @@ impl Core {
         let owner = OwnerInput { id: Some(caller.owner_id(caller.owner()).to_owned()), name: None };
         let input = ResourceInput { owner: Some(owner), ..input };
         let (actor, names) = (self.auditor(caller).await?, caller.names());
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             require_remote_management(edit)?;
+            // An id takes precedence over a name, so it would capture all requests for the resource server's resource.
+            let is_taken = input.id.as_deref().is_some_and(|id| edit.resource_by_name(None, id).is_some());
+            if is_taken && caller.owner().is_some() {
+                return Err(SharingError::Conflict);
+            }
             let id = representation::create_resource(edit, &names, &input)?;
             let output = show_resource(edit, &names, caller.managed(edit, id.as_str())?, true);
             let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
@@ -80,7 +85,7 @@ impl Core {
         input: &ResourceInput,
     ) -> Result<(), SharingError> {
         let (actor, input) = (self.auditor(caller).await?, recorded(input, id));
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             caller.managed(edit, id)?;
             representation::put_resource(edit, &Names::default(), &input)?;
             let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
@@ -96,7 +101,7 @@ impl Core {
     /// [`SharingError`].
     pub async fn delete_registered_resource(&self, caller: &Caller, id: &str) -> Result<(), SharingError> {
         let (actor, names) = (self.auditor(caller).await?, caller.names());
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let deleted = show_resource(edit, &names, caller.managed(edit, id)?, true);
             edit.remove_resource(&id.into());
             let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));

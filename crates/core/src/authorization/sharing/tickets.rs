@@ -68,7 +68,7 @@ impl Core {
             }
         };
         let now = self.sessions.view().await?.now();
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let resource =
                 edit.resource(&id.into()).ok_or_else(|| SharingError::UnknownResource(id.into()))?;
             if !caller.manages(resource) {
@@ -109,7 +109,7 @@ impl Core {
     pub async fn decide_ticket(&self, caller: &Caller, input: &TicketInput) -> Result<(), SharingError> {
         let id = input.id.as_deref().ok_or(SharingError::TicketNotFound)?;
         let now = self.sessions.view().await?.now();
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (ticket, resource) = find(edit, id)?;
             if !caller.manages(resource) {
                 let rule = "can be updated only by the owner or by the resource server";
@@ -131,7 +131,7 @@ impl Core {
     /// # Errors
     /// [`SharingError`].
     pub async fn delete_ticket(&self, caller: &Caller, id: &str) -> Result<(), SharingError> {
-        self.edit_or_refuse(&caller.realm, caller.server(), |edit| {
+        self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (ticket, resource) = find(edit, id)?;
             if !is_visible(caller, resource, ticket) {
                 let rule = "can be deleted only by the owner, the requester, or the resource server";

@@ -1,0 +1,71 @@
+//! Limits what users add to a resource server, so that they cannot take the room of others or of administrators.
+//!
+//! A change that adds nothing is never refused, so a user who is over a limit can still clean up.
+
+use keyraft_authz::{Edit, PolicySet};
+use keyraft_model::UserId;
+
+use crate::Error;
+
+/// The most entries that one user owns in a resource server, and the most pending requests of one user.
+const MAX_PER_USER: usize = 20_000;
+
+/// The most scopes up to which users can add more. A scope has no owner and outlives its resource.
+const MAX_SCOPES: usize = 1_000;
+
+/// The size up to which users can fill a resource server.
+const MAX_SIZE: usize = Edit::MAX_ENTITIES / 10 * 9;
+
+/// Checks a change that a user has made as an owner.
+pub(super) fn check_owner(before: &PolicySet, after: &PolicySet, user: &UserId) -> Result<(), Error> {
+    if after.size() > before.size() {
+        check_size(after.size())?;
+    }
+    if after.scopes().nth(MAX_SCOPES).is_some() && after.scopes().count() > before.scopes().count() {
+        return Err(exceeded(format!("Users can add scopes only up to a total of {MAX_SCOPES}")));
+    }
+    let total = owned(after, user);
+    if total > MAX_PER_USER && total > owned(before, user) {
+        return Err(exceeded(format!(
+            "A user may have at most {MAX_PER_USER} resources, policies and tickets"
+        )));
+    }
+    Ok(())
+}
+
+/// Checks that a user may add this many requests for access.
+pub(super) fn check_requests(set: &PolicySet, user: &UserId, added: usize) -> Result<(), Error> {
+    check_size(set.size() + added)?;
+    if set.tickets_of(user).filter(|ticket| ticket.granted.is_none()).count() + added > MAX_PER_USER {
+        return Err(exceeded(format!("A user may have at most {MAX_PER_USER} pending requests")));
+    }
+    Ok(())
+}
+
+fn check_size(size: usize) -> Result<(), Error> {
+    if size > MAX_SIZE {
+        return Err(exceeded("The resource server has no room for more entries of users".to_owned()));
+    }
+    Ok(())
+}
+
+/// Counts a user's resources with their tickets, and the user's policies.
+fn owned(set: &PolicySet, user: &UserId) -> usize {
+    let resources = set.resources_of(Some(user)).map(|resource| {
+        let attributes = resource.attributes.iter().flat_map(|(name, values)| values.iter().chain([name]));
+        let texts = resource.uris.iter().chain(&resource.icon_uri).chain(attributes);
+        weight(texts, resource.scopes.len()) + set.tickets_for(&resource.id).count()
+    });
+    let policies = set.policies_of(user).map(|policy| weight(policy.description.iter(), policy.scopes.len()));
+    resources.chain(policies).sum()
+}
+
+/// An entry counts once, and once more for each KiB of memory that its texts and scopes take.
+fn weight<'a>(texts: impl Iterator<Item = &'a String>, scopes: usize) -> usize {
+    const OVERHEAD: usize = 32;
+    1 + (texts.map(|text| text.len() + OVERHEAD).sum::<usize>() + scopes * OVERHEAD) / 1024
+}
+
+fn exceeded(rule: String) -> Error {
+    Error::Invalid { field: "resourceServer".to_owned(), rule }
+}
