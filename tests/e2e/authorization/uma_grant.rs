@@ -271,6 +271,20 @@ async fn rpt_widens_neither_the_roles_nor_the_lifetime_nor_the_binding_of_a_toke
     assert_eq!(offline.body["refresh_token"], Value::Null);
     assert_eq!(introspect(&realm, "api", offline.text("access_token")?).await?["active"], true);
 
+    // The client session has the scope `phone`, but the presented token does not.
+    let phone = sign_in(&realm, "api", "alice", "phone").await?;
+    let narrowed = format!(
+        "grant_type=refresh_token&client_id=api&client_secret=secret&scope=profile&refresh_token={}",
+        phone.text("refresh_token")?
+    );
+    let narrowed = post(&realm, "token", &narrowed).await?;
+    let first = ask(&realm, &format!("ticket={ledger}&bearer={}", narrowed.text("access_token")?)).await?;
+    let chained = ask(&realm, &format!("ticket={ledger}&bearer={}", first.text("access_token")?)).await?;
+    let (earlier, later) = (claims(first.text("access_token")?)?, claims(chained.text("access_token")?)?);
+    assert!(!earlier["scope"].to_string().contains("phone"));
+    assert!(first.body["refresh_token"].is_string());
+    assert_eq!((&chained.body["refresh_token"], &later["exp"]), (&Value::Null, &earlier["exp"]));
+
     let (shop, holder) = (Shop::open(&realm, "shop").await?, Holder::new(&realm)?);
     let login = [("grant_type", "password"), ("username", "alice"), ("password", "walks")];
     let bound = holder.post("shop", "token", &login).await?;

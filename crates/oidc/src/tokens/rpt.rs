@@ -6,7 +6,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
-use keyraft_core::{ClientView, Error, realm::limits};
+use keyraft_core::{ClientView, Error, RealmView, realm::limits};
 use keyraft_crypto::random;
 use keyraft_model::{Attributes, RoleId, UnixMs, client_attribute};
 use keyraft_wire::{
@@ -71,7 +71,7 @@ impl Rpt<'_> {
     pub(crate) async fn issue(&self, oidc: &Oidc, req: &RealmRequest) -> Result<RptResponse, Error> {
         let ActiveToken { client, user, session } = self.party;
         let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
-        let scopes = GrantedScopes::of(realm, self.server, self.scope()).permitted(realm, user);
+        let scopes = self.scopes(realm).permitted(realm, user);
         let subject =
             Subject::gather_within(oidc.sources(), (realm, self.server, &**user), scopes, Some(self.roles))
                 .await?;
@@ -90,6 +90,9 @@ impl Rpt<'_> {
         builder.is_lightweight = self.token.is_lightweight()
             || client.client.is_attribute(client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED);
         let end = limits::access_token_end(&realm.settings, &client.client, held, self.now);
+        // A token that yields no refresh token must not be renewable through a chain of RPTs either.
+        let latest = self.token.number("exp").filter(|_| self.refreshable().is_none());
+        let end = latest.map_or(end, |latest| end.min(UnixMs::from_secs(latest)));
         let visible = subject.scopes().visible();
         let mut claims = builder.access_token(self.kind(), &random::uuid(), &visible, end);
         claims.azp = Some(client.client.client_id.as_str().into());
@@ -112,7 +115,31 @@ impl Rpt<'_> {
         Ok(response)
     }
 
-    /// Adds a refresh token within an online client session. An access token never yields an offline token.
+    /// Returns the resource server's client scopes, without the optional ones of the token's client that the token lacks.
+    ///
+    /// The admin API reads `scope` as that of `azp`, so such a name would add the scope's roles.
+    fn scopes<'r>(&'r self, realm: &'r RealmView) -> GrantedScopes<'r> {
+        let scopes = GrantedScopes::of(realm, self.server, self.scope());
+        let (all, granted) = (scopes.all(), self.token.text("scope").unwrap_or_default());
+        let is_optional = |word: &str| {
+            let mut optional = realm.scopes_of(&self.party.client.client.optional_client_scopes);
+            optional.any(|one| one.name == word && one.is_in_token_scope())
+        };
+        let allowed = scope::words(&all).filter(|&word| scope::contains(granted, word) || !is_optional(word));
+        let allowed: Vec<String> = allowed.map(str::to_owned).collect();
+        scopes.restricted(&allowed)
+    }
+
+    /// Returns the online client session in which the RPT can be refreshed. An access token never yields an offline token.
+    fn refreshable(&self) -> Option<(&UserSession, &ClientSession)> {
+        let client = &self.party.client;
+        // These have only a part of their client's roles and audiences, and a refresh would restore the rest.
+        let is_narrowed = self.token.is_exchanged() || self.token.claims.contains_key("authorization");
+        let is_allowed = !is_narrowed && uses_refresh_tokens(client);
+        self.held_by(client).filter(|(session, _)| is_allowed && session.kind == Kind::Online)
+    }
+
+    /// Adds a refresh token if the RPT can have one.
     fn add_refresh_token(
         &self,
         response: &mut RptResponse,
@@ -120,10 +147,7 @@ impl Rpt<'_> {
         access: &Claims<'_>,
     ) -> Result<(), Error> {
         let TokenContext { realm, client, .. } = context;
-        let Some((session, held)) = self.held_by(client) else { return Ok(()) };
-        if session.kind != Kind::Online || self.token.is_exchanged() || !uses_refresh_tokens(client) {
-            return Ok(());
-        }
+        let Some((session, held)) = self.refreshable() else { return Ok(()) };
         // The scope is that of the requesting party's token, because a refresh applies it to that token's client.
         let words = scope::words(self.token.text("scope").unwrap_or_default());
         let granted = words.filter(|word| *word != scope::OFFLINE_ACCESS).collect::<Vec<_>>().join(" ");

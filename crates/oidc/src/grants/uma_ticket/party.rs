@@ -196,7 +196,9 @@ impl Party {
             None => scopes,
         };
         let live = ActiveToken { client: Arc::clone(cx.client), user, session: None };
-        let claims = access_claims(cx, &live, scopes, &notes).await?;
+        let mut claims = access_claims(cx, &live, scopes, &notes).await?;
+        // No token was presented, so none limits the lifespan of an RPT.
+        claims.shift_remove("exp");
         Ok(Self { live, token: Arc::new(Token { claims }) })
     }
 }
