@@ -28,6 +28,8 @@ async fn resource_server_follows_the_switch_of_its_client() -> Result<()> {
 
     put(json!({ "description": "kept", "authorizationServicesEnabled": true })).await?;
     assert_eq!(names(&read("/authz/resource-server/resource").await?), ["orders"]);
+    put(json!({ "authorizationServicesEnabled": false, "authorizationSettings": {} })).await?;
+    assert_eq!(names(&read("/authz/resource-server/resource").await?), ["orders"]);
     put(json!({ "authorizationServicesEnabled": false })).await?;
     assert!(read("/authz/resource-server").await.is_err());
     put(json!({ "authorizationServicesEnabled": true })).await?;
@@ -57,8 +59,11 @@ async fn deleted_user_and_client_do_not_regain_access_with_their_old_ids() -> Re
         "resources": [{ "name": "orders" }, { "name": "album", "owner": { "name": "ada" } }],
         "policies": [{ "name": "apps", "type": "client", "config": { "clients": r#"["app","admin-cli"]"# } }],
     });
-    let api = json!({ "id": "api", "clientId": "api", "authorizationSettings": settings });
+    let api =
+        json!({ "id": "api", "clientId": "api", "bearerOnly": true, "authorizationSettings": settings });
     let realm = keyraft.realm("authz-deletions", json!({ "clients": [api, app], "users": [ada] })).await?;
+    // An update that repeats an imported access type keeps the resource server.
+    keyraft.admin(Method::PUT, &realm.path("/clients/api"), Some(json!({ "bearerOnly": true }))).await?;
     let path = realm.path("/clients/api/authz/resource-server/settings");
     assert_eq!(names(&keyraft.read(&path).await?["resources"]), ["album", "orders"]);
 

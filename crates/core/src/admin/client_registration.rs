@@ -151,7 +151,7 @@ impl Core {
         let is_metadata = metadata.is_some();
         let (mut input, effects) =
             self.apply_registration_policies(actor, realm, Some(stored), registration).await?;
-        // As in Keycloak, an update neither creates nor deletes the client's resource server.
+        // As in Keycloak, these fields of an update neither create nor delete the client's resource server.
         input.authorization_services_enabled = None;
         input.extra.shift_remove(crate::authorization::resource_servers::settings::FIELD);
         if is_metadata {

@@ -211,6 +211,7 @@ impl Core {
         if self.client(realm, &client.client_id).await?.is_some() {
             return Err(Error::Conflict { what: "client", name: client.client_id });
         }
+        authorization::check_reserved(actor, realm, &client)?;
         let (audit, switch) = (audit(&client.id), Switch::of(actor, realm, None, &client)?);
         let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
         // As in Keycloak, client registration takes no policies.
@@ -308,6 +309,7 @@ impl Core {
         if changed.client_id != current.client_id || changed.authorization_services_enabled != Some(true) {
             schema::refuse_admin_permissions_client(realm, &current.id)?;
         }
+        authorization::check_reserved(actor, realm, &changed)?;
         let changes_tokens = changed.full_scope_allowed != current.full_scope_allowed
             || changed.protocol_mappers != current.protocol_mappers;
         if changes_tokens && actor.has_grants() {
@@ -479,7 +481,7 @@ impl Core {
         actor: &Actor,
     ) -> Result<bool, Error> {
         // With this client's credentials, the protection API changes the resources of admin permissions.
-        if schema::is_admin_permissions_client(realm, &client.id) && !actor.has(Permission::ManageRealm) {
+        if schema::is_reserved(realm, client) && !actor.has(Permission::ManageRealm) {
             return Ok(false);
         }
         let account = self.service_account(realm, &client.id).await?;

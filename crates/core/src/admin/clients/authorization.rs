@@ -7,7 +7,12 @@ use serde_json::{Value, json};
 use super::ClientInput;
 use crate::{
     Error, RealmView,
-    admin::{actor::Actor, audit::Audit, merge::invalid},
+    admin::{
+        actor::{Actor, Permission, Resource},
+        audit::Audit,
+        fine_grained::schema,
+        merge::invalid,
+    },
     authorization::resource_servers::settings::{self, FIELD, is_enabled},
     transfer::realm_defaults::roles::PROTECTION,
 };
@@ -17,12 +22,21 @@ pub(super) fn settings_of(input: &ClientInput) -> Option<&Value> {
     input.extra.get(FIELD).filter(|settings| settings.is_object())
 }
 
+/// Prevents privilege escalation: the policies of a reserved client grant admin permissions.
+pub(super) fn check_reserved(actor: &Actor, realm: &RealmView, client: &Client) -> Result<(), Error> {
+    if schema::is_reserved(realm, client) {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+    }
+    Ok(())
+}
+
 /// Applies what follows from an input. As in Keycloak, settings switch the services on, and an update that makes the
 /// client public or bearer-only switches them off. A new resource server gets a service account.
 pub(super) fn apply(client: &mut Client, current: Option<&Client>, input: &ClientInput) {
-    let ends = current.is_some() && (input.public_client == Some(true) || input.bearer_only == Some(true));
-    let is_implied = input.authorization_services_enabled.is_none() && settings_of(input).is_some();
-    let is_wanted = !ends && (is_enabled(client) || is_implied);
+    // An import keeps a resource server public or bearer-only. An update that repeats this must not delete it.
+    let may_end = current.is_some_and(|current| current.is_confidential() || !is_enabled(current));
+    let ends = may_end && (input.public_client == Some(true) || input.bearer_only == Some(true));
+    let is_wanted = !ends && (is_enabled(client) || settings_of(input).is_some());
     client.authorization_services_enabled = is_wanted.then_some(true);
     client.service_accounts_enabled |= is_wanted && !current.is_some_and(is_enabled);
 }

@@ -138,6 +138,8 @@ pub(crate) fn masked(client: &Client, may_read_secrets: bool) -> Client {
 /// Keycloak's `ClientRepresentation` of a client whose credentials are already masked, without `access`.
 pub fn representation(realm: &RealmView, client: &Client) -> JsonObject {
     let mut shown = fields(client).unwrap_or_default();
+    // As in Keycloak, only an export has the policies. An earlier release may have stored them with the client.
+    shown.shift_remove(crate::authorization::resource_servers::settings::FIELD);
     let names = |ids: &[ScopeId]| realm.scopes_of(ids).map(|scope| scope.name.as_str()).collect::<Value>();
     shown.insert("defaultClientScopes".to_owned(), names(&client.default_client_scopes));
     shown.insert("optionalClientScopes".to_owned(), names(&client.optional_client_scopes));

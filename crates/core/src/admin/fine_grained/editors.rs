@@ -2,7 +2,7 @@
 
 use keyraft_model::ClientUuid;
 
-use super::schema::is_admin_permissions_client;
+use super::schema::{is_admin_permissions_client, is_reserved};
 use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Permission, Resource},
@@ -57,6 +57,9 @@ impl Core {
     ) -> Result<bool, Error> {
         if is_admin_permissions_client(realm, client) {
             return actor.require(realm, Permission::ManageRealm, Resource::Realm).map(|()| true);
+        }
+        if self.client_by_id(realm, client).await?.is_some_and(|view| is_reserved(realm, &view.client)) {
+            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         }
         if self.is_management(realm, client).await? {
             require_grantable(actor, realm)?;

@@ -8,7 +8,7 @@ use keyraft_store::{clients, realms};
 use serde_json::json;
 
 use super::{
-    schema::{self, CLIENT_FIELD, CLIENT_ID, EntityType},
+    schema::{self, CLIENT_FIELD, CLIENT_ID, EntityType, is_imported},
     switches,
     v1::Subject,
 };
@@ -26,12 +26,6 @@ fn has_schema(set: &PolicySet) -> bool {
     EntityType::ALL.into_iter().all(|kind| {
         set.resource_by_name(None, kind.name()).is_some_and(|all| all.scopes.len() >= kind.scopes().len())
     })
-}
-
-/// Whether a client with the reserved client ID may become the realm's `admin-permissions` client. Only an import can
-/// have named it. Prevents privilege escalation: any other was made, with its policies, by a holder of `manage-clients`.
-fn is_imported(realm: &Realm) -> bool {
-    realm.extra.get(CLIENT_FIELD).is_some_and(|named| named["clientId"] == CLIENT_ID)
 }
 
 fn name_taken() -> Error {

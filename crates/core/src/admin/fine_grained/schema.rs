@@ -5,7 +5,7 @@
 
 use keyraft_authz::{Edit, PolicySet};
 use keyraft_model::{
-    AuthzScopeId, ClientUuid, JsonObject, Realm, ResourceId,
+    AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId,
     authorization::{DecisionStrategy, Policy, Resource, Rule},
 };
 use serde_json::{Value, json};
@@ -96,6 +96,18 @@ pub fn client_of(realm: &Realm) -> Option<ClientUuid> {
 /// Whether a client is the realm's `admin-permissions` client.
 pub fn is_admin_permissions_client(realm: &Realm, client: &ClientUuid) -> bool {
     client_of(realm).as_ref() == Some(client)
+}
+
+/// Whether a client with the reserved client ID may become the realm's `admin-permissions` client. Only an import can
+/// have named it. Prevents privilege escalation: any other was made, with its policies, by a holder of `manage-clients`.
+pub(super) fn is_imported(realm: &Realm) -> bool {
+    realm.extra.get(CLIENT_FIELD).is_some_and(|named| named["clientId"] == CLIENT_ID)
+}
+
+/// Whether a client is the `admin-permissions` client, or becomes it when the permissions are switched on. An import
+/// may have named a client that it lacked, or named it without its id.
+pub(crate) fn is_reserved(realm: &Realm, client: &Client) -> bool {
+    is_admin_permissions_client(realm, &client.id) || (client.client_id == CLIENT_ID && is_imported(realm))
 }
 
 /// Refuses a change to the settings, resources or scopes of the `admin-permissions` client, and their import and export.

@@ -39,3 +39,15 @@ async fn admin_permission_operations_deny_unprivileged_actors() {
     let without_feature = lab.core.management_permissions(&Actor::system(), realm, Protected::Users).await;
     assert!(matches!(without_feature, Err(Error::NotFound(_))), "{without_feature:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_that_is_named_without_its_id_needs_the_editor_of_admin_permissions() {
+    let named = json!({"clientId": "admin-permissions"});
+    let lab = Lab::with(json!({"adminPermissionsClient": named, "clients": [named]})).await;
+    let realm = &*lab.realm;
+    let view = lab.core.client(realm, "admin-permissions").await.expect("reads").expect("exists");
+
+    denied! { lab;
+        write require_admin_policy_editor(realm, &view.client.id);
+    }
+}
