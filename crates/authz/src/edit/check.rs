@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use keyraft_model::{
-    PolicyId,
+    PolicyId, UserId,
     authorization::{Policy, Resource, Rule, Scope, Ticket},
 };
 
@@ -43,6 +43,7 @@ pub(super) fn resource(set: &PolicySet, resource: &Resource) -> Result<(), EditE
     name("name", &resource.name)?;
     text("displayName", resource.display_name.as_deref(), MAX_NAME)?;
     text("type", resource.kind.as_deref(), MAX_NAME)?;
+    text("owner", resource.owner.as_ref().map(UserId::as_str), MAX_NAME)?;
     text("icon_uri", resource.icon_uri.as_deref(), MAX_TEXT)?;
     count("uris", resource.uris.len(), MAX_PER_RESOURCE)?;
     resource.uris.iter().try_for_each(|uri| text("uris", Some(uri), MAX_TEXT))?;

@@ -257,7 +257,11 @@ impl Import<'_> {
     fn close_permission(&mut self, policy: &mut Policy, input: &PolicyInput) -> Result<(), Error> {
         let resources = references(input, input.resources.as_ref(), "resources").unwrap_or_default();
         let scopes = references(input, input.scopes.as_ref(), "scopes").unwrap_or_default();
-        policy.resources = distinct(resources.iter().filter_map(|name| Some(self.resource_id(name)?.into())));
+        // A name that several users' resources share may stand for any of them.
+        policy.resources = distinct(resources.iter().flat_map(|name| match find_resource(self.edit, name) {
+            Some(found) => vec![found.id.clone()],
+            None => self.edit.resources_named(name).map(|found| found.id.clone()).collect(),
+        }));
         policy.scopes =
             distinct(scopes.iter().filter_map(|name| Some(find_scope(self.edit, name)?.id.clone())));
         policy.resource_type = policy.extra.shift_remove("defaultResourceType");

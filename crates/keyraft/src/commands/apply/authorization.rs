@@ -81,6 +81,10 @@ async fn reconcile_one(
     settings: Node<'_>,
 ) -> anyhow::Result<()> {
     let (wanted, has) = (settings.full, pass.read(&format!("{path}/settings")).await?);
+    if has.is_null() && pass.writes() {
+        pass.skip(title, "the client has no resource server");
+        return Ok(());
+    }
     let only_settings = |all: &Value| -> Value {
         let kept = fields(all).filter(|(name, _)| SETTINGS.contains(&name.as_str()));
         kept.map(|(name, value)| (name.clone(), value.clone())).collect()
@@ -113,7 +117,11 @@ async fn reconcile_one(
         let is_tolerated = pass.is_new() && has_status(&result, StatusCode::BAD_REQUEST);
         match result {
             // The realm's import has stored these entities in a form that denies.
-            Err(error) if is_tolerated => pass.plan.warn(format!("{title} is incomplete: {error:#}")),
+            // Pruning would delete the policy that makes them deny.
+            Err(error) if is_tolerated => {
+                pass.plan.warn(format!("{title} is incomplete: {error:#}"));
+                return Ok(());
+            }
             other => drop(other?),
         }
     }
