@@ -18,7 +18,7 @@ pub struct Requester {
     pub token_roles: HashSet<RoleId>,
     /// The user's effective roles as stored.
     pub stored_roles: HashSet<RoleId>,
-    /// The paths of the groups that the user is a direct member of.
+    /// The groups that the user is a direct member of, each as its [`RealmNames::membership_path`].
     pub group_paths: Vec<String>,
     /// The client scopes in the token.
     pub client_scopes: HashSet<ScopeId>,
@@ -75,4 +75,6 @@ pub trait RealmNames: Sync {
     fn has_client_scope(&self, id: &ScopeId) -> bool;
     /// Returns the name and the path of a group.
     fn group(&self, id: &GroupId) -> Option<(String, String)>;
+    /// Returns a path of a group in which every `/` separates two names, so that no name can imitate a subgroup.
+    fn membership_path(&self, id: &GroupId) -> Option<String>;
 }

@@ -86,10 +86,15 @@ impl Evaluator<'_> {
         let memberships = claimed.unwrap_or(&requester.group_paths);
         self.budget.count(groups.len() * memberships.len().max(1));
         let is_member = groups.iter().any(|group| {
-            let Some((name, path)) = realm.group(&group.id) else { return false };
+            let known = if claimed.is_some() {
+                realm.group(&group.id).map(|(name, path)| (Some(name), path))
+            } else {
+                realm.membership_path(&group.id).map(|path| (None, path))
+            };
+            let Some((name, path)) = known else { return false };
             memberships.iter().any(|held| {
                 let is_below = held.strip_prefix(&path).is_some_and(|rest| rest.starts_with('/'));
-                *held == path || *held == name || (group.extend_children && is_below)
+                *held == path || name.as_ref() == Some(held) || (group.extend_children && is_below)
             })
         });
         if is_member {

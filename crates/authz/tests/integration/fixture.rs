@@ -24,6 +24,10 @@ impl RealmNames for Realm {
     fn group(&self, id: &GroupId) -> Option<(String, String)> {
         Some((id.as_str().rsplit_once('/')?.1.to_owned(), id.to_string()))
     }
+
+    fn membership_path(&self, id: &GroupId) -> Option<String> {
+        self.group(id).map(|(_, path)| path)
+    }
 }
 
 pub(crate) fn context<'a>(set: &'a PolicySet, requester: &'a Requester) -> Context<'a> {

@@ -23,6 +23,15 @@ impl RealmNames for RealmView {
         // An organization's group is left out: its path may equal that of a realm group.
         Some((self.groups.find(id)?.name.clone(), self.groups.path(id)))
     }
+
+    fn membership_path(&self, id: &GroupId) -> Option<String> {
+        let mut path = String::new();
+        for group in self.groups.with_ancestors(id).iter().rev() {
+            path.push('/');
+            path.push_str(&group.name.replace('%', "%25").replace('/', "%2F"));
+        }
+        (!path.is_empty()).then_some(path)
+    }
 }
 
 /// The HTTP request that asks for a decision.
@@ -139,7 +148,6 @@ pub fn of_principal(principal: &Principal, now: UnixMs) -> Requester {
 /// A user without a token, with their stored roles: Keycloak's `UserModelIdentity`.
 pub fn of_user(realm: &RealmView, user: &UserRecord, client: Option<&ClientView>, now: UnixMs) -> Requester {
     let roles: HashSet<_> = authz::held_roles(realm, user).iter().map(|role| role.id.clone()).collect();
-    let groups = user.groups.iter().filter(|id| realm.groups.find(id).is_some());
     let mut claims = user.user.attributes.clone();
     claims.extend(single_values([
         ("username", Some(user.user.username.clone())),
@@ -151,7 +159,7 @@ pub fn of_user(realm: &RealmView, user: &UserRecord, client: Option<&ClientView>
         user: Some(user.user.id.clone()),
         token_roles: roles.clone(),
         stored_roles: roles,
-        group_paths: groups.map(|id| realm.groups.path(id)).collect(),
+        group_paths: user.groups.iter().filter_map(|id| realm.membership_path(id)).collect(),
         claims,
         ..through(realm, client, now)
     }

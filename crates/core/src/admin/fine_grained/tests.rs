@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use keyraft_authz::Edit;
 use keyraft_model::{
     Group, GroupId, User,
-    authorization::{Logic, Resource, Rule},
+    authorization::{GroupRef, Logic, Resource, Rule},
 };
 use keyraft_store::RealmParts;
 
@@ -181,4 +181,31 @@ fn permission_with_a_script_denies_whatever_its_logic() {
 
     assert!(!may_view(&ann));
     assert!(may_view(&bob));
+}
+
+#[test]
+fn slash_in_the_name_of_a_group_does_not_make_it_a_subgroup() {
+    let group = |(id, name, parent): (&str, &str, Option<&str>)| Group {
+        id: id.into(),
+        name: name.to_owned(),
+        parent: parent.map(GroupId::from),
+        ..Group::default()
+    };
+    let groups = [("a", "a", None), ("b", "b", Some("a")), ("fake", "a/b", None)].map(group).into();
+    let (realm, set) = (RealmView::of(RealmParts { groups, ..RealmParts::default() }), PolicySet::default());
+    for (named, extend_children, own, expected) in [
+        ("a", true, "b", true),
+        ("a", true, "fake", false),
+        ("b", false, "b", true),
+        ("b", false, "fake", false),
+        ("fake", false, "fake", true),
+    ] {
+        let groups = vec![GroupRef { id: named.into(), extend_children }];
+        let policy = Policy { rule: Rule::Group { groups, groups_claim: None }, ..Policy::default() };
+        let requester = &requester::of_user(&realm, &user("ann", &[own]), None, UnixMs::default());
+
+        let is_granted = satisfies(Context { set: &set, realm: &realm, requester }, &policy);
+
+        assert_eq!(is_granted, expected, "{named}, {own}");
+    }
 }
