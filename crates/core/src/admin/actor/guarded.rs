@@ -68,7 +68,8 @@ impl Guarded {
         let (mut guarded, mut seen) = (Self::default(), HashSet::new());
         let mut pending: Vec<_> = permissions.map(|permission| (permission, false)).collect();
         while let Some((policy, is_negated)) = pending.pop() {
-            let is_negated = is_negated != (policy.logic == Logic::Negative);
+            // Evaluation ignores the logic of a permission.
+            let is_negated = is_negated != (policy.logic == Logic::Negative && !policy.rule.is_permission());
             if seen.insert((&policy.id, is_negated)) {
                 let named = if is_negated { &mut guarded.excluded } else { &mut guarded.admitted };
                 named.add(&policy.rule);
@@ -86,7 +87,8 @@ impl Actor {
         let delegation = self.delegation.as_ref().filter(|_| !self.has(Permission::ManageRealm))?;
         let set = delegation.grants.policies();
         Some(delegation.guarded.get_or_init(|| {
-            let permissions = set.policies().filter(|policy| policy.rule.is_permission());
+            let permissions =
+                set.policies().filter(|policy| policy.rule.is_permission() && !policy.policies.is_empty());
             Guarded::of(set, permissions.filter(|permission| !self.holds_permission(realm, set, permission)))
         }))
     }
@@ -114,12 +116,16 @@ impl Actor {
         else {
             return false;
         };
-        let own = &delegation.principal;
+        // An id in `master` says nothing about the entity with the same id in another realm.
+        let own = Some(&delegation.principal).filter(|own| own.realm.id == realm.id);
         // A role or group that the actor has too gives the user no advantage.
-        let is_extra_group = |id: &GroupId| admitted.has_group(realm, id) && !own.user.groups.contains(id);
-        let is_extra_role =
-            |role: &&Role| admitted.roles.contains(&role.id) && !own.roles().contains(&role.id);
-        record.user.id != own.user.user.id
+        let is_extra_group = |id: &GroupId| {
+            admitted.has_group(realm, id) && own.is_none_or(|own| !own.user.groups.contains(id))
+        };
+        let is_extra_role = |role: &&Role| {
+            admitted.roles.contains(&role.id) && own.is_none_or(|own| !own.roles().contains(&role.id))
+        };
+        own.is_none_or(|own| own.user.user.id != record.user.id)
             && (admitted.users.contains(&record.user.id)
                 || record.groups.iter().any(is_extra_group)
                 || authz::held_roles(realm, record).iter().any(is_extra_role))
@@ -259,7 +265,7 @@ mod tests {
             ..Policy::default()
         };
         let user = |id: &str, logic| policy(id, logic, Rule::User { users: vec![id.into()] }, &[]);
-        let permission = policy("permission", Logic::Positive, Rule::Scope, &["ann", "bob", "not"]);
+        let permission = policy("permission", Logic::Negative, Rule::Scope, &["ann", "bob", "not"]);
         let mut set = PolicySet::default();
         for policy in [
             user("ann", Logic::Positive),
