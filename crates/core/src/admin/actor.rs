@@ -299,7 +299,14 @@ impl Core {
         }
         let held = self.privileges(principal).await?.in_realm(id);
         let admin_roles = Arc::clone(&self.management(target).await?.admin_roles);
-        let delegation = Box::pin(self.delegation(principal, target)).await?;
+        let delegation = match Box::pin(self.delegation(principal, target)).await {
+            // A holder of every role needs no grant and may rewrite the policies, so they keep their access.
+            Err(error) if held.roles(id).is_complete() => {
+                tracing::warn!(realm = target.name, %error, "failed to load the admin permissions; only roles apply");
+                None
+            }
+            other => other?,
+        };
         Ok(Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) })
     }
 
