@@ -148,7 +148,7 @@ impl Core {
     }
 
     /// Removes realm and client roles together, for `ui-ext/role-mapping-delete`. Without grants it requires
-    /// `manage-realm` for every kind of holder. It writes no admin event.
+    /// `manage-realm` for every kind of holder. As in Keycloak, its admin event does not list the roles.
     ///
     /// # Errors
     /// [`Error::Denied`], also for a role that the caller may not grant.
@@ -177,7 +177,13 @@ impl Core {
         if !roles.iter().all(is_allowed) {
             return Err(BEYOND_CALLER);
         }
-        self.revoke_audited(actor, &Audit::default(), realm, holder, roles).await
+        let resource = match holder {
+            RolesOf::User(_) | RolesOf::Group(_) => ResourceType::RealmRoleMapping,
+            RolesOf::Client(_) | RolesOf::Scope(_) => ResourceType::ClientScopeMapping,
+            RolesOf::Role(_) => ResourceType::RealmRole,
+        };
+        let audit = actor.audit(realm, Operation::Delete, resource, "ui-ext/role-mapping-delete");
+        self.revoke_audited(actor, &audit, realm, holder, roles).await
     }
 
     async fn revoke_audited(
