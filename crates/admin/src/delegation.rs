@@ -4,6 +4,7 @@ use keyraft_core::{
     Core, RealmView,
     admin::actor::{Actor, Collection, Permission, Resource, Target},
 };
+use keyraft_model::RoleId;
 
 use crate::{
     error::Error,
@@ -27,7 +28,10 @@ pub(crate) async fn admits(
             let (view, _, target) = role_holder(value("kind"), value("id"));
             (view, target)
         }
-        "ui-ext/role-mappings/{kind}/{id}" => (Permission::ViewClients, Target::Role(value("id").into())),
+        "ui-ext/role-mappings/{kind}/{id}" => {
+            let role = realm.roles.find(&RoleId::from(value("id")));
+            return Ok(role.is_some_and(|role| actor.may_view_role(realm, role)));
+        }
         "ui-ext/role-mapping-delete/{type}/{id}" => {
             let (_, change, target) = role_holder(value("type"), value("id"));
             (change, target)

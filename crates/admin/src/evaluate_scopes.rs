@@ -114,6 +114,7 @@ async fn roles(cx: &Context, wanted: bool) -> Result<Reply, Error> {
     let is_carried =
         |role: &Role| roles_in_scope.as_ref().is_none_or(|roles_in_scope| roles_in_scope.contains(&role.id));
     let roles = cx.realm.roles.of(container.as_ref()).filter(|role| is_carried(role) == wanted);
+    let roles = roles.filter(|role| role.client.is_none() || cx.shows_role(role));
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 

@@ -100,6 +100,8 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
         let mapped_roles = mapped.roles.iter().chain(own.into_iter().flatten().map(|role| &role.id));
         in_container(cx.realm.roles.effective(mapped_roles).into_iter(), container.as_ref()).collect()
     };
+    // With the full scope, this would list the roles of a client that the caller may not view.
+    let roles = roles.into_iter().filter(|role| role.client.is_none() || cx.shows_role(role));
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))
 }
 

@@ -70,14 +70,18 @@ impl<'a> Scene<'a> {
             (0..8).map(|n| user(&format!("u{n}"), if n % 2 == 1 { "/staff" } else { "/vault" })).collect();
         users.push(user("zed", "/vault"));
         let organization = |name: &str| json!({"id": name, "name": name, "alias": name, "domains": [{"name": format!("{name}.test")}]});
-        let client = |name: &str| json!({"id": name, "clientId": name});
+        let client = |name: &str| json!({"id": name, "clientId": name, "fullScopeAllowed": true});
         let cli = json!({"clientId": "cli", "publicClient": true, "directAccessGrantsEnabled": true});
         let settings = json!({
             "adminPermissionsEnabled": true,
             "organizationsEnabled": true,
             "users": users,
             "groups": [named("archive"), named("staff"), named("team"), named("vault")],
-            "roles": {"realm": [named("reader"), named("writer")]},
+            "roles": {
+                "realm": [named("reader"), named("writer")],
+                "client": {"bank": [named("teller")], "blog": [named("author")]},
+            },
+            "adminEventsEnabled": true,
             "clients": [client("bank"), client("blog"), client("shop"), cli],
             "organizations": [organization("acme"), organization("zeta")],
         });
@@ -164,6 +168,10 @@ async fn lists_pages_and_counts_hold_only_granted_entities() -> Result<()> {
         ("clients?first=1&max=1", "shop"),
         ("clients?clientId=b&search=true", "blog"),
         ("clients?clientId=bank", ""),
+        ("clients/shop/scope-mappings/clients/blog/composite", "author"),
+        ("clients/shop/scope-mappings/clients/bank/composite", ""),
+        ("clients/shop/evaluate-scopes/scope-mappings/blog/granted", "author"),
+        ("clients/shop/evaluate-scopes/scope-mappings/bank/granted", ""),
         ("organizations", "acme"),
         ("organizations/count", "1"),
     ] {
@@ -241,6 +249,10 @@ async fn api_and_console_allow_the_same() -> Result<()> {
     ] {
         assert_eq!(scene.send(method, path, body).await?.status, 403, "{method} {path}");
     }
+    let removal = "ui-ext/role-mapping-delete/users/u4";
+    assert_eq!(scene.send("POST", removal, json!([{"roleId": "writer"}])).await?.status, 204);
+    let events = keyraft.read(&scene.realm.path("/admin-events?operationTypes=DELETE")).await?;
+    assert_eq!(events[0]["resourcePath"], removal);
     for (page, shown, hidden) in [
         ("users", "u5@example.test", "u3@example.test"),
         ("groups/staff/members", "u5@example.test", "u3@example.test"),

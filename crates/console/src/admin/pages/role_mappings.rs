@@ -196,8 +196,13 @@ fn origins<'a>(cx: &'a Context, holder: &'a Holder) -> HashMap<&'a RoleId, Vec<T
     }
     for composite in cx.realm.roles.effective(origins.keys().copied().collect::<Vec<_>>()) {
         let link = cx.link(&composite.name, &role_path(composite));
+        let origin = if is_shown(cx, holder, composite) {
+            Text::from("Included in ") + link
+        } else {
+            Text::from("Included in another role")
+        };
         for role in &composite.composites {
-            origins.entry(role).or_default().push(Text::from("Included in ") + link.clone());
+            origins.entry(role).or_default().push(origin.clone());
         }
     }
     origins
