@@ -150,7 +150,7 @@ fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Rep
     let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let requests = match std::env::var_os("KEYRAFT_PARITY_REQUESTS") {
         Some(path) => std::fs::read_to_string(path)?,
-        None => ["exchanges", "more", "federation"]
+        None => ["exchanges", "more", "federation", "authorization"]
             .into_iter()
             .map(|name| read(folder, &format!("data/{name}.jsonl")))
             .collect::<Result<_>>()?,
