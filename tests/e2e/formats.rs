@@ -4,6 +4,7 @@
 
 mod accounts;
 mod answers;
+mod authorization;
 mod brokering;
 mod fixture;
 mod manifest;
@@ -50,6 +51,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
         state::check(fixture, recorded).await.with_context(|| format!("state in the {}", recorded.name))?;
     }
     brokering::check(fixture).await.context("a brokered login")?;
+    authorization::check(fixture).await.context("a resource server")?;
     revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }

@@ -19,6 +19,8 @@ pub(super) struct Manifest {
     pub(super) revisions: Option<Revisions>,
     /// `None` before format 4.
     pub(super) brokered: Option<Brokered>,
+    /// `None` before format 5.
+    pub(super) resource_server: Option<ResourceServer>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,
@@ -32,6 +34,13 @@ pub(super) struct Brokered {
     pub(super) tokens: Strings,
     pub(super) cookies: Strings,
     pub(super) upstream_id_token: String,
+}
+
+/// The export of the resource server `api` in the realm `documents`.
+#[derive(Deserialize)]
+pub(super) struct ResourceServer {
+    pub(super) path: String,
+    pub(super) settings: Value,
 }
 
 /// Credentials that are stored in the database. All users share one password, all clients one secret.

@@ -95,8 +95,12 @@ fn bounds_check_rejects_statements_over_all_rows_of_an_owner() {
 
 #[test]
 fn deletes_cascade_only_from_one_user_or_to_one_row() {
-    // The foreign key is also the table's primary key.
-    let is_one_row = |line: &str| line.contains("authz_server_client FOREIGN KEY (realm_id, id)");
+    // Each of these foreign keys is also its table's primary key.
+    let keys = [
+        "authz_server_client FOREIGN KEY (realm_id, id)",
+        "REFERENCES broker_session (realm_id, usr_id, sid, alias)",
+    ];
+    let is_one_row = |line: &str| keys.iter().any(|key| line.contains(key));
     for step in migrate::steps() {
         for line in step.text.lines().filter(|line| line.contains("CASCADE") && !is_one_row(line)) {
             assert!(line.contains("REFERENCES usr (realm_id, id)"), "{}: {line}", step.id);

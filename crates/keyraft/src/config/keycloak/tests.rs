@@ -222,7 +222,7 @@ fn feature_options_switch_authorization_and_token_exchange() {
     ];
 
     for (flags, expected) in cases {
-        let features = super::features::of_core(&read(&command_line(flags)).ignored);
+        let features = super::features::of_core(&read(&command_line(flags)).values.ignored);
         assert_eq!(super::features::options_of(features), expected, "{flags:?}");
     }
 }
