@@ -197,7 +197,7 @@ async fn every_route_and_page_refuses_entities_that_are_not_granted() -> Result<
             let body = if method == "GET" { Value::Null } else { json!({}) };
             let status = scene.send(method, &path, body).await?.status;
             // Such a handler checks for itself, and may first find that the client is no resource server.
-            let is_absent = permission == Permission::Anyone && status == 404;
+            let is_absent = route.contains("/authz/") && status == 404;
             assert!(status == 403 || is_absent, "{method} {path}: {status}");
             tried += 1;
         }

@@ -127,6 +127,8 @@ fn of_resource_server(
     let permissions =
         results.iter().filter(|verdict| verdict.is_granted).map(|verdict| granted(verdict, input));
     rpt.insert("authorization".to_owned(), json!({"permissions": permissions.collect::<Vec<_>>()}));
+    // As in Keycloak, a token that was never issued has no issuer.
+    rpt.shift_remove("iss");
     rpt.entry("realm_access").or_insert(json!({}));
     if !rpt.get("aud").and_then(Value::as_array).is_some_and(|all| all.iter().any(|one| one == audience)) {
         rpt.insert("aud".to_owned(), audience.into());

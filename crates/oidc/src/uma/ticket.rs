@@ -5,7 +5,7 @@
 
 use axum::{
     extract::{Request, State},
-    response::Response,
+    response::{IntoResponse as _, Response},
 };
 use http::StatusCode;
 use keyraft_authz::PolicySet;
@@ -20,7 +20,6 @@ use super::{
 };
 use crate::{
     Oidc,
-    error_response::json,
     realm_request::RealmRequest,
     tokens::{
         Use, sign,
@@ -130,7 +129,8 @@ pub(super) async fn create(
     if ticket.len() > MAX_TICKET_BYTES {
         return Err(invalid(format!("The ticket would be longer than {MAX_TICKET_BYTES} bytes.")));
     }
-    Ok(json(StatusCode::CREATED, json!({ "ticket": ticket }).to_string()))
+    let content_type = [(http::header::CONTENT_TYPE, "application/json;charset=UTF-8")];
+    Ok((StatusCode::CREATED, content_type, json!({ "ticket": ticket }).to_string()).into_response())
 }
 
 /// Returns the permissions of an entry. A name can stand for a resource of the caller and one of the resource server.
