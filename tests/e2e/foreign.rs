@@ -4,7 +4,10 @@
 //! users sign in with their existing passwords, and its export must match the file. `KEYRAFT_REALMS_PASSWORDS` provides
 //! the passwords that a file has only as hashes, as comma-separated `user=password`.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -42,6 +45,7 @@ const RENEWED: &[(&str, &str)] = &[
     ("$.requiredActions[\"UPDATE_PASSWORD\"].priority", "since version 26.7 it follows VERIFY_EMAIL"),
     ("$.attributes.organizationsEnabled", "the attribute repeats a field"),
     ("$.*.protocolMappers[*].consent*", "consent belongs to client scopes"),
+    ("$.clients[*].authorizationSettings.resources[*].uri", "a resource has a list of URIs"),
     ("$.userFederation*", "user federation providers are components"),
 ];
 
@@ -133,6 +137,12 @@ fn bare(leaf: &str) -> &str {
     leaf.trim_matches('"')
 }
 
+/// Reads a set that a policy's `config` holds as JSON in a string. `"required": false` is the default.
+fn members(leaf: &str) -> Option<BTreeSet<String>> {
+    let list: Vec<Value> = serde_json::from_str(&serde_json::from_str::<String>(leaf).ok()?).ok()?;
+    Some(list.iter().map(|member| member.to_string().replace(r#","required":false"#, "")).collect())
+}
+
 /// Returns the differences between a realm's export and its source file, except for [`RENEWED`].
 fn changed(given: &Export, exported: &Value, fresh: &Value) -> Vec<String> {
     let fresh = leaves(fresh);
@@ -143,7 +153,9 @@ fn changed(given: &Export, exported: &Value, fresh: &Value) -> Vec<String> {
             && (!given.is_written_by_a_server()
                 || MIGRATED.iter().any(|pattern| fits(path, pattern))
                 || fresh.get(path).is_some_and(|leaf| leaf == right));
-        is_renewed || is_added || bare(left) == bare(right)
+        let is_same_set = fits(path, "$.clients[*].authorizationSettings.policies[*].config.*")
+            && members(left).is_some_and(|left| Some(left) == members(right));
+        is_renewed || is_added || is_same_set || bare(left) == bare(right)
     })
 }
 
