@@ -12,6 +12,7 @@ use crate::shop::reply;
 
 /// The name and id of everything in the test's realm, and so the value of the variables in a path.
 const NAME: &str = "probe";
+const RESOURCE_SERVER: &str = "/authz/resource-server";
 const UNKNOWN: &str = "no-such-route";
 
 #[tokio::test]
@@ -65,6 +66,7 @@ fn realm() -> Value {
         }],
         "clients": [
             { "id": NAME, "clientId": NAME, "publicClient": true, "baseUrl": "https://app.example.test" },
+            { "id": "api", "clientId": "api", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true },
             { "clientId": "app", "publicClient": true, "directAccessGrantsEnabled": true },
         ],
         "clientScopes": [{ "id": NAME, "name": NAME, "protocol": "openid-connect" }],
@@ -83,7 +85,13 @@ fn realm() -> Value {
 
 /// Replaces the variables of a route.
 fn fill_in(route: &str) -> String {
+    let is_of_resource_server = route.contains(RESOURCE_SERVER);
     let segments = route.split('/').map(|segment| match segment {
+        "{client-uuid}" if is_of_resource_server => "api",
+        // There, the last segment is the id of a policy instead.
+        "{type}" if is_of_resource_server && route.ends_with("{type}") && !route.starts_with("POST") => NAME,
+        "{type}" if is_of_resource_server => "aggregate",
+        "{what}" if is_of_resource_server => "scopes",
         "{kind}" | "{type}" => "roles",
         variable if variable.starts_with('{') => NAME,
         literal => literal,
@@ -144,12 +152,25 @@ impl<'a> Prober<'a> {
 
     /// The response of a route that is not served; `None` if it is.
     async fn why_absent(&self, route: &str) -> Result<Option<String>> {
+        if route.contains(RESOURCE_SERVER) {
+            self.restore_resource_server().await?;
+        }
         // A removed `/users/count` is answered by `/users/{id}`, exactly as its unknown sibling is.
         let sibling = self.send(&unknown_sibling(route)).await?;
         let response = self.send(route).await?;
         let is_absent =
             matches!(response.0, 405 | 501) || response == sibling || self.not_found.contains(&response);
         Ok(is_absent.then(|| format!("{} {}", response.0, response.1)))
+    }
+
+    /// Creates the entities of the resource server again, because several routes delete the same one.
+    async fn restore_resource_server(&self) -> Result<()> {
+        let entities = json!({
+            "scopes": [{ "id": NAME, "name": NAME }], "resources": [{ "_id": NAME, "name": NAME }],
+            "policies": [{ "id": NAME, "name": NAME, "type": "aggregate" }],
+        });
+        let path = format!("/admin/realms/{NAME}/clients/api{RESOURCE_SERVER}/import");
+        self.keyraft.admin(Method::POST, &path, Some(entities)).await.map(drop)
     }
 
     async fn send(&self, route: &str) -> Result<(u16, String)> {
@@ -162,6 +183,11 @@ impl<'a> Prober<'a> {
         // Without a user id in its body, this operation answers like an unknown route.
         if method == "POST" && path.ends_with("/members") {
             request = request.json(NAME);
+        }
+        // Without a body, these answer like the creation of a policy of an unknown type.
+        if method == "POST" && path.contains(RESOURCE_SERVER) {
+            let field = if path.ends_with("/evaluate") { "userId" } else { "name" };
+            request = request.json(&json!({ field: NAME }));
         }
         let response = request.send().await?;
         Ok((response.status().as_u16(), response.text().await?))
