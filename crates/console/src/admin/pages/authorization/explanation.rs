@@ -39,8 +39,7 @@ pub(super) fn section(server: &Server, decision: &Verdict) -> Section {
         format!("Permissions on {name}"),
         [Column::new("Permission or policy"), Column::new("Result")],
     )
-    .rows(rows.into_iter().take(MAX_ROWS))
-    .empty("No permission covers this.");
+    .rows(rows.into_iter().take(MAX_ROWS));
     let summary = if decision.is_granted && decision.granted_scopes.len() < decision.scopes.len() {
         Text::state(State::Care, "Partly granted")
     } else {
@@ -51,8 +50,8 @@ pub(super) fn section(server: &Server, decision: &Verdict) -> Section {
         section = section.action(server.link("Open", &path!("resources/{}", id)).quiet().about(name));
     }
     section
-        .with(Paragraph::new(summary + " " + &decision.reason))
+        .with(Paragraph::new(summary + ". " + &decision.reason))
         .with_all((!decision.scopes.is_empty()).then_some(scopes))
-        .with(reasons)
+        .with_all((!decision.permissions.is_empty()).then_some(reasons))
         .with_all(is_cut.then(|| Notice::warning(format!("Only the first {MAX_ROWS} rows are shown."))))
 }
