@@ -14,7 +14,9 @@ statements! {
            ON CONFLICT (realm_id, usr_id, sid, alias) DO UPDATE SET subject = excluded.subject, \
            upstream_sid = excluded.upstream_sid, sealed = excluded.sealed, check_ms = excluded.check_ms";
     ID_TOKEN = "SELECT sealed FROM broker_session WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
-    PUT_TOKENS = "INSERT INTO broker_session_token (realm_id, usr_id, sid, alias, sealed) VALUES ($1, $2, $3, $4, $5) \
+    PUT_TOKENS = "INSERT INTO broker_session_token (realm_id, usr_id, sid, alias, sealed) \
+                  SELECT realm_id, usr_id, sid, alias, CAST($5 AS TEXT) FROM broker_session \
+                  WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4 \
                   ON CONFLICT (realm_id, usr_id, sid, alias) DO UPDATE SET sealed = excluded.sealed";
     TOKENS = "SELECT sealed FROM broker_session_token WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
     REPLACE_TOKENS = "UPDATE broker_session_token SET sealed = $6 \
@@ -92,7 +94,7 @@ pub async fn id_token(on: &impl Source, key: &Key) -> Result<Option<String>, Err
     Ok(sealed.filter(|sealed| !sealed.is_empty()))
 }
 
-/// Stores the sealed token response of a session that has a row.
+/// Stores the sealed token response of a session, unless its row is gone.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
