@@ -32,6 +32,10 @@ impl ChangeLog {
             metrics::counter!("keyraft_change_commands_total").increment(1);
             self.0.write(Command::Changed { entries }).await?;
         }
+        // A follower gets the leader's answer before it applies the entry. A linearizable read waits for that.
+        if !changes.iter().all(|change| self.contains(change)) {
+            self.0.view().await?;
+        }
         Ok(())
     }
 
