@@ -508,7 +508,7 @@ fn masked_secret() -> serde_json::Value {
     json!({"type": "secret", "value": MASKED})
 }
 
-async fn add_service_account(
+pub(crate) async fn add_service_account(
     tx: &Tx,
     realm: &RealmView,
     client: &Client,

@@ -16,7 +16,7 @@ use crate::{
     Core, Error, RealmView,
     admin::{
         audit::Audit,
-        clients::{ClientInput, new_client},
+        clients::{ClientInput, add_service_account, new_client},
         merge::invalid,
     },
 };
@@ -35,7 +35,7 @@ fn name_taken() -> Error {
     )
 }
 
-/// Builds the client. As in Keycloak, it has neither a secret nor a service account's user.
+/// Builds the client. As in Keycloak, it has no secret, so its service account gets no tokens.
 fn build_client(realm: &RealmView) -> Result<Client, Error> {
     let input = ClientInput { client_id: Some(CLIENT_ID.to_owned()), ..ClientInput::default() };
     let mut client = new_client(realm, &input, UnixMs::default())?;
@@ -183,6 +183,7 @@ impl Core {
     /// Finds or creates the client, and names it in the realm, in one transaction.
     async fn link_admin_permissions_client(&self, realm: &RealmView) -> Result<ClientUuid, Error> {
         let (of, new) = (&realm.id, &build_client(realm)?);
+        let now = self.sessions.view().await?.now();
         self.write(async |tx| {
             let mut found = realms::find(&tx, of).await?.ok_or(Error::NotFound("realm"))?;
             if let Some(named) = schema::client_of(&found.value)
@@ -195,6 +196,7 @@ impl Core {
                 Some(_) => return Err(name_taken()),
                 None => {
                     clients::insert(&tx, of, new).await?;
+                    add_service_account(&tx, realm, new, &realm.default_role, now).await?;
                     new.id.clone()
                 }
             };
