@@ -36,7 +36,7 @@ pub enum EditError {
     },
 }
 
-/// What an [`Edit`] has changed.
+/// The changes of an [`Edit`].
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
     /// The entities that were added or replaced.

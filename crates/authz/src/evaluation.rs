@@ -31,7 +31,7 @@ pub struct Context<'a> {
     pub set: &'a PolicySet,
     /// Its realm.
     pub realm: &'a dyn RealmNames,
-    /// Who asks.
+    /// The requester.
     pub requester: &'a Requester,
 }
 
@@ -62,7 +62,7 @@ pub struct Requested {
 /// A request of the UMA grant.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
-    /// What is requested; empty for everything that the requester may have.
+    /// The requested permissions; empty for everything that the requester may have.
     pub permissions: Vec<Requested>,
     /// The `scope` parameter, split at spaces.
     pub scopes: Vec<String>,
@@ -79,7 +79,7 @@ pub struct Request {
 /// The result of the UMA grant's evaluation.
 #[derive(Clone, Debug, Default)]
 pub struct Decision<'a> {
-    /// What is granted.
+    /// The granted resources and scopes.
     pub granted: Vec<Access<'a>>,
     /// Whether the request succeeds: Keycloak's `AuthorizationTokenService.isGranted`.
     pub is_granted: bool,
@@ -106,7 +106,7 @@ pub struct PolicyResult<'a> {
 /// The decision on one [`Access`], policy by policy.
 #[derive(Clone, Debug)]
 pub struct Explanation<'a> {
-    /// What was asked.
+    /// The requested resource and scopes.
     pub asked: Access<'a>,
     /// Whether any of it is granted.
     pub is_granted: bool,

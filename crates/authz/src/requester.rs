@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use keyraft_model::{ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs, UserId};
 use serde_json::Value;
 
-/// Who asks for access, through which client and when.
+/// The user, the client and the time of a request for access.
 #[derive(Clone, Debug, Default)]
 pub struct Requester {
     /// The user, who may be a service account.

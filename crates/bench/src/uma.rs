@@ -18,7 +18,7 @@ use crate::{
 
 /// The `client_id` and id of the resource server.
 pub(crate) const AUDIENCE: &str = "bench-api";
-/// What every request asks for.
+/// The `permission` parameter of every request.
 pub(crate) const PERMISSION: &str = "document-0#view";
 
 const REALM: &str = "bench-uma";

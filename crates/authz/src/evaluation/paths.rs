@@ -10,7 +10,7 @@ use crate::PolicySet;
 /// The longest URI that is matched against patterns, in bytes.
 const MAX_URI: usize = 8 * 1024;
 
-/// How a pattern matches. A later variant is the better match.
+/// The kind of match of a pattern. A later variant is the better match.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
     /// `/a/*` matches a path below `/a`.

@@ -10,7 +10,7 @@ use keyraft_model::{
 use super::{Access, Error, policies::Evaluator};
 use crate::PolicySet;
 
-/// How a permission covers a request. Permissions are counted in this order.
+/// The way in which a permission covers a request. Permissions are counted in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Link {
     /// It names the resource.

@@ -36,7 +36,7 @@ where
     Route::edit(format!("{base}/{TAB}"), view, manage, handler).fresh()
 }
 
-/// What the permission for a scope allows.
+/// The description of the permission for a scope.
 fn meaning(protected: Protected<'_>, scope: &str) -> &'static str {
     match (scope, protected) {
         ("view", _) => "View it.",
