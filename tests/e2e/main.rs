@@ -90,6 +90,7 @@ mod released;
 mod request_ids;
 mod required_actions;
 mod reset_links;
+mod saml;
 mod service_accounts;
 mod settings;
 mod shop;

@@ -13,6 +13,7 @@ pub mod directory;
 mod error;
 pub mod features;
 pub mod realm;
+pub mod saml;
 pub mod services;
 pub mod storage;
 pub mod transfer;

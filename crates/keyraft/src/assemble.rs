@@ -34,6 +34,7 @@ use keyraft_crypto::{
 use keyraft_login::{Login, protocol::Protocols};
 use keyraft_model::{Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
+use keyraft_saml::SamlProtocol;
 use keyraft_store::{Db, Error as StoreError};
 use keyraft_web::{RealmSource, RequestOrigin, assets, layers, page};
 use tokio::runtime::Handle;
@@ -133,7 +134,7 @@ fn jobs(core: &Core) -> Vec<Job> {
 
 /// The protocols through which clients sign users in and out.
 fn protocols(core: &Core) -> Protocols {
-    Protocols::new(Arc::new(OpenIdConnect::new(core.clone())))
+    Protocols::new(Arc::new(OpenIdConnect::new(core.clone()))).with(Arc::new(SamlProtocol::new(core.clone())))
 }
 
 /// Returns the cluster's time, waiting for a leader first. The first election may take a while; a single node leads
@@ -303,6 +304,7 @@ fn router(config: &Config, core: &Core) -> Router {
     let oidc = Oidc::new(core.clone(), login.clone());
     let router = Router::new()
         .merge(keyraft_oidc::router(oidc.clone()))
+        .merge(keyraft_saml::router(core.clone(), login.clone()))
         .merge(keyraft_login::router(login))
         .merge(keyraft_admin::router(oidc.clone()))
         .merge(keyraft_console::admin::router(oidc.clone()))

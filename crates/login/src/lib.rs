@@ -28,6 +28,7 @@ mod mailing;
 pub mod pages;
 pub mod profile_form;
 pub mod protocol;
+pub mod realm_request;
 mod registration;
 mod required_action;
 mod reset_credentials;

@@ -97,6 +97,11 @@ impl Client {
         self.protocol.as_deref().is_none_or(|protocol| protocol == "openid-connect")
     }
 
+    /// Whether it is a SAML service provider.
+    pub fn is_saml(&self) -> bool {
+        self.protocol.as_deref() == Some("saml")
+    }
+
     /// Whether it is confidential: neither public nor bearer-only.
     pub fn is_confidential(&self) -> bool {
         !self.public_client && !self.bearer_only

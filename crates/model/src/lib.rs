@@ -37,6 +37,7 @@ pub mod realm;
 pub mod realm_attribute;
 pub mod required_action;
 pub mod role;
+pub mod saml_attribute;
 pub mod scope_attribute;
 pub mod secrets;
 pub mod text;

@@ -44,7 +44,6 @@ mod pages;
 mod par;
 mod protection;
 mod realm_info;
-pub mod realm_request;
 mod revocation;
 mod router;
 pub mod server_info;
@@ -68,6 +67,7 @@ use quick_cache::sync::Cache;
 use tokens::{Plans, Sources, verify::Signatures};
 
 pub use authorize::OpenIdConnect;
+pub use keyraft_login::realm_request;
 pub use router::router;
 
 /// The maximum number of cached service account ids.
@@ -131,6 +131,12 @@ impl Services {
     /// Returns the dependencies for building tokens.
     pub(crate) fn sources(&self) -> Sources<'_> {
         Sources { core: &self.core, plans: &self.plans }
+    }
+}
+
+impl AsRef<Core> for Oidc {
+    fn as_ref(&self) -> &Core {
+        &self.core
     }
 }
 

@@ -1,7 +1,8 @@
-//! Reads and writes protocol messages: OAuth and OpenID Connect parameters and codes, problem bodies.
+//! Reads and writes protocol messages: OAuth and OpenID Connect parameters, and SAML with XML signatures.
 //!
-//! Everything here is a pure function of text, without a clock, randomness or database access. A message is parsed
+//! Nothing here has a clock or database access, and only XML encryption uses randomness. A message is parsed
 //! strictly and once into a type; higher crates decide whether it is allowed.
 
 pub mod oauth;
 pub mod oidc;
+pub mod saml;

@@ -1,4 +1,4 @@
-//! The extractor that every endpoint starts with: the realm, its issuer and the request's headers.
+//! The extractor that every endpoint of a protocol starts with: the realm, its issuer and the request's headers.
 
 use std::sync::Arc;
 
@@ -6,10 +6,8 @@ use axum::extract::{FromRequestParts, RawPathParams};
 use axum::response::Response;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
-use keyraft_core::RealmView;
+use keyraft_core::{Core, RealmView};
 use keyraft_web::{RequestId, RequestOrigin, failure};
-
-use crate::Oidc;
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone, Debug)]
@@ -64,16 +62,18 @@ impl RealmRequest {
 #[error("header is repeated or is not valid text")]
 pub struct AmbiguousHeader;
 
-impl FromRequestParts<Oidc> for RealmRequest {
+impl<S: AsRef<Core> + Send + Sync> FromRequestParts<S> for RealmRequest {
     type Rejection = Response;
 
-    async fn from_request_parts(parts: &mut Parts, oidc: &Oidc) -> Result<Self, Response> {
-        let origin = RequestOrigin::from_request_parts(parts, oidc).await?;
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Response> {
+        let origin = RequestOrigin::from_request_parts(parts, state).await?;
         let id = parts.extensions.get::<RequestId>().copied();
-        let path = RawPathParams::from_request_parts(parts, oidc).await.ok();
+        let path = RawPathParams::from_request_parts(parts, state).await.ok();
         let name = path.as_ref().and_then(|path| path.iter().find(|(name, _)| *name == "realm"));
         let found = match name {
-            Some((_, name)) => oidc.core.realm(name).await.map_err(|error| unavailable(&error, parts, id))?,
+            Some((_, name)) => {
+                state.as_ref().realm(name).await.map_err(|error| unavailable(&error, parts, id))?
+            }
             None => None,
         };
         let realm = found.ok_or_else(|| failure::no_page(&parts.headers, id, "Realm does not exist"))?;
@@ -84,7 +84,7 @@ impl FromRequestParts<Oidc> for RealmRequest {
 
 /// Logs the error and responds with 503.
 fn unavailable(error: &keyraft_core::Error, parts: &Parts, id: Option<RequestId>) -> Response {
-    crate::error_response::log(error);
+    tracing::error!(error = error as &dyn std::error::Error, "request failed with an internal error");
     let mut response = failure::internal(&parts.headers, id);
     *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     response

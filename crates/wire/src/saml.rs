@@ -1,0 +1,23 @@
+//! SAML 2.0: XML, signatures, encryption, messages, bindings and metadata.
+//!
+//! Incoming XML becomes a [`Document`], which reveals only what is needed to find its sender's keys. Messages are read
+//! from a [`Trusted`] element: the signed bytes parsed anew, or a document from a peer that need not sign.
+
+pub mod artifact;
+pub mod assertion;
+pub mod binding;
+mod document;
+pub mod encryption;
+mod error;
+pub mod message;
+pub mod metadata;
+pub mod open;
+pub mod signature;
+pub mod soap;
+pub mod uri;
+pub mod xml;
+
+pub use self::{
+    document::{Document, Trusted},
+    error::Error,
+};

@@ -1,0 +1,1 @@
+//! SAML 2.0, as identity provider and as broker.
