@@ -140,6 +140,20 @@ pub enum AbortReason {
     NotAllowed,
 }
 
+/// The result of [`Protocol::unsolicited_request`].
+#[derive(Clone, Debug)]
+pub enum Unsolicited {
+    /// The enabled client with this URL name, and its request.
+    Request(Arc<ClientView>, Box<LoginRequest>),
+    /// No login can start. The answer is an error page with status 400.
+    Refused {
+        /// The key of the message on the page.
+        message_key: &'static str,
+        /// The `error` of the event.
+        error: &'static str,
+    },
+}
+
 /// A protocol that uses the login to authenticate users.
 pub trait Protocol: Send + Sync {
     /// The value of `protocol` in the settings of its clients.
@@ -164,6 +178,18 @@ pub trait Protocol: Send + Sync {
     /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
     /// It ends at `page`, or else at the account pages.
     fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;
+
+    /// Builds the request of an IdP-initiated login to the client with this URL name.
+    fn unsolicited_request<'a>(
+        &'a self,
+        _: &'a RealmView,
+        _: &'a RequestOrigin,
+        _url_name: &'a str,
+    ) -> BoxFuture<'a, Result<Unsolicited, Error>> {
+        let refused =
+            Unsolicited::Refused { message_key: "clientNotFoundMessage", error: "client_not_found" };
+        Box::pin(std::future::ready(Ok(refused)))
+    }
 
     /// Returns the lowest level of authentication that the browser's client accepts.
     fn minimum_level(&self, browser: &Browser) -> Option<i64>;
@@ -229,6 +255,11 @@ impl Protocols {
     pub fn with(mut self, protocol: Arc<dyn Protocol>) -> Self {
         self.others.push(protocol);
         self
+    }
+
+    /// The protocol with this [`Protocol::id`].
+    pub fn named(&self, id: &str) -> Option<&Arc<dyn Protocol>> {
+        self.others.iter().chain([&self.default]).find(|protocol| protocol.id() == id)
     }
 
     /// The protocol of a client.
