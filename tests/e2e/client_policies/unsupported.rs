@@ -49,7 +49,6 @@ async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act
         json!({ "conditions": [any_client()], "profiles": ["saml-security-profile", "fapi-ciba"] }),
     )
     .await?;
-    assert_names(&create(&realm, json!({ "protocol": "saml" })).await?, "saml-secure-client-uris");
     assert_eq!(create(&realm, json!({})).await?, "ok");
     assert_eq!(outcome(&shop.token(&CLIENT_CREDENTIALS).await?), "ok");
     Ok(())

@@ -18,7 +18,9 @@ mod tests;
 mod updater;
 mod violation;
 
-pub use context::{Authorization, ClientChange, Context, Effects, Event, Parameters, ResponseType};
+pub use context::{
+    Authorization, ClientChange, Context, Effects, Event, Parameters, ResponseType, SamlAuthnRequest,
+};
 pub use descriptions::{Description, descriptions, global_profiles};
 pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;

@@ -54,6 +54,17 @@ pub struct Authorization<'a> {
     pub now: i64,
 }
 
+/// A SAML `AuthnRequest` whose sender and signature have been checked.
+#[derive(Clone, Copy, Debug)]
+pub struct SamlAuthnRequest<'a> {
+    /// Whether it came by the redirect binding.
+    pub by_redirect: bool,
+    /// Its `ProtocolBinding`, a URI.
+    pub protocol_binding: Option<&'a str>,
+    /// Its `AssertionConsumerServiceURL`.
+    pub consumer_url: Option<&'a str>,
+}
+
 /// A proposed creation or update of a client.
 #[derive(Debug)]
 pub struct ClientChange<'a> {
@@ -119,6 +130,13 @@ pub enum Event<'a> {
     Logout,
     /// A client is about to be notified of a logout through the browser.
     FrontChannelLogout,
+    /// A SAML `AuthnRequest`, before its URL and binding are validated.
+    SamlAuthnRequest(SamlAuthnRequest<'a>),
+    /// A SAML `LogoutRequest` whose sender and signature have been checked.
+    SamlLogoutRequest {
+        /// Whether it came by the redirect binding.
+        by_redirect: bool,
+    },
 }
 
 /// A request, as conditions and executors see it.

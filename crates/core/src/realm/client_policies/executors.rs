@@ -14,6 +14,7 @@ mod redirect_uris;
 mod reject;
 mod request_object;
 mod response_type;
+mod saml;
 mod secure_logout;
 mod secure_session;
 mod signature_algorithm;
@@ -52,6 +53,9 @@ pub(super) static REGISTRY: [Row; 35] = [
     reject::PASSWORD_GRANT,
     request_object::PROVIDER,
     response_type::PROVIDER,
+    saml::AVOID_REDIRECT,
+    saml::SECURE_URIS,
+    saml::SIGNATURES,
     secure_logout::PROVIDER,
     secure_session::PROVIDER,
     signature_algorithm::TOKENS,
@@ -64,9 +68,6 @@ pub(super) static REGISTRY: [Row; 35] = [
     unsupported::HOLDER_OF_KEY,
     unsupported::CA_SUBJECT_DN,
     unsupported::INTENT,
-    unsupported::SAML_REDIRECT,
-    unsupported::SAML_URIS,
-    unsupported::SAML_SIGNATURE,
     unsupported::CIBA_SESSION,
     unsupported::CIBA_SIGNED_REQUEST,
 ];

@@ -70,14 +70,7 @@ impl Proposal<'_> {
 
     /// Resolves a relative URI against the client's root URL, or the server's if the client has none.
     pub(super) fn absolute(&self, uri: &str) -> String {
-        if !uri.starts_with('/') {
-            return uri.to_owned();
-        }
-        let server = self.updater.server_url.as_str();
-        let root = self.text("rootUrl").or_else(|| self.stored?.root_url.as_deref());
-        let root = root.filter(|root| !root.is_empty()).unwrap_or(server);
-        let root = root.replace("${authBaseUrl}", server).replace("${authAdminUrl}", server);
-        format!("{}{uri}", root.trim_end_matches('/'))
+        self.updater.absolute(self.text("rootUrl").or_else(|| self.stored?.root_url.as_deref()), uri)
     }
 
     /// The redirect URIs, made absolute.

@@ -106,7 +106,7 @@ fn client_policy_that_another_condition_rules_out_rejects_nothing() {
 }
 
 #[test]
-fn client_policy_report_names_the_global_profiles_that_need_mtls_or_saml() {
+fn client_policy_report_names_the_global_profiles_that_need_mtls() {
     let is_reported =
         |name: &&str| !unenforced(&realm(&json!({"profiles": [name]}), &json!({"executor": "x"}))).is_empty();
     let names = GLOBAL_PROFILES.iter().map(|profile| profile.name.as_str());
@@ -118,8 +118,7 @@ fn client_policy_report_names_the_global_profiles_that_need_mtls_or_saml() {
             "fapi-1-advanced",
             "fapi-2-security-profile",
             "fapi-2-message-signing",
-            "oauth-2-1-for-confidential-client",
-            "saml-security-profile"
+            "oauth-2-1-for-confidential-client"
         ]
     );
 }

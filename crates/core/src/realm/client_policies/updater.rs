@@ -119,6 +119,17 @@ async fn hosts_at(hosts: Vec<&String>, ip: IpAddr) -> Vec<String> {
 }
 
 impl Updater {
+    /// Resolves a relative URI against a client's root URL, or the server's if the client has none.
+    pub(super) fn absolute(&self, root: Option<&str>, uri: &str) -> String {
+        if !uri.starts_with('/') {
+            return uri.to_owned();
+        }
+        let server = self.server_url.as_str();
+        let root = root.filter(|root| !root.is_empty()).unwrap_or(server);
+        let root = root.replace("${authBaseUrl}", server).replace("${authAdminUrl}", server);
+        format!("{}{uri}", root.trim_end_matches('/'))
+    }
+
     /// Runs the policies on an input that creates a client or updates `stored`, and lets them change it.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Executors that need mutual TLS, SAML, CIBA or an Open Banking intent service. Each refuses by name where it would
+//! Executors that need mutual TLS, CIBA or an Open Banking intent service. Each refuses by name where it would
 //! have acted.
 
 use keyraft_model::client_attribute;
@@ -39,27 +39,6 @@ pub(super) const INTENT: Row = Row {
     },
 };
 
-pub(super) const SAML_REDIRECT: Row = Row {
-    id: "saml-avoid-redirect",
-    support: Support::Refuses,
-    keys: &[],
-    build: |_| Ok(Box::new(Unsupported { id: "saml-avoid-redirect", applies: stores_saml_client })),
-};
-
-pub(super) const SAML_URIS: Row = Row {
-    id: "saml-secure-client-uris",
-    support: Support::Refuses,
-    keys: &[("allow-wildcard-redirects", Support::Refuses)],
-    build: |_| Ok(Box::new(Unsupported { id: "saml-secure-client-uris", applies: stores_saml_client })),
-};
-
-pub(super) const SAML_SIGNATURE: Row = Row {
-    id: "saml-signature-enforcer",
-    support: Support::Refuses,
-    keys: &[],
-    build: |_| Ok(Box::new(Unsupported { id: "saml-signature-enforcer", applies: stores_saml_client })),
-};
-
 pub(super) const CIBA_SESSION: Row =
     Row { id: "secure-ciba-session", support: CIBA_ONLY, keys: &[], build: |_| Ok(Box::new(CibaOnly)) };
 
@@ -85,11 +64,6 @@ impl Executor for Unsupported {
     fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
         if (self.applies)(cx) { Err(Violation::unsupported(self.id)) } else { Ok(()) }
     }
-}
-
-fn stores_saml_client(cx: &Context<'_>) -> bool {
-    matches!(cx.event, Event::Registered(_) | Event::Updated(_))
-        && cx.client.is_some_and(|client| client.protocol.as_deref() == Some("saml"))
 }
 
 fn stores_x509_client(cx: &Context<'_>) -> bool {
