@@ -7,6 +7,7 @@
 pub mod assertions;
 pub mod client;
 mod delivery;
+pub mod example;
 pub mod incoming;
 mod logout;
 mod protocol;
