@@ -6,6 +6,7 @@ pub mod links;
 pub(crate) mod logins;
 pub mod mappers;
 pub mod organizations;
+pub mod saml;
 pub(crate) mod sessions;
 mod tokens;
 pub(crate) mod upstream;

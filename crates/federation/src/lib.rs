@@ -1,4 +1,4 @@
-//! Implements the clients of other identity systems: OpenID Connect and OAuth 2 providers, LDAP directories and Kerberos.
+//! Implements the clients of other identity systems: OpenID Connect, OAuth 2 and SAML providers, LDAP and Kerberos.
 //!
 //! This crate knows no database and opens no connection of its own. Its callers supply connections that have passed the
 //! outbound guard.
@@ -7,4 +7,5 @@ pub mod identity;
 pub mod kerberos;
 pub mod ldap;
 pub mod network;
+pub mod saml;
 pub mod upstream;

@@ -13,6 +13,8 @@ mod linked;
 mod pending;
 pub(crate) mod providers;
 pub(crate) mod request;
+pub(crate) mod saml;
+mod saml_logout;
 mod stored;
 
 use keyraft_federation::identity::BrokeredIdentity;

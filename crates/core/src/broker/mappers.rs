@@ -257,6 +257,6 @@ pub fn session_notes(
 /// Whether the server bases decisions on a session note, such as the level or the time of authentication.
 fn is_server_note(name: &str) -> bool {
     ["", "AUTH_TIME", "loa-map", "device"].contains(&name)
-        || ["IMPERSONATOR_", "identity_provider"].iter().any(|prefix| name.starts_with(prefix))
+        || ["IMPERSONATOR_", "identity_provider", "SAML_"].iter().any(|prefix| name.starts_with(prefix))
         || name.ends_with("-given")
 }

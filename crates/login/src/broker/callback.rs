@@ -1,7 +1,7 @@
 //! `/broker/{alias}/endpoint`: receives the answer of an identity provider.
 
 use axum::{
-    extract::{Path, State},
+    extract::{FromRequest as _, Path, RawQuery, Request, State},
     response::Response,
 };
 use http::StatusCode;
@@ -17,7 +17,7 @@ use url::form_urlencoded::Serializer;
 use super::{
     failure, forwarding,
     pending::{self, Pending},
-    providers, request,
+    providers, request, saml,
 };
 use crate::{
     auth_context::AuthContext, browser_request::BrowserRequest, login::Login, protocol::AbortReason,
@@ -34,8 +34,12 @@ const MAX_ERROR: usize = 64;
 pub(crate) async fn get(
     State(login): State<Login>,
     Path((_, alias)): Path<(String, String)>,
+    RawQuery(raw_query): RawQuery,
     req: BrowserRequest,
 ) -> Response {
+    if let Some(provider) = saml::provider(&req, &alias) {
+        return Box::pin(saml::by_query(&login, req, &provider, None, raw_query)).await;
+    }
     let answer = req.query.clone();
     Box::pin(receive(&login, req, &alias, &answer)).await
 }
@@ -45,8 +49,15 @@ pub(crate) async fn post(
     State(login): State<Login>,
     Path((_, alias)): Path<(String, String)>,
     req: BrowserRequest,
-    Form(answer): Form,
+    request: Request,
 ) -> Response {
+    if let Some(provider) = saml::provider(&req, &alias) {
+        return Box::pin(saml::by_form(&login, req, &provider, None, request)).await;
+    }
+    let answer = match Form::from_request(request, &()).await {
+        Ok(Form(answer)) => answer,
+        Err(response) => return response,
+    };
     if answer.filled("state").is_some_and(|state| !pending::is_present(&req.cookies(), state)) {
         // A browser withholds `SameSite=Lax` cookies from a cross-site POST, and sends them with the GET that follows.
         let known = answer.iter().filter(|(name, _)| PARAMETERS.contains(name));

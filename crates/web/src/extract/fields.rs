@@ -142,8 +142,18 @@ impl<S: Send + Sync> FromRequest<S> for Form {
     type Rejection = Response;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Response> {
+        Self::read_up_to(request, MAX_BODY).await
+    }
+}
+
+impl Form {
+    /// Reads a form with another limit on its size than [`MAX_BODY`].
+    ///
+    /// # Errors
+    /// The response to a body that is too large or unreadable.
+    pub async fn read_up_to(request: Request, max_bytes: usize) -> Result<Self, Response> {
         let (is_form, is_latin_1) = (is_form(request.headers()), is_latin_1(request.headers()));
-        let body = body::read(request, MAX_BODY).await.map_err(|error| match error {
+        let body = body::read(request, max_bytes).await.map_err(|error| match error {
             BodyError::TooLarge => too_large(),
             BodyError::Unreadable => unreadable(),
         })?;

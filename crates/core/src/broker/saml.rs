@@ -1,0 +1,114 @@
+//! Signs the messages to a SAML provider, and verifies those from it.
+
+use keyraft_crypto::keys::KeyMaterial;
+use keyraft_federation::saml::check_addressing;
+pub use keyraft_federation::saml::{Check, Refusal, Settings, is_saml};
+use keyraft_model::IdentityProvider;
+use keyraft_wire::saml::{
+    Error as SamlError, Trusted,
+    binding::{Binding, Received},
+    metadata::Entity,
+    signature::{Certificate, Signer},
+};
+
+use crate::{
+    Core, RealmView,
+    saml::{self, Freshness},
+};
+
+/// Returns the signer of the messages to a provider; `None` unless it has `wantAuthnRequestsSigned`.
+///
+/// # Errors
+/// The realm has no active RS256 key, or the provider's algorithm cannot sign.
+pub fn signer(realm: &RealmView, settings: Settings<'_>) -> Result<Option<Signer>, SamlError> {
+    if !settings.signs_requests() {
+        return Ok(None);
+    }
+    saml::signer(realm, settings.signature_method()?, settings.key_name()).map(Some)
+}
+
+/// Returns the key's name for the header of a message that is sent by `binding`, if the provider wants it there.
+pub fn key_hint(settings: Settings<'_>, binding: Binding, signer: Option<&Signer>) -> Option<String> {
+    signer.filter(|_| binding == Binding::Redirect && settings.adds_key_hint())?.key_name()
+}
+
+/// Returns the keys that may decrypt a provider's assertions and name identifiers.
+pub fn decryption_keys<'a>(realm: &'a RealmView, settings: Settings<'_>) -> Vec<&'a KeyMaterial> {
+    saml::decryption_keys(realm, settings.encryption_algorithm())
+}
+
+impl Core {
+    /// Verifies the signature, the issuer and the destination of a provider's message that arrived at `endpoint`.
+    ///
+    /// Without `validateSignature`, the result is not signed.
+    ///
+    /// # Errors
+    /// [`Refusal`].
+    pub async fn verify_saml_provider_message(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        received: &Received,
+        endpoint: &str,
+    ) -> Result<Trusted, Refusal> {
+        let settings = Settings(provider);
+        let verify = |certificates: Option<&[Certificate]>| match certificates {
+            Some(certificates) => received.verify(certificates),
+            None => Ok(received.document.accept_unsigned()),
+        };
+        let message = self.with_provider_certificates(realm, settings, verify).await?;
+        check_addressing(settings, &message, endpoint)?;
+        Ok(message)
+    }
+
+    /// Runs `verify` with a provider's certificates, or with `None` if its signatures are not validated.
+    ///
+    /// If certificates from metadata do not verify a signature, the provider may have rotated its key, so `verify` runs
+    /// once more with fresh metadata.
+    async fn with_provider_certificates<T: Send>(
+        &self,
+        realm: &RealmView,
+        settings: Settings<'_>,
+        verify: impl Fn(Option<&[Certificate]>) -> Result<T, SamlError> + Send + Sync,
+    ) -> Result<T, Refusal> {
+        if !settings.validates_signatures() {
+            return Ok(verify(None)?);
+        }
+        let Some(url) = settings.metadata_url().filter(|_| settings.uses_metadata_url()) else {
+            return Ok(verify(Some(&settings.certificates()))?);
+        };
+        let cached = self.published_certificates(realm, settings, url, Freshness::Cached(None)).await?;
+        match verify(Some(&cached)) {
+            Err(SamlError::Signature(_) | SamlError::Key(_)) => {}
+            result => return Ok(result?),
+        }
+        let fresh = self.published_certificates(realm, settings, url, Freshness::AfterFailure).await?;
+        Ok(verify(Some(&fresh))?)
+    }
+
+    async fn published_certificates(
+        &self,
+        realm: &RealmView,
+        settings: Settings<'_>,
+        url: &str,
+        freshness: Freshness,
+    ) -> Result<Vec<Certificate>, Refusal> {
+        let entities = Box::pin(self.saml_metadata(&realm.id, url, freshness)).await;
+        let entities = entities
+            .map_err(|error| Check::Connection.failed(format!("the metadata cannot be read: {error}")))?;
+        let role = entity_of(&entities, settings).and_then(|entity| entity.identity_provider.as_ref());
+        let role =
+            role.ok_or_else(|| Check::Settings.failed("the metadata does not describe this provider"))?;
+        Ok(role.certificates("signing").filter_map(|text| Certificate::parse(text).ok()).collect())
+    }
+}
+
+/// Returns the entity that `idpEntityId` names, or else the only identity provider. In the metadata of a federation, no
+/// other member's key may stand in.
+fn entity_of<'a>(entities: &'a [Entity], settings: Settings<'_>) -> Option<&'a Entity> {
+    let providers: Vec<_> = entities.iter().filter(|entity| entity.identity_provider.is_some()).collect();
+    match providers.as_slice() {
+        [only] if settings.idp_entity_id().is_none() => Some(only),
+        all => all.iter().copied().find(|entity| Some(entity.entity_id.as_str()) == settings.idp_entity_id()),
+    }
+}

@@ -1,0 +1,102 @@
+//! The reasons for which a SAML provider's message is refused, and their names in Keycloak's events and pages.
+
+use keyraft_wire::saml::Error;
+
+/// A failed check.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}")]
+pub struct Refusal {
+    /// The check.
+    pub check: Check,
+    /// The reason, for administrators. It may quote short values from the message.
+    pub reason: String,
+}
+
+/// A check of a provider's message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Check {
+    /// The provider's settings and mappers can be used.
+    Settings,
+    /// The provider's metadata or artifact resolution service answers.
+    Connection,
+    /// The message is the SAML document that it should be.
+    Document,
+    /// A signed message has a `Destination`.
+    MissingDestination,
+    /// `Destination` is this endpoint.
+    Destination,
+    /// The required signatures are present and valid.
+    Signature,
+    /// The assertion is encrypted if it must be, and can be decrypted.
+    Encryption,
+    /// `Issuer` is the provider.
+    Issuer,
+    /// The status is `Success`, and there is an assertion.
+    Status,
+    /// `InResponseTo` and the bearer confirmation belong to this login.
+    Confirmation,
+    /// The validity period, the audience and the other conditions hold.
+    Conditions,
+    /// The assertion identifies a user.
+    Principal,
+    /// The assertion has not been used before.
+    Replay,
+}
+
+impl Check {
+    /// Returns the refusal of this check.
+    pub fn failed(self, reason: impl Into<String>) -> Refusal {
+        Refusal { check: self, reason: reason.into() }
+    }
+
+    /// The `error` of the event.
+    pub fn event_error(self) -> &'static str {
+        match self {
+            Self::Signature => "invalid_signature",
+            Self::Settings | Self::Connection | Self::Status => "identity_provider_login_failure",
+            _ => "invalid_saml_response",
+        }
+    }
+
+    /// The `reason` of the event, where Keycloak has a fixed one.
+    pub fn event_reason(self) -> Option<&'static str> {
+        match self {
+            Self::Document => Some("invalid_saml_document"),
+            Self::MissingDestination => Some("missing_required_destination"),
+            Self::Destination => Some("invalid_destination"),
+            _ => None,
+        }
+    }
+
+    /// The key of the message on the error page.
+    pub fn message_key(self) -> &'static str {
+        match self {
+            Self::Settings | Self::Status => "identityProviderUnexpectedErrorMessage",
+            Self::Connection => "identityProviderUnreachableMessage",
+            Self::Document => "identityProviderInvalidResponseMessage",
+            Self::MissingDestination | Self::Destination => "invalidRequestMessage",
+            Self::Signature => "identityProviderInvalidSignatureMessage",
+            Self::Encryption | Self::Issuer | Self::Confirmation | Self::Principal => {
+                "invalidRequesterMessage"
+            }
+            Self::Conditions | Self::Replay => "expiredCodeMessage",
+        }
+    }
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        let check = match error {
+            Error::TooLarge(_) | Error::Malformed(_) | Error::Invalid(_) => Check::Document,
+            Error::Unsupported(_) | Error::Unsigned(_) | Error::Signature(_) => Check::Signature,
+            Error::NotEncrypted | Error::Decryption => Check::Encryption,
+            Error::Key(_) => Check::Settings,
+        };
+        check.failed(error.to_string())
+    }
+}
+
+/// Quotes a value from a message, cut to a length that suits an event.
+pub(super) fn quoted(text: &str) -> String {
+    format!("{:?}", text.chars().take(120).collect::<String>())
+}
