@@ -33,6 +33,7 @@ pub mod provider;
 mod realm;
 mod realm_keys;
 mod replication;
+pub mod saml;
 mod security_key;
 mod skip;
 mod tools;

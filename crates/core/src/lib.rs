@@ -65,6 +65,8 @@ pub struct Parts {
     pub(crate) images: storage::images::ImageCache,
     /// The running requests and cached keys of identity providers.
     pub(crate) upstreams: broker::upstream::ProviderStates,
+    /// The metadata of SAML peers.
+    pub(crate) saml_metadata: saml::MetadataCache,
     /// The encrypted disk cache.
     pub(crate) disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
@@ -128,6 +130,7 @@ impl Core {
             policy_sets: authorization::resource_servers::PolicySets::new(),
             images: storage::images::ImageCache::new(),
             upstreams: broker::upstream::ProviderStates::default(),
+            saml_metadata: saml::MetadataCache::default(),
             disk_cache,
             writers,
             loads: storage::load::Running::default(),

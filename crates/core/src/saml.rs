@@ -1,16 +1,23 @@
 //! The parts of SAML that the identity provider and the broker share: keys, metadata and replay detection.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
-use std::sync::Arc;
+mod metadata;
 
-use keyraft_crypto::keys::KeyMaterial;
-use keyraft_model::{DurationMs, RealmId, UnixMs};
-use keyraft_wire::saml::{
-    metadata::Entity,
-    signature::{KeyName, SignatureMethod, Signer},
+use std::ops::Range;
+
+use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_crypto::{
+    digest,
+    keys::{Algorithm, KeyMaterial},
 };
+use keyraft_model::{DurationMs, RealmId, UnixMs};
+use keyraft_wire::saml::signature::{KeyName, SignatureMethod, Signer};
 
-use crate::{Core, Error, RealmView};
+pub use self::metadata::Freshness;
+pub(crate) use self::metadata::MetadataCache;
+use crate::{Core, Error, RealmView, services::outbound::UrlSource};
+
+/// The time for which a consumed `ID` is remembered beyond its validity, which covers requests in progress.
+const MARKER_MARGIN: DurationMs = DurationMs::from_secs(60);
 
 /// Returns a signer with the realm's active RS256 key.
 ///
@@ -21,50 +28,49 @@ pub fn signer(
     method: SignatureMethod,
     key_name: KeyName,
 ) -> Result<Signer, keyraft_wire::saml::Error> {
-    todo!()
+    let key = realm.keys.active(Algorithm::Rs256);
+    Signer::new(
+        key.ok_or_else(|| keyraft_wire::saml::Error::Key("the realm has no active RS256 key".to_owned()))?,
+        method,
+        key_name,
+    )
 }
 
 /// Returns the key id and certificate (DER) of each enabled RS256 key, active keys first.
 pub fn signing_certificates(realm: &RealmView) -> Vec<(&str, &[u8])> {
-    todo!()
+    let mut keys = Vec::from_iter(
+        realm.keys.iter().filter(|key| key.enabled && key.algorithm == "RS256" && key.signing.is_some()),
+    );
+    keys.sort_by_key(|key| !key.active);
+    keys.into_iter().filter_map(|key| Some((key.kid.as_str(), key.material.certificate()?))).collect()
 }
 
 /// Returns the enabled RSA encryption keys. With an `algorithm`, such as `RSA-OAEP`, only those that name it.
 pub fn decryption_keys<'a>(realm: &'a RealmView, algorithm: Option<&str>) -> Vec<&'a KeyMaterial> {
-    todo!()
-}
-
-/// The freshness that a caller needs of cached metadata.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Freshness {
-    /// The cached copy, until it expires. The duration overrides the document's `cacheDuration`.
-    Cached(Option<DurationMs>),
-    /// A new copy because a signature did not verify, unless one was fetched in the last ten seconds.
-    AfterFailure,
-    /// A new copy, at an administrator's request.
-    Reloaded,
+    let keys = realm.keys.iter().filter(|key| key.enabled && key.algorithm.starts_with("RSA"));
+    keys.filter(|key| algorithm.is_none_or(|name| key.algorithm == name)).map(|key| &key.material).collect()
 }
 
 impl Core {
-    /// Returns the entities in the metadata at a URL that an administrator has configured. Expired ones are left out.
-    ///
-    /// # Errors
-    /// The URL is forbidden or unreachable, or its document is no metadata.
-    pub async fn saml_metadata(
-        &self,
-        realm: &RealmId,
-        url: &str,
-        freshness: Freshness,
-    ) -> Result<Arc<[Entity]>, Error> {
-        todo!()
-    }
-
     /// Sends a SOAP envelope to a URL that an administrator has configured, and returns the response's body.
     ///
     /// # Errors
     /// The URL is forbidden or unreachable, or the status is not 200.
     pub async fn saml_soap_call(&self, url: &str, envelope: String) -> Result<Vec<u8>, Error> {
-        todo!()
+        let request = http::Request::post(url)
+            .header("content-type", "text/xml; charset=utf-8")
+            .header("soapaction", "http://www.oasis-open.org/committees/security")
+            .body(envelope.into_bytes())
+            .map_err(|_| peer_failure(&"not an http URL"))?;
+        let response = self
+            .outbound
+            .exchange(request, UrlSource::Administrator)
+            .await
+            .map_err(|error| peer_failure(&error))?;
+        match response.status().as_u16() {
+            200 => Ok(response.into_body()),
+            status => Err(peer_failure(&format_args!("the SOAP endpoint returned status {status}"))),
+        }
     }
 
     /// Consumes the `ID` of a message or assertion from one peer, cluster-wide. Returns `true` on its first use.
@@ -78,8 +84,21 @@ impl Core {
         realm: &RealmId,
         peer: &str,
         id: &str,
-        valid: std::ops::Range<UnixMs>,
+        valid: Range<UnixMs>,
     ) -> Result<bool, Error> {
-        todo!()
+        let now = self.sessions.view().await?.now();
+        let key = OnceKey {
+            kind: OnceKind::ClientAssertion,
+            realm: realm.clone(),
+            owner: format!("saml|{peer}"),
+            id: digest::sha256(id.as_bytes()),
+        };
+        let lifespan = valid.end.plus(MARKER_MARGIN).since(now).max(MARKER_MARGIN);
+        self.sessions.take_issued(key, valid.start, lifespan).await
     }
+}
+
+/// The error for a peer's URL that gave no usable answer.
+fn peer_failure(reason: &dyn std::fmt::Display) -> Error {
+    Error::Invalid { field: "url".to_owned(), rule: reason.to_string() }
 }

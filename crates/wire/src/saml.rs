@@ -10,11 +10,14 @@ mod document;
 pub mod encryption;
 mod error;
 pub mod message;
+#[cfg(test)]
+mod message_tests;
 pub mod metadata;
 pub mod open;
 pub mod signature;
 pub mod soap;
 pub mod uri;
+mod values;
 pub mod xml;
 
 pub use self::{

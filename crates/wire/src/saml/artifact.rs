@@ -1,7 +1,10 @@
 //! Artifacts of type 4 (SAML Bindings, section 3.6.4).
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
+
+use keyraft_crypto::{digest, encoding};
 
 use super::Error;
+
+const TYPE_CODE: [u8; 2] = [0, 4];
 
 /// A reference to a message that its issuer holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +20,7 @@ pub struct Artifact {
 impl Artifact {
     /// Creates an artifact with endpoint index 0.
     pub fn new(issuer: &str, handle: [u8; 20]) -> Self {
-        todo!()
+        Self { endpoint_index: 0, source_id: digest::sha1(issuer.as_bytes()), handle }
     }
 
     /// Decodes `SAMLart`.
@@ -25,11 +28,23 @@ impl Artifact {
     /// # Errors
     /// [`Error::Malformed`].
     pub fn parse(text: &str) -> Result<Self, Error> {
-        todo!()
+        let read = || {
+            let bytes = encoding::from_base64(text)?;
+            let (index, rest) = bytes.strip_prefix(&TYPE_CODE)?.split_first_chunk()?;
+            let (source_id, handle) = rest.split_first_chunk()?;
+            Some(Self {
+                endpoint_index: u16::from_be_bytes(*index),
+                source_id: *source_id,
+                handle: handle.try_into().ok()?,
+            })
+        };
+        read().ok_or_else(|| Error::Malformed("it is not an artifact of type 4".to_owned()))
     }
 
     /// Encodes `SAMLart`.
     pub fn encode(&self) -> String {
-        todo!()
+        encoding::base64(
+            &[&TYPE_CODE[..], &self.endpoint_index.to_be_bytes(), &self.source_id, &self.handle].concat(),
+        )
     }
 }

@@ -1,11 +1,14 @@
 //! Assertions (SAML Core, section 2).
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
-use super::{Error, Trusted, xml::Element};
+use super::{
+    Error, Trusted, encryption,
+    values::{self, format_time, invalid, text_element},
+    xml::{Element, SAML, XS, XSI},
+};
 
 /// A name identifier.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,11 +108,223 @@ impl Assertion {
     /// # Errors
     /// [`Error::Invalid`].
     pub fn read(trusted: &Trusted, keys: &[&KeyMaterial]) -> Result<Self, Error> {
-        todo!()
+        let element = trusted.element();
+        values::expect(element, SAML, "Assertion")?;
+        let subject = child(trusted, "Subject")?;
+        let confirmations =
+            subject.iter().flat_map(|subject| subject.element().all(SAML, "SubjectConfirmation"));
+        Ok(Self {
+            id: values::versioned_id(element)?,
+            issue_instant: values::required_time(element, "IssueInstant")?,
+            issuer: values::text(element.required(SAML, "Issuer")?),
+            name_id: subject.as_ref().map(|subject| NameId::read_from(subject, keys)).transpose()?.flatten(),
+            confirmations: confirmations.map(Confirmation::read).collect::<Result<_, _>>()?,
+            conditions: element.optional(SAML, "Conditions")?.map(Conditions::read).transpose()?,
+            authn_statements: element
+                .all(SAML, "AuthnStatement")
+                .map(AuthnStatement::read)
+                .collect::<Result<_, _>>()?,
+            attributes: read_attributes(trusted, keys)?,
+        })
     }
 
     /// Writes the message, unsigned.
     pub fn to_element(&self) -> Element {
-        todo!()
+        let subject = Element::new(SAML, "Subject")
+            .with_children(self.name_id.as_ref().map(NameId::to_element))
+            .with_children(self.confirmations.iter().map(Confirmation::to_element));
+        let attributes = Element::new(SAML, "AttributeStatement")
+            .with_children(self.attributes.iter().map(Attribute::to_element));
+        Element::new(SAML, "Assertion")
+            .with("ID", &self.id)
+            .with("IssueInstant", format_time(self.issue_instant))
+            .with("Version", "2.0")
+            .with_child(text_element(SAML, "Issuer", &self.issuer))
+            .with_child(subject)
+            .with_children(self.conditions.as_ref().map(Conditions::to_element))
+            .with_children(self.authn_statements.iter().map(AuthnStatement::to_element))
+            .with_children((!self.attributes.is_empty()).then_some(attributes))
+    }
+}
+
+/// The maximum number of encrypted attributes. Each costs a private-key operation.
+const MAX_ENCRYPTED_ATTRIBUTES: usize = 32;
+
+/// Returns the only child of a name in the assertion namespace.
+pub(super) fn child(parent: &Trusted, name: &str) -> Result<Option<Trusted>, Error> {
+    let is_present = parent.element().optional(SAML, name)?.is_some();
+    Ok(is_present
+        .then(|| parent.children().into_iter().find(|child| child.element().is(SAML, name)))
+        .flatten())
+}
+
+fn read_attributes(assertion: &Trusted, keys: &[&KeyMaterial]) -> Result<Vec<Attribute>, Error> {
+    let (mut attributes, mut encrypted) = (Vec::new(), 0);
+    for statement in
+        assertion.children().iter().filter(|child| child.element().is(SAML, "AttributeStatement"))
+    {
+        for attribute in statement.children() {
+            if attribute.element().is(SAML, "Attribute") {
+                attributes.push(Attribute::read(attribute.element())?);
+            } else if attribute.element().is(SAML, "EncryptedAttribute") {
+                encrypted += 1;
+                if encrypted > MAX_ENCRYPTED_ATTRIBUTES {
+                    return Err(Error::TooLarge("32 encrypted attributes"));
+                }
+                let plain = encryption::decrypt(&attribute, keys)?;
+                let read = values::expect(plain.element(), SAML, "Attribute")
+                    .and_then(|()| Attribute::read(plain.element()));
+                attributes.push(read.map_err(|_| Error::Decryption)?);
+            }
+        }
+    }
+    Ok(attributes)
+}
+
+impl NameId {
+    /// Reads the `NameID` or `EncryptedID` in a subject or request.
+    pub(super) fn read_from(parent: &Trusted, keys: &[&KeyMaterial]) -> Result<Option<Self>, Error> {
+        match (parent.element().optional(SAML, "NameID")?, child(parent, "EncryptedID")?) {
+            (Some(_), Some(_)) => Err(invalid("there is both a NameID and an EncryptedID")),
+            (plain, None) => plain.map(Self::read).transpose(),
+            (None, Some(encrypted)) => Self::read(encryption::decrypt(&encrypted, keys)?.element())
+                .map(Some)
+                .map_err(|_| Error::Decryption),
+        }
+    }
+
+    pub(super) fn read(element: &Element) -> Result<Self, Error> {
+        values::expect(element, SAML, "NameID")?;
+        // The text around a child would be joined into a name that the sender never wrote.
+        if element.elements().next().is_some() {
+            return Err(invalid("NameID contains an element"));
+        }
+        Ok(Self {
+            value: values::text(element),
+            format: values::optional(element, "Format"),
+            name_qualifier: values::optional(element, "NameQualifier"),
+            sp_name_qualifier: values::optional(element, "SPNameQualifier"),
+            sp_provided_id: values::optional(element, "SPProvidedID"),
+        })
+    }
+
+    /// Writes the `NameID`.
+    pub fn to_element(&self) -> Element {
+        text_element(SAML, "NameID", &self.value)
+            .with_some("Format", self.format.as_ref())
+            .with_some("NameQualifier", self.name_qualifier.as_ref())
+            .with_some("SPNameQualifier", self.sp_name_qualifier.as_ref())
+            .with_some("SPProvidedID", self.sp_provided_id.as_ref())
+    }
+}
+
+impl Confirmation {
+    fn read(element: &Element) -> Result<Self, Error> {
+        let method = values::required(element, "Method")?;
+        let Some(data) = element.optional(SAML, "SubjectConfirmationData")? else {
+            return Ok(Self { method, ..Self::default() });
+        };
+        Ok(Self {
+            method,
+            in_response_to: values::id(data, "InResponseTo")?,
+            not_before: values::time(data, "NotBefore")?,
+            not_on_or_after: values::time(data, "NotOnOrAfter")?,
+            recipient: values::optional(data, "Recipient"),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let data = Element::new(SAML, "SubjectConfirmationData")
+            .with_some("InResponseTo", self.in_response_to.as_ref())
+            .with_some("NotBefore", self.not_before.map(format_time))
+            .with_some("NotOnOrAfter", self.not_on_or_after.map(format_time))
+            .with_some("Recipient", self.recipient.as_ref());
+        Element::new(SAML, "SubjectConfirmation").with("Method", &self.method).with_child(data)
+    }
+}
+
+impl Conditions {
+    fn read(element: &Element) -> Result<Self, Error> {
+        let restrictions = element.all(SAML, "AudienceRestriction");
+        let is_known =
+            |child: &Element| child.is(SAML, "AudienceRestriction") || child.is(SAML, "OneTimeUse");
+        Ok(Self {
+            not_before: values::time(element, "NotBefore")?,
+            not_on_or_after: values::time(element, "NotOnOrAfter")?,
+            audience_restrictions: restrictions.map(|one| values::texts(one, SAML, "Audience")).collect(),
+            is_one_time_use: element.optional(SAML, "OneTimeUse")?.is_some(),
+            others: element
+                .elements()
+                .filter(|child| !is_known(child))
+                .map(|child| child.name().to_owned())
+                .collect(),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let restrictions = self.audience_restrictions.iter().map(|audiences| {
+            let audiences = audiences.iter().map(|audience| text_element(SAML, "Audience", audience));
+            Element::new(SAML, "AudienceRestriction").with_children(audiences)
+        });
+        Element::new(SAML, "Conditions")
+            .with_some("NotBefore", self.not_before.map(format_time))
+            .with_some("NotOnOrAfter", self.not_on_or_after.map(format_time))
+            .with_children(restrictions)
+            .with_children(self.is_one_time_use.then(|| Element::new(SAML, "OneTimeUse")))
+    }
+}
+
+impl AuthnStatement {
+    fn read(element: &Element) -> Result<Self, Error> {
+        let context = element.optional(SAML, "AuthnContext")?;
+        let class = context.map(|context| context.optional(SAML, "AuthnContextClassRef")).transpose()?;
+        Ok(Self {
+            instant: values::required_time(element, "AuthnInstant")?,
+            session_index: values::optional(element, "SessionIndex"),
+            session_not_on_or_after: values::time(element, "SessionNotOnOrAfter")?,
+            class_ref: class.flatten().map(values::text),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let class = self.class_ref.as_deref().unwrap_or(super::uri::CONTEXT_UNSPECIFIED);
+        Element::new(SAML, "AuthnStatement")
+            .with("AuthnInstant", format_time(self.instant))
+            .with_some("SessionIndex", self.session_index.as_ref())
+            .with_some("SessionNotOnOrAfter", self.session_not_on_or_after.map(format_time))
+            .with_child(Element::new(SAML, "AuthnContext").with_child(text_element(
+                SAML,
+                "AuthnContextClassRef",
+                class,
+            )))
+    }
+}
+
+impl Attribute {
+    /// Reads an `Attribute` or a `RequestedAttribute`.
+    pub(super) fn read(element: &Element) -> Result<Self, Error> {
+        let is_nil = |value: &Element| matches!(value.qualified_attribute(XSI, "nil"), Some("true" | "1"));
+        let content = |value: &Element| match value.elements().next() {
+            None => values::text(value),
+            Some(name) if name.is(SAML, "NameID") => values::text(name),
+            Some(_) => value.elements().map(Element::to_xml).collect(),
+        };
+        Ok(Self {
+            name: values::required(element, "Name")?,
+            friendly_name: values::optional(element, "FriendlyName"),
+            name_format: values::optional(element, "NameFormat"),
+            values: element.all(SAML, "AttributeValue").filter(|value| !is_nil(value)).map(content).collect(),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let values = self.values.iter().map(|value| {
+            text_element(SAML, "AttributeValue", value).declaring(XS).with_qualified(XSI, "type", "xs:string")
+        });
+        Element::new(SAML, "Attribute")
+            .with_some("FriendlyName", self.friendly_name.as_ref())
+            .with("Name", &self.name)
+            .with_some("NameFormat", self.name_format.as_ref())
+            .with_children(values)
     }
 }

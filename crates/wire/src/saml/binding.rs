@@ -1,13 +1,26 @@
 //! The HTTP-Redirect and HTTP-POST bindings (SAML Bindings, sections 3.4 and 3.5).
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
+use std::io::{Read as _, Write as _};
+
+use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use keyraft_crypto::encoding::{base64, from_base64};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 
 use super::{
     Document, Error, Trusted,
-    signature::{Certificate, Signer},
+    signature::{Certificate, SignatureMethod, Signer},
+    uri,
     xml::Element,
 };
+
+/// The maximum size of a redirect's message after inflation.
+const MAX_INFLATED: usize = 128 * 1024;
+/// The maximum size of `RelayState`. The standard allows 80 bytes, but service providers put URLs there.
+const MAX_RELAY_STATE: usize = 4096;
+/// The characters that are escaped in a query. Some receivers verify a signature over values that they encode anew, and
+/// all common encoders agree on these.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 /// A way to transport a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,12 +38,19 @@ pub enum Binding {
 impl Binding {
     /// The binding's URI.
     pub fn uri(self) -> &'static str {
-        todo!()
+        match self {
+            Self::Redirect => uri::BINDING_REDIRECT,
+            Self::Post => uri::BINDING_POST,
+            Self::Artifact => uri::BINDING_ARTIFACT,
+            Self::Soap => uri::BINDING_SOAP,
+        }
     }
 
     /// The binding that a URI names.
     pub fn from_uri(uri: &str) -> Option<Self> {
-        todo!()
+        [Self::Redirect, Self::Post, Self::Artifact, Self::Soap]
+            .into_iter()
+            .find(|binding| binding.uri() == uri)
     }
 }
 
@@ -52,6 +72,15 @@ pub struct Received {
     pub document: Document,
     /// `RelayState`.
     pub relay_state: Option<String>,
+    query_signature: Option<QuerySignature>,
+}
+
+/// The signature of a redirect, with the part of the query that it covers.
+#[derive(Clone, Debug)]
+struct QuerySignature {
+    signed: String,
+    algorithm: String,
+    value: String,
 }
 
 impl Received {
@@ -60,7 +89,25 @@ impl Received {
     /// # Errors
     /// A repeated parameter, a wrong encoding, or an exceeded limit.
     pub fn from_query(raw_query: &str) -> Result<Option<Self>, Error> {
-        todo!()
+        let pairs = raw_query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+        let Some(raw) = Parameters::find(pairs)? else { return Ok(None) };
+        let deflated = decode_base64(&unescape(raw.message)?)?;
+        let document = raw.parameter.check(Document::parse(&inflate(&deflated)?)?)?;
+        let relay_state = raw.relay_state.map(|state| unescape(&state.replace('+', " "))).transpose()?;
+        let query_signature = match (raw.algorithm, raw.signature) {
+            (Some(algorithm), Some(value)) => Some(QuerySignature {
+                signed: signed_query(raw.parameter, raw.message, raw.relay_state, Some(algorithm)),
+                algorithm: unescape(algorithm)?,
+                value: unescape(value)?,
+            }),
+            _ => None,
+        };
+        Ok(Some(Self {
+            binding: Binding::Redirect,
+            document,
+            relay_state: check_relay_state(relay_state)?,
+            query_signature,
+        }))
     }
 
     /// Decodes the pairs of a form; `None` if it has neither `SAMLRequest` nor `SAMLResponse`.
@@ -68,17 +115,23 @@ impl Received {
     /// # Errors
     /// As [`Self::from_query`].
     pub fn from_form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Option<Self>, Error> {
-        todo!()
+        let Some(form) = Parameters::find(pairs)? else { return Ok(None) };
+        let document = form.parameter.check(Document::parse(&decode_base64(form.message)?)?)?;
+        Ok(Some(Self::from_document(
+            Binding::Post,
+            document,
+            check_relay_state(form.relay_state.map(str::to_owned))?,
+        )))
     }
 
     /// Wraps a message that came in a SOAP envelope or for an artifact.
     pub fn from_document(binding: Binding, document: Document, relay_state: Option<String>) -> Self {
-        todo!()
+        Self { binding, document, relay_state, query_signature: None }
     }
 
     /// Whether the query has a signature.
     pub fn has_query_signature(&self) -> bool {
-        todo!()
+        self.query_signature.is_some()
     }
 
     /// Verifies the signature that the binding prescribes: that of the query for a redirect, or else the enveloped one.
@@ -86,7 +139,18 @@ impl Received {
     /// # Errors
     /// As [`Document::verify`].
     pub fn verify(&self, certificates: &[Certificate]) -> Result<Trusted, Error> {
-        todo!()
+        if self.binding != Binding::Redirect {
+            return self.document.verify(certificates);
+        }
+        let signature = self.query_signature.as_ref().ok_or(Error::Unsigned("query"))?;
+        let value =
+            from_base64(&signature.value).ok_or_else(|| Error::Signature("it is not base64".to_owned()))?;
+        SignatureMethod::from_uri(&signature.algorithm)?.verify(
+            certificates,
+            signature.signed.as_bytes(),
+            &value,
+        )?;
+        Ok(self.document.signed_as_a_whole())
     }
 }
 
@@ -109,7 +173,15 @@ impl Outgoing<'_> {
     /// # Errors
     /// As [`Signer::sign`].
     pub fn into_url(self, endpoint: &str) -> Result<String, Error> {
-        todo!()
+        let message = escape(&base64(&deflate(self.message.to_xml().as_bytes())));
+        let relay_state = self.relay_state.filter(|state| !state.is_empty()).map(escape);
+        let algorithm = self.signer.map(|signer| escape(signer.method().uri()));
+        let mut query = signed_query(self.parameter, &message, relay_state.as_deref(), algorithm.as_deref());
+        if let Some(signer) = self.signer {
+            let signature = escape(&base64(&signer.sign_bytes(query.as_bytes())?));
+            query.extend(["&Signature=", &signature]);
+        }
+        Ok(with_query(endpoint, &query))
     }
 
     /// Returns the form fields of the POST binding, with an enveloped signature.
@@ -117,6 +189,127 @@ impl Outgoing<'_> {
     /// # Errors
     /// As [`Signer::sign`].
     pub fn into_fields(self) -> Result<Vec<(&'static str, String)>, Error> {
-        todo!()
+        let message = match self.signer {
+            Some(signer) => signer.sign(self.message)?,
+            None => self.message,
+        };
+        let mut fields = vec![(self.parameter.name(), base64(message.to_xml().as_bytes()))];
+        fields.extend(
+            self.relay_state.filter(|state| !state.is_empty()).map(|state| ("RelayState", state.to_owned())),
+        );
+        Ok(fields)
     }
+}
+
+impl Parameter {
+    /// The parameter's name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Request => "SAMLRequest",
+            Self::Response => "SAMLResponse",
+        }
+    }
+
+    /// Refuses a response that came as a request, and the reverse.
+    fn check(self, document: Document) -> Result<Document, Error> {
+        if document.name().ends_with("Response") == (self == Self::Response) {
+            Ok(document)
+        } else {
+            Err(Error::Invalid(format!("{} holds another kind of message", self.name())))
+        }
+    }
+}
+
+/// The parameters of a binding, still encoded.
+struct Parameters<'a> {
+    parameter: Parameter,
+    message: &'a str,
+    relay_state: Option<&'a str>,
+    algorithm: Option<&'a str>,
+    signature: Option<&'a str>,
+}
+
+impl<'a> Parameters<'a> {
+    /// Picks the parameters. A repeated one is refused, since the signature could cover one value and not the other.
+    fn find(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Option<Self>, Error> {
+        const NAMES: [&str; 5] = ["SAMLRequest", "SAMLResponse", "RelayState", "SigAlg", "Signature"];
+        let mut found = [None; NAMES.len()];
+        for (name, value) in pairs {
+            if let Some(place) = NAMES.iter().position(|known| *known == name)
+                && found[place].replace(value).is_some()
+            {
+                return Err(malformed(&format!("the parameter {name} is repeated")));
+            }
+        }
+        let [request, response, relay_state, algorithm, signature] = found;
+        let (parameter, message) = match (request, response) {
+            (Some(request), None) => (Parameter::Request, request),
+            (None, Some(response)) => (Parameter::Response, response),
+            (None, None) => return Ok(None),
+            (Some(_), Some(_)) => return Err(malformed("there is both a SAMLRequest and a SAMLResponse")),
+        };
+        Ok(Some(Self { parameter, message, relay_state, algorithm, signature }))
+    }
+}
+
+/// Joins encoded values in the order in which they are signed (SAML Bindings, section 3.4.4.1).
+fn signed_query(
+    parameter: Parameter,
+    message: &str,
+    relay_state: Option<&str>,
+    algorithm: Option<&str>,
+) -> String {
+    let mut query = format!("{}={message}", parameter.name());
+    query.extend(relay_state.into_iter().flat_map(|state| ["&RelayState=", state]));
+    query.extend(algorithm.into_iter().flat_map(|algorithm| ["&SigAlg=", algorithm]));
+    query
+}
+
+/// Appends a query to a URL, after its own query and before its fragment.
+fn with_query(endpoint: &str, query: &str) -> String {
+    let (url, fragment) = endpoint.split_at(endpoint.find('#').unwrap_or(endpoint.len()));
+    let separator = match url.split_once('?') {
+        None => "?",
+        Some((_, own)) if own.is_empty() || own.ends_with('&') => "",
+        Some(_) => "&",
+    };
+    [url, separator, query, fragment].concat()
+}
+
+fn check_relay_state(state: Option<String>) -> Result<Option<String>, Error> {
+    match state {
+        Some(state) if state.len() > MAX_RELAY_STATE => Err(Error::TooLarge("4 KiB for RelayState")),
+        state => Ok(state),
+    }
+}
+
+fn malformed(reason: &str) -> Error {
+    Error::Malformed(reason.to_owned())
+}
+
+fn escape(value: &str) -> String {
+    utf8_percent_encode(value, ESCAPED).to_string().replace("%20", "+")
+}
+
+/// Decodes percent escapes. A `+` stays, because some senders do not escape it in base64.
+fn unescape(value: &str) -> Result<String, Error> {
+    let decoded =
+        percent_decode_str(value).decode_utf8().map_err(|_| malformed("a parameter is not UTF-8"))?;
+    Ok(decoded.into_owned())
+}
+
+fn decode_base64(message: &str) -> Result<Vec<u8>, Error> {
+    from_base64(message).ok_or_else(|| malformed("it is not base64"))
+}
+
+fn inflate(deflated: &[u8]) -> Result<Vec<u8>, Error> {
+    let mut xml = Vec::new();
+    let mut limited = DeflateDecoder::new(deflated).take(MAX_INFLATED as u64 + 1);
+    limited.read_to_end(&mut xml).map_err(|_| malformed("it is not compressed with DEFLATE"))?;
+    if xml.len() > MAX_INFLATED { Err(Error::TooLarge("128 KiB after inflation")) } else { Ok(xml) }
+}
+
+fn deflate(xml: &[u8]) -> Vec<u8> {
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(xml).and_then(|()| encoder.finish()).expect("writing to memory cannot fail")
 }

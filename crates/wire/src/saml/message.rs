@@ -1,10 +1,20 @@
 //! Protocol messages (SAML Core, section 3).
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::UnixMs;
 
-use super::{Error, Trusted, assertion::NameId, xml::Element};
+use super::{
+    Error, Trusted,
+    assertion::NameId,
+    uri,
+    values::{self, format_time, invalid, text_element},
+    xml::{Element, Namespace, SAML, SAMLP},
+};
+
+/// Keycloak's extension that names the signing key of a redirect, which has no `KeyInfo`.
+const KEY_EXTENSION: Namespace = Namespace { prefix: "kckey", uri: "urn:keycloak:ext:key:1.0" };
+/// The maximum number of sessions that one `LogoutRequest` names.
+const MAX_SESSION_INDEXES: usize = 100;
 
 /// The parts that all requests and responses share. `Version` is always 2.0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,13 +34,54 @@ pub struct Header {
 impl Header {
     /// Starts an outgoing message with a new `ID`.
     pub fn new(issuer: &str, destination: Option<&str>, now: UnixMs) -> Self {
-        todo!()
+        Self {
+            id: new_id(),
+            issue_instant: now,
+            issuer: Some(issuer.to_owned()),
+            destination: destination.map(str::to_owned),
+            key_hint: None,
+        }
+    }
+
+    /// Reads the header of a protocol message of any kind.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`].
+    pub fn read(trusted: &Trusted) -> Result<Self, Error> {
+        let element = trusted.element();
+        Ok(Self {
+            id: values::versioned_id(element)?,
+            issue_instant: values::required_time(element, "IssueInstant")?,
+            issuer: element.optional(SAML, "Issuer")?.map(values::text),
+            destination: values::optional(element, "Destination"),
+            key_hint: None,
+        })
+    }
+
+    fn read_of(trusted: &Trusted, name: &str) -> Result<Self, Error> {
+        values::expect(trusted.element(), SAMLP, name)?;
+        Self::read(trusted)
+    }
+
+    fn to_element(&self, name: &str) -> Element {
+        let extensions = self.key_hint.as_ref().map(|key| {
+            Element::new(SAMLP, "Extensions")
+                .with_child(Element::new(KEY_EXTENSION, "KeyInfo").with("MessageSigningKeyId", key))
+        });
+        Element::new(SAMLP, name)
+            .declaring(SAML)
+            .with_some("Destination", self.destination.as_ref())
+            .with("ID", &self.id)
+            .with("IssueInstant", format_time(self.issue_instant))
+            .with("Version", "2.0")
+            .with_children(self.issuer.as_ref().map(|issuer| text_element(SAML, "Issuer", issuer)))
+            .with_children(extensions)
     }
 }
 
 /// Returns a new `ID` in Keycloak's form, `ID_` and a random UUID.
 pub fn new_id() -> String {
-    todo!()
+    format!("ID_{}", keyraft_crypto::random::uuid())
 }
 
 /// The status of a response.
@@ -47,17 +98,33 @@ pub struct Status {
 impl Status {
     /// `Success`.
     pub fn success() -> Self {
-        todo!()
+        Self { code: uri::STATUS_SUCCESS.to_owned(), ..Self::default() }
     }
 
     /// `Responder` with a second-level code.
     pub fn responder(detail: &str) -> Self {
-        todo!()
+        Self { code: uri::STATUS_RESPONDER.to_owned(), detail: Some(detail.to_owned()), message: None }
     }
 
     /// Whether the top-level code is `Success`.
     pub fn is_success(&self) -> bool {
-        todo!()
+        self.code == uri::STATUS_SUCCESS
+    }
+
+    fn read(element: &Element) -> Result<Self, Error> {
+        let code = element.required(SAMLP, "StatusCode")?;
+        Ok(Self {
+            code: values::required(code, "Value")?,
+            detail: code.optional(SAMLP, "StatusCode")?.and_then(|detail| values::optional(detail, "Value")),
+            message: element.optional(SAMLP, "StatusMessage")?.map(values::text),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let code = |value: &String| Element::new(SAMLP, "StatusCode").with("Value", value);
+        Element::new(SAMLP, "Status")
+            .with_child(code(&self.code).with_children(self.detail.as_ref().map(code)))
+            .with_children(self.message.as_ref().map(|message| text_element(SAMLP, "StatusMessage", message)))
     }
 }
 
@@ -114,12 +181,44 @@ impl AuthnRequest {
     /// # Errors
     /// [`Error::Invalid`].
     pub fn read(trusted: &Trusted) -> Result<Self, Error> {
-        todo!()
+        let element = trusted.element();
+        let header = Header::read_of(trusted, "AuthnRequest")?;
+        let subject = element.optional(SAML, "Subject")?.map(|subject| subject.optional(SAML, "NameID"));
+        Ok(Self {
+            header,
+            consumer_url: values::optional(element, "AssertionConsumerServiceURL"),
+            consumer_index: values::index(element, "AssertionConsumerServiceIndex")?,
+            attribute_service_index: values::index(element, "AttributeConsumingServiceIndex")?,
+            protocol_binding: values::optional(element, "ProtocolBinding"),
+            force_authn: values::boolean(element, "ForceAuthn")?,
+            is_passive: values::boolean(element, "IsPassive")?,
+            subject: subject.transpose()?.flatten().map(NameId::read).transpose()?,
+            name_id_policy: element.optional(SAMLP, "NameIDPolicy")?.map(NameIdPolicy::read).transpose()?,
+            context: element
+                .optional(SAMLP, "RequestedAuthnContext")?
+                .map(RequestedContext::read)
+                .transpose()?,
+        })
     }
 
     /// Writes the message, unsigned.
     pub fn to_element(&self) -> Element {
-        todo!()
+        let subject =
+            self.subject.as_ref().map(|name| Element::new(SAML, "Subject").with_child(name.to_element()));
+        self.header
+            .to_element("AuthnRequest")
+            .with_some("AssertionConsumerServiceIndex", self.consumer_index.map(|index| index.to_string()))
+            .with_some("AssertionConsumerServiceURL", self.consumer_url.as_ref())
+            .with_some(
+                "AttributeConsumingServiceIndex",
+                self.attribute_service_index.map(|index| index.to_string()),
+            )
+            .with_some("ForceAuthn", self.force_authn.map(|value| value.to_string()))
+            .with_some("IsPassive", self.is_passive.map(|value| value.to_string()))
+            .with_some("ProtocolBinding", self.protocol_binding.as_ref())
+            .with_children(subject)
+            .with_children(self.name_id_policy.as_ref().map(NameIdPolicy::to_element))
+            .with_children(self.context.as_ref().map(RequestedContext::to_element))
     }
 }
 
@@ -142,12 +241,30 @@ impl LogoutRequest {
     /// # Errors
     /// [`Error::Invalid`].
     pub fn read(trusted: &Trusted, keys: &[&KeyMaterial]) -> Result<Self, Error> {
-        todo!()
+        let element = trusted.element();
+        let header = Header::read_of(trusted, "LogoutRequest")?;
+        let session_indexes = values::texts(element, SAMLP, "SessionIndex");
+        if session_indexes.len() > MAX_SESSION_INDEXES {
+            return Err(Error::TooLarge("100 session indexes"));
+        }
+        Ok(Self {
+            header,
+            not_on_or_after: values::time(element, "NotOnOrAfter")?,
+            name_id: NameId::read_from(trusted, keys)?
+                .ok_or_else(|| invalid("LogoutRequest has no NameID"))?,
+            session_indexes,
+        })
     }
 
     /// Writes the message, unsigned.
     pub fn to_element(&self) -> Element {
-        todo!()
+        self.header
+            .to_element("LogoutRequest")
+            .with_some("NotOnOrAfter", self.not_on_or_after.map(format_time))
+            .with_child(self.name_id.to_element())
+            .with_children(
+                self.session_indexes.iter().map(|index| text_element(SAMLP, "SessionIndex", index)),
+            )
     }
 }
 
@@ -166,12 +283,13 @@ impl ArtifactResolve {
     /// # Errors
     /// [`Error::Invalid`].
     pub fn read(trusted: &Trusted) -> Result<Self, Error> {
-        todo!()
+        let header = Header::read_of(trusted, "ArtifactResolve")?;
+        Ok(Self { header, artifact: values::text(trusted.element().required(SAMLP, "Artifact")?) })
     }
 
     /// Writes the message, unsigned.
     pub fn to_element(&self) -> Element {
-        todo!()
+        self.header.to_element("ArtifactResolve").with_child(text_element(SAMLP, "Artifact", &self.artifact))
     }
 }
 
@@ -203,11 +321,72 @@ impl StatusResponse {
     /// # Errors
     /// [`Error::Invalid`].
     pub fn read(trusted: &Trusted, kind: ResponseKind) -> Result<Self, Error> {
-        todo!()
+        Ok(Self {
+            header: Header::read_of(trusted, kind.name())?,
+            in_response_to: values::id(trusted.element(), "InResponseTo")?,
+            status: Status::read(trusted.element().required(SAMLP, "Status")?)?,
+        })
     }
 
     /// Writes the message, unsigned. The caller appends any content as a child.
     pub fn to_element(&self, kind: ResponseKind) -> Element {
-        todo!()
+        self.header
+            .to_element(kind.name())
+            .with_some("InResponseTo", self.in_response_to.as_ref())
+            .with_child(self.status.to_element())
+    }
+}
+
+impl ResponseKind {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Authentication => "Response",
+            Self::Logout => "LogoutResponse",
+            Self::Artifact => "ArtifactResponse",
+        }
+    }
+}
+
+impl NameIdPolicy {
+    fn read(element: &Element) -> Result<Self, Error> {
+        Ok(Self {
+            format: values::optional(element, "Format"),
+            allow_create: values::boolean(element, "AllowCreate")?,
+            sp_name_qualifier: values::optional(element, "SPNameQualifier"),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        Element::new(SAMLP, "NameIDPolicy")
+            .with_some("AllowCreate", self.allow_create.map(|value| value.to_string()))
+            .with_some("Format", self.format.as_ref())
+            .with_some("SPNameQualifier", self.sp_name_qualifier.as_ref())
+    }
+}
+
+impl RequestedContext {
+    fn read(element: &Element) -> Result<Self, Error> {
+        let comparison = values::optional(element, "Comparison");
+        if !matches!(comparison.as_deref(), None | Some("exact" | "minimum" | "maximum" | "better")) {
+            return Err(invalid("Comparison is not exact, minimum, maximum or better"));
+        }
+        Ok(Self {
+            comparison,
+            class_refs: values::texts(element, SAML, "AuthnContextClassRef"),
+            decl_refs: values::texts(element, SAML, "AuthnContextDeclRef"),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        Element::new(SAMLP, "RequestedAuthnContext")
+            .with_some("Comparison", self.comparison.as_ref())
+            .with_children(
+                self.class_refs.iter().map(|class| text_element(SAML, "AuthnContextClassRef", class)),
+            )
+            .with_children(
+                self.decl_refs
+                    .iter()
+                    .map(|declaration| text_element(SAML, "AuthnContextDeclRef", declaration)),
+            )
     }
 }

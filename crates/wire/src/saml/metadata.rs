@@ -1,9 +1,20 @@
 //! Reads entity descriptors (SAML Metadata, section 2).
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
+use keyraft_crypto::encoding::base64;
 use keyraft_model::UnixMs;
 
-use super::{Error, xml::Element};
+use super::{
+    Document, Error,
+    assertion::Attribute,
+    binding::Binding,
+    values::{self, invalid, text_element},
+    xml::{DSIG, Element, MD, Namespace, SAML, SAMLP},
+};
+
+/// XML Signature, under the prefix that is usual in metadata.
+pub const DS: Namespace = Namespace { prefix: "ds", uri: DSIG.uri };
+const ENTITY_ATTRIBUTES: Namespace =
+    Namespace { prefix: "mdattr", uri: "urn:oasis:names:tc:SAML:metadata:attribute" };
 
 /// A service of an entity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,7 +58,7 @@ pub struct Role {
     /// `WantAssertionsSigned`.
     pub wants_signed_assertions: Option<bool>,
     /// The `RequestedAttribute` elements of all attribute consuming services.
-    pub requested_attributes: Vec<super::assertion::Attribute>,
+    pub requested_attributes: Vec<Attribute>,
 }
 
 /// An `EntityDescriptor`.
@@ -60,7 +71,7 @@ pub struct Entity {
     /// `cacheDuration` in seconds.
     pub cache_seconds: Option<i64>,
     /// The `EntityAttributes` extension.
-    pub attributes: Vec<super::assertion::Attribute>,
+    pub attributes: Vec<Attribute>,
     /// The first SAML 2.0 `IDPSSODescriptor`.
     pub identity_provider: Option<Role>,
     /// The first SAML 2.0 `SPSSODescriptor`.
@@ -70,24 +81,141 @@ pub struct Entity {
 impl Role {
     /// The certificates for a `use`, including those that name none.
     pub fn certificates<'a>(&'a self, usage: &'a str) -> impl Iterator<Item = &'a str> {
-        std::iter::empty()
+        self.keys
+            .iter()
+            .filter(move |key| key.usage.as_deref().is_none_or(|own| own == usage))
+            .map(|key| key.certificate.as_str())
     }
 }
 
 /// Reads an `EntityDescriptor`, or all of those in an `EntitiesDescriptor`. A signature on it is not checked.
 ///
 /// # Errors
-/// As [`super::Document::parse_metadata`]; [`Error::Invalid`].
+/// As [`Document::parse_metadata`]; [`Error::Invalid`].
 pub fn read(bytes: &[u8]) -> Result<Vec<Entity>, Error> {
-    todo!()
+    let root = Document::parse_metadata(bytes)?.accept_unsigned();
+    let mut entities = Vec::new();
+    if !collect(root.element(), Validity::default(), &mut entities)? {
+        return Err(invalid("it is neither an EntityDescriptor nor an EntitiesDescriptor"));
+    }
+    Ok(entities)
 }
 
 /// Writes a `KeyDescriptor` for a certificate in DER.
 pub fn key_descriptor(usage: &str, key_name: Option<&str>, certificate: &[u8]) -> Element {
-    todo!()
+    let data =
+        Element::new(DS, "X509Data").with_child(text_element(DS, "X509Certificate", &base64(certificate)));
+    let info =
+        Element::new(DS, "KeyInfo").with_children(key_name.map(|name| text_element(DS, "KeyName", name)));
+    Element::new(MD, "KeyDescriptor").with("use", usage).with_child(info.with_child(data))
 }
 
 /// Writes a service, such as `SingleLogoutService`.
-pub fn service(name: &str, binding: super::binding::Binding, location: &str) -> Element {
-    todo!()
+pub fn service(name: &str, binding: Binding, location: &str) -> Element {
+    Element::new(MD, name).with("Binding", binding.uri()).with("Location", location)
+}
+
+/// The limits on use and caching, which an element inherits from those around it.
+#[derive(Clone, Copy, Default)]
+struct Validity {
+    until: Option<UnixMs>,
+    cache_seconds: Option<i64>,
+}
+
+impl Validity {
+    fn within(self, element: &Element) -> Result<Self, Error> {
+        Ok(Self {
+            until: self.until.into_iter().chain(values::time(element, "validUntil")?).min(),
+            cache_seconds: self
+                .cache_seconds
+                .into_iter()
+                .chain(values::duration(element, "cacheDuration")?)
+                .min(),
+        })
+    }
+}
+
+/// Appends the entities of an element. Returns whether it is an entity or a group of them.
+fn collect(element: &Element, around: Validity, entities: &mut Vec<Entity>) -> Result<bool, Error> {
+    if element.is(MD, "EntityDescriptor") {
+        entities.push(read_entity(element, around.within(element)?)?);
+    } else if element.is(MD, "EntitiesDescriptor") {
+        let validity = around.within(element)?;
+        for child in element.elements() {
+            collect(child, validity, entities)?;
+        }
+    } else {
+        return Ok(false);
+    }
+    Ok(true)
+}
+
+fn read_entity(element: &Element, mut validity: Validity) -> Result<Entity, Error> {
+    let role = |name: &'static str| element.all(MD, name).find(|role| supports_saml2(role));
+    let (identity_provider, service_provider) = (role("IDPSSODescriptor"), role("SPSSODescriptor"));
+    for role in identity_provider.into_iter().chain(service_provider) {
+        validity = validity.within(role)?;
+    }
+    let attributes = element
+        .all(MD, "Extensions")
+        .flat_map(|extensions| extensions.all(ENTITY_ATTRIBUTES, "EntityAttributes"))
+        .flat_map(|attributes| attributes.all(SAML, "Attribute"));
+    Ok(Entity {
+        entity_id: values::required(element, "entityID")?,
+        valid_until: validity.until,
+        cache_seconds: validity.cache_seconds,
+        attributes: attributes.map(Attribute::read).collect::<Result<_, _>>()?,
+        identity_provider: identity_provider
+            .map(|role| read_role(role, "SingleSignOnService", "WantAuthnRequestsSigned"))
+            .transpose()?,
+        service_provider: service_provider
+            .map(|role| read_role(role, "AssertionConsumerService", "AuthnRequestsSigned"))
+            .transpose()?,
+    })
+}
+
+fn supports_saml2(role: &Element) -> bool {
+    role.attribute("protocolSupportEnumeration")
+        .is_none_or(|all| all.split_ascii_whitespace().any(|one| one == SAMLP.uri))
+}
+
+fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Result<Role, Error> {
+    let endpoints = |name: &str| role.all(MD, name).map(read_endpoint).collect::<Result<Vec<_>, _>>();
+    let requested =
+        role.all(MD, "AttributeConsumingService").flat_map(|service| service.all(MD, "RequestedAttribute"));
+    Ok(Role {
+        keys: role.all(MD, "KeyDescriptor").filter_map(read_key).collect(),
+        name_id_formats: values::texts(role, MD, "NameIDFormat"),
+        sign_on_services: endpoints(sign_on_service)?,
+        logout_services: endpoints("SingleLogoutService")?,
+        artifact_services: endpoints("ArtifactResolutionService")?,
+        signed_requests: values::boolean(role, signed_requests)?,
+        wants_signed_assertions: values::boolean(role, "WantAssertionsSigned")?,
+        requested_attributes: requested.map(Attribute::read).collect::<Result<_, _>>()?,
+    })
+}
+
+fn read_endpoint(element: &Element) -> Result<Endpoint, Error> {
+    Ok(Endpoint {
+        binding: values::required(element, "Binding")?,
+        location: values::required(element, "Location")?,
+        response_location: values::optional(element, "ResponseLocation"),
+        is_default: values::boolean(element, "isDefault")?,
+    })
+}
+
+/// Reads the first certificate of a key. Any others are its chain, whose keys must not be trusted to sign.
+fn read_key(descriptor: &Element) -> Option<Key> {
+    let mut certificate = descriptor
+        .all(DS, "KeyInfo")
+        .flat_map(|info| info.all(DS, "X509Data"))
+        .flat_map(|data| data.all(DS, "X509Certificate"))
+        .map(Element::text)
+        .next()?;
+    certificate.retain(|c| !c.is_ascii_whitespace());
+    Some(Key {
+        usage: values::optional(descriptor, "use"),
+        certificate,
+        encryption_methods: descriptor.all(MD, "EncryptionMethod").cloned().collect(),
+    })
 }

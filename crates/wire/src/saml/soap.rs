@@ -1,22 +1,47 @@
 //! The SOAP 1.1 binding (SAML Bindings, section 3.2).
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
-use super::{Document, Error, xml::Element};
+use super::{
+    Document, Error,
+    values::{invalid, text_element},
+    xml::{Element, NONE, Namespace},
+};
+
+const SOAP: Namespace = Namespace { prefix: "SOAP-ENV", uri: "http://schemas.xmlsoap.org/soap/envelope/" };
 
 /// Returns the only message in an envelope.
 ///
 /// # Errors
 /// As [`Document::parse`]; [`Error::Invalid`] for anything but an envelope with one message, also for a fault.
 pub fn open(bytes: &[u8]) -> Result<Document, Error> {
-    todo!()
+    let envelope = Document::parse(bytes)?;
+    if !envelope.is(SOAP, "Envelope") {
+        return Err(invalid("it is not a SOAP 1.1 envelope"));
+    }
+    let body = only(envelope.children().into_iter().filter(|child| child.is(SOAP, "Body")));
+    let message = body.and_then(|body| only(body.children().into_iter()));
+    match message.ok_or_else(|| invalid("the SOAP envelope must have one body with one message"))? {
+        fault if fault.is(SOAP, "Fault") => Err(invalid("it is a SOAP fault")),
+        message => Ok(message),
+    }
 }
 
 /// Wraps a message in an envelope.
 pub fn envelope(message: Element) -> String {
-    todo!()
+    Element::new(SOAP, "Envelope")
+        .with_child(Element::new(SOAP, "Header"))
+        .with_child(Element::new(SOAP, "Body").with_child(message))
+        .to_xml()
 }
 
 /// Returns an envelope with a fault.
 pub fn fault(code: &str, reason: &str, detail: Option<&str>) -> String {
-    todo!()
+    let fault = Element::new(SOAP, "Fault")
+        .with_child(text_element(NONE, "faultcode", code))
+        .with_child(text_element(NONE, "faultstring", reason))
+        .with_children(detail.map(|detail| text_element(NONE, "detail", detail)));
+    envelope(fault)
+}
+
+fn only(mut documents: impl Iterator<Item = Document>) -> Option<Document> {
+    documents.next().filter(|_| documents.next().is_none())
 }
