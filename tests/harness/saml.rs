@@ -211,12 +211,16 @@ impl IdentityProvider {
         let Self { entity_id, audience, endpoint, .. } = self;
         let (id, now, start, end, answers) =
             (new_id(), time(0), time(-5), time(300), in_response_to(request_id));
-        let mut statement = Vec::from_iter(attributes.iter().map(|(name, values)| {
-            let values =
-                values.iter().flat_map(|value| ["<saml:AttributeValue>", value, "</saml:AttributeValue>"]);
-            format!(r#"<saml:Attribute Name="{name}">{}</saml:Attribute>"#, values.collect::<String>())
-        }))
-        .concat();
+        let mut statement = attributes
+            .iter()
+            .map(|(name, values)| {
+                let values = values
+                    .iter()
+                    .flat_map(|value| ["<saml:AttributeValue>", value, "</saml:AttributeValue>"]);
+                format!(r#"<saml:Attribute Name="{name}">{}</saml:Attribute>"#, values.collect::<String>())
+            })
+            .collect::<Vec<_>>()
+            .concat();
         if !statement.is_empty() {
             statement = format!("<saml:AttributeStatement>{statement}</saml:AttributeStatement>");
         }

@@ -28,7 +28,7 @@ pub fn signer(
     method: SignatureMethod,
     key_name: KeyName,
 ) -> Result<Signer, keyraft_wire::saml::Error> {
-    let key = realm.keys.active(Algorithm::Rs256);
+    let key = realm.keys.active(Algorithm::RS256);
     Signer::new(
         key.ok_or_else(|| keyraft_wire::saml::Error::Key("the realm has no active RS256 key".to_owned()))?,
         method,
@@ -38,9 +38,11 @@ pub fn signer(
 
 /// Returns the key id and certificate (DER) of each enabled RS256 key, active keys first.
 pub fn signing_certificates(realm: &RealmView) -> Vec<(&str, &[u8])> {
-    let mut keys = Vec::from_iter(
-        realm.keys.iter().filter(|key| key.enabled && key.algorithm == "RS256" && key.signing.is_some()),
-    );
+    let mut keys = realm
+        .keys
+        .iter()
+        .filter(|key| key.enabled && key.algorithm == "RS256" && key.signing.is_some())
+        .collect::<Vec<_>>();
     keys.sort_by_key(|key| !key.active);
     keys.into_iter().filter_map(|key| Some((key.kid.as_str(), key.material.certificate()?))).collect()
 }

@@ -106,19 +106,22 @@ fn canonical<'a>(node: Node<'a, '_>, outer: &BTreeMap<&'a str, &'a str>) -> Stri
         prefix.map_or_else(|| name.to_owned(), |prefix| format!("{prefix}:{name}"))
     };
     let name = qualify(node.tag_name().namespace(), node.tag_name().name());
-    let mut attributes = Vec::from_iter(node.attributes());
+    let mut attributes = node.attributes().collect::<Vec<_>>();
     attributes.sort_by_key(|attribute| (attribute.namespace(), attribute.name()));
-    let attributes = Vec::from_iter(attributes.iter().map(|one| {
-        format!(
-            r#" {}="{}""#,
-            qualify(one.namespace(), one.name()),
-            escape(one.value()).replace('"', "&quot;")
-        )
-    }));
+    let attributes = attributes
+        .iter()
+        .map(|one| {
+            format!(
+                r#" {}="{}""#,
+                qualify(one.namespace(), one.name()),
+                escape(one.value()).replace('"', "&quot;")
+            )
+        })
+        .collect::<Vec<_>>();
     let new = declared.iter().filter(|(prefix, uri)| outer.get(*prefix) != Some(*uri));
-    let namespaces = Vec::from_iter(new.map(|(prefix, uri)| {
-        format!(r#" xmlns{}{prefix}="{uri}""#, if prefix.is_empty() { "" } else { ":" })
-    }));
+    let namespaces = new
+        .map(|(prefix, uri)| format!(r#" xmlns{}{prefix}="{uri}""#, if prefix.is_empty() { "" } else { ":" }))
+        .collect::<Vec<_>>();
     let content: String = node.children().map(|child| canonical(child, &declared)).collect();
     format!("<{name}{}{}>{content}</{name}>", namespaces.concat(), attributes.concat())
 }

@@ -170,6 +170,6 @@ fn metadata_inherits_validity_and_trusts_only_the_first_certificate_of_a_key() {
         (Some(UnixMs(86_400_000)), Some(86_460))
     );
     let role = entities[0].identity_provider.as_ref().expect("present");
-    assert_eq!(Vec::from_iter(role.certificates("signing")), ["leaf"]);
+    assert_eq!(role.certificates("signing").collect::<Vec<_>>(), ["leaf"]);
     assert!(metadata::read(b"<html/>").is_err());
 }
