@@ -5,14 +5,36 @@ use md5::{Digest as _, Md5};
 
 use crate::encoding;
 
+/// A hash function that a peer names in a signature or for key transport.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are self-explanatory")]
+pub enum DigestAlgorithm {
+    Sha1,
+    Sha256,
+    Sha384,
+    Sha512,
+}
+
+impl DigestAlgorithm {
+    /// Computes the digest.
+    pub fn digest(self, data: &[u8]) -> Vec<u8> {
+        match self {
+            Self::Sha1 => sha1(data).into(),
+            Self::Sha256 => sha256(data).into(),
+            Self::Sha384 => sha384(data).into(),
+            Self::Sha512 => sha512(data).into(),
+        }
+    }
+}
+
 fn sized<const N: usize>(algorithm: &'static digest::Algorithm, data: &[u8]) -> [u8; N] {
     let mut out = [0; N];
     out.copy_from_slice(digest::digest(algorithm, data).as_ref());
     out
 }
 
-/// Computes SHA-1, only for identifiers that are defined by it: `x5t` (RFC 7515 §4.1.7) and SAML artifacts. It provides
-/// no security.
+/// Computes SHA-1, which has known collisions, only where it is prescribed: `x5t` (RFC 7515 §4.1.7), SAML artifacts and
+/// the XML signatures of older peers.
 pub fn sha1(data: &[u8]) -> [u8; 20] {
     sized(&digest::SHA1_FOR_LEGACY_USE_ONLY, data)
 }

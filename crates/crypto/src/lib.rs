@@ -1,4 +1,4 @@
-//! Provides JOSE signatures, password hashes, OTPs, encryption at rest and random values.
+//! Provides signatures, ciphers, password hashes, OTPs, encryption at rest and random values.
 //!
 //! Everything uses AWS-LC, except Argon2, PBKDF2 and the HMACs of one-time passwords. Keys are parsed once. Secrets are
 //! zeroized on drop and print as `…`. All external input has a size or cost limit.
@@ -6,6 +6,7 @@
 //! This crate does not depend on realms, clients or users, does not read the clock, and never lets a token choose how
 //! it is verified.
 
+pub mod cipher;
 pub mod der;
 pub mod digest;
 pub mod encoding;
@@ -19,6 +20,7 @@ pub mod random;
 pub mod seal;
 pub mod secret;
 pub mod webauthn;
+pub mod x509;
 
 mod error;
 

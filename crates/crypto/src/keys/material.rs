@@ -12,7 +12,7 @@ use super::certificate;
 use super::jwk::Jwk;
 use super::public::PublicKey;
 use super::signing::SigningKey;
-use crate::{Error, der, encoding, random};
+use crate::{Error, cipher::OaepKey, der, encoding, random};
 
 /// Sizes of RSA keys that may be generated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -264,6 +264,17 @@ impl KeyMaterial {
                 Err(Error::KeyUnusable("algorithm does not belong to this kind of key"))
             }
         }
+    }
+
+    /// Parses the key for RSA-OAEP decryption.
+    ///
+    /// # Errors
+    /// `KeyUnusable` for a key that is not an RSA key.
+    pub fn oaep_key(&self) -> Result<OaepKey, Error> {
+        const NOT_RSA: Error = Error::KeyUnusable("not an RSA private key");
+        let Kind::Rsa(pkcs1) = &self.kind else { return Err(NOT_RSA) };
+        let pkcs8 = rsa_pair(pkcs1)?.as_der().map_err(|_| NOT_RSA)?;
+        OaepKey::from_pkcs8(pkcs8.as_ref()).ok_or(NOT_RSA)
     }
 
     /// Returns an encryption key's entry in the published JWK Set (`use` is `enc`); `alg` is its JWE algorithm.

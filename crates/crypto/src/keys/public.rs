@@ -127,10 +127,15 @@ impl PublicKey {
     /// The library checks neither when parsing. A short key allows forgery, and an external key with a huge modulus or
     /// exponent makes every verification slow.
     pub(crate) fn has_acceptable_size(&self) -> bool {
+        self.has_size_from(2_048)
+    }
+
+    /// Like [`Self::has_acceptable_size`], with another minimum for the bits of an RSA key.
+    pub(crate) fn has_size_from(&self, minimum: usize) -> bool {
         match self {
             Self::Rsa { n, e } => {
                 let bits = n.first().map_or(0, |top| n.len() * 8 - top.leading_zeros() as usize);
-                (2_048..=8_192).contains(&bits) && (1..=4).contains(&e.len())
+                (minimum..=8_192).contains(&bits) && (1..=4).contains(&e.len())
             }
             Self::Ec { .. } | Self::Ed25519 { .. } => true,
         }

@@ -117,13 +117,7 @@ impl SigningKey {
     /// `SigningFailed` when the library fails.
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         match &self.0.private {
-            Private::Rsa(pair) => {
-                let encoding = self.0.algorithm.rsa_encoding().ok_or(Error::SigningFailed)?;
-                let mut signature = vec![0; pair.public_modulus_len()];
-                pair.sign(encoding, &SystemRandom::new(), message, &mut signature)
-                    .map_err(|_| Error::SigningFailed)?;
-                Ok(signature)
-            }
+            Private::Rsa(_) => self.sign_rsa(self.0.algorithm, message),
             Private::Ec(pair) => {
                 let signature = pair.sign(&SystemRandom::new(), message).map_err(|_| Error::SigningFailed)?;
                 Ok(signature.as_ref().to_vec())
@@ -134,6 +128,25 @@ impl SigningKey {
             }
             Private::Hmac(key) => Ok(hmac::sign(key, message).as_ref().to_vec()),
         }
+    }
+
+    /// Whether this is an RSA key.
+    pub fn is_rsa(&self) -> bool {
+        matches!(self.0.private, Private::Rsa(_))
+    }
+
+    /// Signs `message` with any RSA algorithm. SAML uses one realm key for all of them.
+    ///
+    /// # Errors
+    /// `KeyUnusable` unless both key and algorithm are RSA; `SigningFailed` when the library fails.
+    pub fn sign_rsa(&self, algorithm: Algorithm, message: &[u8]) -> Result<Vec<u8>, Error> {
+        let (Private::Rsa(pair), Some(encoding)) = (&self.0.private, algorithm.rsa_encoding()) else {
+            return Err(Error::KeyUnusable("not an RSA key with an RSA algorithm"));
+        };
+        let mut signature = vec![0; pair.public_modulus_len()];
+        pair.sign(encoding, &SystemRandom::new(), message, &mut signature)
+            .map_err(|_| Error::SigningFailed)?;
+        Ok(signature)
     }
 }
 

@@ -1,15 +1,25 @@
 //! Incoming XML before and after its signature is checked.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
+
+use std::sync::Arc;
 
 use super::{
     Error,
-    signature::Certificate,
-    xml::{Element, Namespace},
+    signature::{self, Certificate},
+    xml::{
+        DSIG, Element, Namespace, SAML, Scope,
+        limits::{self, Limits},
+        parse,
+    },
 };
 
 /// Parsed XML whose signature has not been checked.
 #[derive(Clone, Debug)]
-pub struct Document {}
+pub struct Document {
+    root: Arc<Element>,
+    /// The surroundings of `root`, if it is a part of a larger document.
+    scope: Arc<Scope>,
+    limits: Limits,
+}
 
 impl Document {
     /// Parses a protocol message within the limits on size, depth, nodes and attributes. A DTD is refused.
@@ -17,7 +27,7 @@ impl Document {
     /// # Errors
     /// [`Error::TooLarge`]; [`Error::Malformed`].
     pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
-        todo!()
+        Self::parse_within(bytes, limits::MESSAGE)
     }
 
     /// Like [`Self::parse`], with the higher limits for metadata.
@@ -25,37 +35,50 @@ impl Document {
     /// # Errors
     /// As [`Self::parse`].
     pub fn parse_metadata(bytes: &[u8]) -> Result<Self, Error> {
-        todo!()
+        Self::parse_within(bytes, limits::METADATA)
+    }
+
+    fn parse_within(bytes: &[u8], limits: Limits) -> Result<Self, Error> {
+        Ok(Self { root: Arc::new(parse::document(bytes, limits)?), scope: Arc::default(), limits })
+    }
+
+    /// Parses the plaintext of this encrypted element as its child. Every failure is [`Error::Decryption`].
+    pub(super) fn parse_plaintext(&self, plaintext: &[u8]) -> Result<Self, Error> {
+        let scope = self.scope.inside(&self.root).with_schema_instance();
+        let root = parse::fragment(plaintext, &scope, self.limits).map_err(|_| Error::Decryption)?;
+        Ok(Self { root, scope: Arc::new(scope), limits: self.limits })
     }
 
     /// The local name of the root element.
     pub fn name(&self) -> &str {
-        todo!()
+        self.root.name()
     }
 
     /// Whether the root element has this namespace and local name.
     pub fn is(&self, namespace: Namespace, name: &str) -> bool {
-        todo!()
+        self.root.is(namespace, name)
     }
 
     /// The trimmed text of the only `Issuer` child. It is unverified, and serves only to find the sender's keys.
     pub fn claimed_issuer(&self) -> Option<String> {
-        todo!()
+        Some(self.root.required(SAML, "Issuer").ok()?.text().trim().to_owned())
     }
 
     /// Whether the root element has a `Signature` child.
     pub fn has_signature(&self) -> bool {
-        todo!()
+        self.root.all(DSIG, "Signature").next().is_some()
     }
 
     /// The child elements, each as a document with the namespaces of its surroundings.
     pub fn children(&self) -> Vec<Self> {
-        todo!()
+        let scope = Arc::new(self.scope.inside(&self.root));
+        let child = |root| Self { root: Arc::clone(root), scope: Arc::clone(&scope), limits: self.limits };
+        self.root.shared_elements().map(child).collect()
     }
 
     /// The document with indentation, for people to read.
     pub fn to_indented_xml(&self) -> String {
-        todo!()
+        self.root.to_indented_xml()
     }
 
     /// Verifies the enveloped signature of the root element with one of the certificates, and parses the signed bytes.
@@ -63,37 +86,48 @@ impl Document {
     /// # Errors
     /// [`Error::Unsigned`]; [`Error::Signature`]; [`Error::Unsupported`].
     pub fn verify(&self, certificates: &[Certificate]) -> Result<Trusted, Error> {
-        todo!()
+        let signed = signature::signed_bytes(&self.root, &self.scope, self.limits, certificates)?;
+        let root = Arc::new(parse::canonical(&signed, self.limits)?);
+        Ok(Trusted { document: Self { root, scope: Arc::default(), limits: self.limits }, is_signed: true })
     }
 
     /// Makes the document readable without a signature check. The caller's settings must allow that.
     pub fn accept_unsigned(&self) -> Trusted {
-        todo!()
+        Trusted { document: self.clone(), is_signed: false }
     }
 
     /// Makes the document readable after a signature over all of its bytes was verified, as in the redirect binding.
     pub(super) fn signed_as_a_whole(&self) -> Trusted {
-        todo!()
+        Trusted { document: self.clone(), is_signed: true }
     }
 }
 
 /// An element that may be read.
 #[derive(Clone, Debug)]
-pub struct Trusted {}
+pub struct Trusted {
+    document: Document,
+    is_signed: bool,
+}
 
 impl Trusted {
     /// The element.
     pub fn element(&self) -> &Element {
-        todo!()
+        &self.document.root
     }
 
     /// Whether a verified signature covers the element.
     pub fn is_signed(&self) -> bool {
-        todo!()
+        self.is_signed
     }
 
     /// The child elements, which are trusted as far as this one is.
     pub fn children(&self) -> Vec<Self> {
-        todo!()
+        let children = self.document.children().into_iter();
+        children.map(|document| Self { document, is_signed: self.is_signed }).collect()
+    }
+
+    /// Parses the plaintext of this encrypted element. Of a signed element, only signed namespaces apply to it.
+    pub(super) fn parse_plaintext(&self, plaintext: &[u8]) -> Result<Self, Error> {
+        Ok(Self { document: self.document.parse_plaintext(plaintext)?, is_signed: self.is_signed })
     }
 }

@@ -1,16 +1,35 @@
 //! XML Encryption of assertions and name identifiers: AES-GCM or AES-CBC under a key that RSA-OAEP transports.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
-use keyraft_crypto::keys::KeyMaterial;
+mod algorithm;
+mod decrypt;
 
-use super::{Error, Trusted, signature::Certificate, xml::Element};
+use keyraft_crypto::{cipher, digest::DigestAlgorithm, encoding::base64, keys::KeyMaterial};
+
+use self::algorithm::{Cipher, KeyTransport, XENC11};
+pub(super) use self::decrypt::Encrypted;
+use super::{
+    Error, Trusted,
+    signature::{Certificate, configured, digest_from_uri, digest_uri, key_error},
+    xml::{DSIG, Element, Namespace, SAML, XENC},
+};
+
+/// The prefix that Keycloak gives XML Signature inside encrypted data.
+const DS: Namespace = Namespace { prefix: "ds", uri: DSIG.uri };
 
 /// The algorithms for encrypting to one recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Encryption {}
+pub struct Encryption {
+    cipher: Cipher,
+    key_transport: KeyTransport,
+    /// The hash of OAEP's digest and of its mask.
+    hash: DigestAlgorithm,
+}
 
 impl Encryption {
     /// Reads Keycloak's four settings, which are URIs. Absent or empty ones take Keycloak's defaults.
+    ///
+    /// As in Keycloak, `digest` and `mask` count only if `key_transport` is set. AWS-LC's OAEP takes one hash for both.
+    /// If they differ, the mask's is used and declared, because `rsa-oaep-mgf1p` leaves no choice of mask.
     ///
     /// # Errors
     /// [`Error::Unsupported`].
@@ -20,7 +39,17 @@ impl Encryption {
         digest: Option<&str>,
         mask: Option<&str>,
     ) -> Result<Self, Error> {
-        todo!()
+        let cipher = configured(cipher).map_or(Ok(Cipher::DEFAULT), Cipher::from_uri)?;
+        let Some(key_transport) = configured(key_transport).map(KeyTransport::from_uri).transpose()? else {
+            return Ok(Self { cipher, key_transport: KeyTransport::Oaep, hash: DigestAlgorithm::Sha256 });
+        };
+        configured(digest).map(digest_from_uri).transpose()?;
+        let hash = match (key_transport, configured(mask)) {
+            (KeyTransport::OaepMgf1Sha1, _) => DigestAlgorithm::Sha1,
+            (KeyTransport::Oaep, None | Some(algorithm::MGF1_SHA224)) => DigestAlgorithm::Sha256,
+            (KeyTransport::Oaep, Some(mask)) => algorithm::mask_from_uri(mask)?,
+        };
+        Ok(Self { cipher, key_transport, hash })
     }
 
     /// Encrypts an element into a SAML element named `wrapper`, such as `EncryptedAssertion`.
@@ -33,8 +62,35 @@ impl Encryption {
         wrapper: &str,
         recipient: &Certificate,
     ) -> Result<Element, Error> {
-        todo!()
+        let key = cipher::generate_key(self.cipher.key_bytes);
+        let encrypted_key =
+            cipher::oaep_encrypt(recipient.0.public_key(), self.hash, &key).map_err(key_error)?;
+        let content = self.cipher.encrypt(&key, element.to_xml().as_bytes()).map_err(key_error)?;
+        let encrypted_key = Element::new(XENC, "EncryptedKey")
+            .with_child(self.key_method())
+            .with_child(cipher_data(&encrypted_key));
+        let data = Element::new(XENC, "EncryptedData")
+            .with("Type", "http://www.w3.org/2001/04/xmlenc#Element")
+            .with_child(Element::new(XENC, "EncryptionMethod").with("Algorithm", self.cipher.uri))
+            .with_child(Element::new(DS, "KeyInfo").with_child(encrypted_key))
+            .with_child(cipher_data(&content));
+        Ok(Element::new(SAML, wrapper).with_child(data))
     }
+
+    fn key_method(self) -> Element {
+        let method = Element::new(XENC, "EncryptionMethod").with("Algorithm", self.key_transport.uri());
+        // SHA-1 is the default of both parameters, and older recipients understand neither.
+        if self.hash == DigestAlgorithm::Sha1 {
+            return method;
+        }
+        method
+            .with_child(Element::new(DS, "DigestMethod").with("Algorithm", digest_uri(self.hash)))
+            .with_child(Element::new(XENC11, "MGF").with("Algorithm", algorithm::mask_uri(self.hash)))
+    }
+}
+
+fn cipher_data(bytes: &[u8]) -> Element {
+    Element::new(XENC, "CipherData").with_child(Element::new(XENC, "CipherValue").with_text(base64(bytes)))
 }
 
 /// Decrypts an `EncryptedID` or `EncryptedAttribute` with one of the keys. The result is trusted as far as its wrapper.
@@ -42,5 +98,5 @@ impl Encryption {
 /// # Errors
 /// [`Error::Decryption`]; [`Error::Unsupported`] for an algorithm.
 pub fn decrypt(wrapper: &Trusted, keys: &[&KeyMaterial]) -> Result<Trusted, Error> {
-    todo!()
+    wrapper.parse_plaintext(&Encrypted::read(wrapper.element())?.decrypt(keys)?)
 }

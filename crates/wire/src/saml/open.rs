@@ -1,16 +1,20 @@
 //! Verifies and decrypts a `Response` and its assertion.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
 use keyraft_crypto::keys::KeyMaterial;
 
-use super::{Document, Error, Trusted, signature::Certificate};
+use super::{
+    Document, Error, Trusted,
+    encryption::Encrypted,
+    signature::Certificate,
+    xml::{Namespace, SAML, SAMLP},
+};
 
 /// The protection that a response must have.
 #[derive(Clone, Copy, Debug)]
 pub struct Protection<'a> {
     /// The sender's certificates; `None` if signatures are not validated.
     pub certificates: Option<&'a [Certificate]>,
-    /// Whether the assertion needs a signature of its own.
+    /// Whether the assertion needs a signature of its own. Without `certificates` it need only be present.
     pub needs_signed_assertion: bool,
     /// Whether the assertion must be encrypted.
     pub needs_encrypted_assertion: bool,
@@ -21,7 +25,7 @@ pub struct Protection<'a> {
 /// The readable parts of a response.
 #[derive(Clone, Debug)]
 pub struct Opened {
-    /// The response. It may be unsigned even if its assertion is signed.
+    /// The response. It may be unsigned if its assertion is signed, or if it has none.
     pub response: Trusted,
     /// The only assertion, if there is one. It is signed, by itself or as a part, if signatures are validated.
     pub assertion: Option<Trusted>,
@@ -37,5 +41,79 @@ pub fn response(
     signed: Option<Trusted>,
     protection: Protection<'_>,
 ) -> Result<Opened, Error> {
-    todo!()
+    if !document.is(SAMLP, "Response") {
+        return Err(Error::Invalid(format!("{} is not a Response", document.name())));
+    }
+    let response = match (protection.certificates, signed) {
+        (Some(certificates), _) if document.has_signature() => document.verify(certificates)?,
+        (_, Some(signed)) => signed,
+        (_, None) => document.accept_unsigned(),
+    };
+    // An assertion's own signature is checked as it was received: the response's canonical form can lack namespaces
+    // that the assertion's prefix list names.
+    let received = only_assertion(document.children(), Document::is)?;
+    let covered =
+        only_assertion(response.children(), |child, namespace, name| child.element().is(namespace, name))?;
+    let assertion = match (received, covered) {
+        (None, None) => None,
+        (Some(received), Some(covered)) if received.name() == covered.element().name() => {
+            Some(protection.open(&received, covered)?)
+        }
+        _ => return Err(Error::Invalid("the signed response is another one".to_owned())),
+    };
+    Ok(Opened { response, assertion })
+}
+
+/// The only child that is an assertion, encrypted or not. Assertions further down are never read.
+fn only_assertion<T>(children: Vec<T>, is: impl Fn(&T, Namespace, &str) -> bool) -> Result<Option<T>, Error> {
+    let mut found = children
+        .into_iter()
+        .filter(|child| is(child, SAML, "Assertion") || is(child, SAML, "EncryptedAssertion"));
+    match (found.next(), found.next()) {
+        (first, None) => Ok(first),
+        (_, Some(_)) => Err(Error::Invalid("Response has more than one assertion".to_owned())),
+    }
+}
+
+impl Protection<'_> {
+    /// Opens an assertion, given as it was received and as a part of the readable response.
+    fn open(self, received: &Document, covered: Trusted) -> Result<Trusted, Error> {
+        if received.is(SAML, "Assertion") {
+            return if self.needs_encrypted_assertion {
+                Err(Error::NotEncrypted)
+            } else {
+                self.check(received, || Ok(covered))
+            };
+        }
+        let encrypted = Encrypted::read(covered.element())?;
+        let plaintext = encrypted.decrypt(self.keys)?;
+        let opened = received
+            .parse_plaintext(&plaintext)
+            .and_then(|assertion| self.check(&assertion, || covered.parse_plaintext(&plaintext)))
+            .and_then(|assertion| {
+                if assertion.element().is(SAML, "Assertion") { Ok(assertion) } else { Err(Error::Decryption) }
+            });
+        // A signature error would reveal that a modified CBC ciphertext is well-formed XML, which is enough to recover
+        // the plaintext (Jager and Somorovsky, 2011).
+        if encrypted.is_malleable() && !covered.is_signed() {
+            opened.map_err(|_| Error::Decryption)
+        } else {
+            opened
+        }
+    }
+
+    /// Verifies an assertion's own signature. Without one, it is only as trusted as the response that `covered` is from.
+    fn check(
+        self,
+        received: &Document,
+        covered: impl FnOnce() -> Result<Trusted, Error>,
+    ) -> Result<Trusted, Error> {
+        const UNSIGNED: Error = Error::Unsigned("assertion");
+        match (self.certificates, received.has_signature()) {
+            (_, false) if self.needs_signed_assertion => Err(UNSIGNED),
+            (Some(certificates), true) => received.verify(certificates),
+            (Some(_), false) => Some(covered()?).filter(Trusted::is_signed).ok_or(UNSIGNED),
+            (None, _) => covered(),
+        }
+    }
 }

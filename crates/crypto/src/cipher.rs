@@ -1,0 +1,156 @@
+//! The primitives of XML Encryption and JWE: RSA-OAEP for keys, AES-GCM and AES-CBC for content.
+//!
+//! A key's length selects AES-128, AES-192 or AES-256. Decryption returns `None` for every failure, so that callers
+//! have no reason to reveal.
+
+use std::fmt;
+
+use aws_lc_rs::{
+    aead::{self, Aad, LessSafeKey, Nonce, UnboundKey},
+    cipher::{self, DecryptingKey, DecryptionContext, EncryptingKey, EncryptionContext, UnboundCipherKey},
+    rsa::{
+        self, OaepAlgorithm, OaepPrivateDecryptingKey, OaepPublicEncryptingKey, PrivateDecryptingKey,
+        PublicEncryptingKey,
+    },
+};
+use zeroize::Zeroizing;
+
+use crate::{Error, digest::DigestAlgorithm, keys::PublicKey, random};
+
+/// The length of an AES block and of a CBC initialization vector.
+pub const BLOCK_BYTES: usize = 16;
+
+const NOT_AES: Error = Error::KeyUnusable("an AES key has 128, 192 or 256 bits");
+
+/// Generates a content encryption key.
+pub fn generate_key(n_bytes: usize) -> Zeroizing<Vec<u8>> {
+    let mut key = Zeroizing::new(vec![0; n_bytes]);
+    random::fill(&mut key);
+    key
+}
+
+/// Encrypts a key with RSA-OAEP. `hash` serves as the digest and in MGF1; the library offers no mixed pairs.
+///
+/// # Errors
+/// `KeyUnusable` unless the recipient has an RSA key of 2048 to 8192 bits.
+pub fn oaep_encrypt(recipient: &PublicKey, hash: DigestAlgorithm, key: &[u8]) -> Result<Vec<u8>, Error> {
+    const UNUSABLE: Error = Error::KeyUnusable("encryption needs an RSA key of 2048 to 8192 bits");
+    if !recipient.has_acceptable_size() {
+        return Err(UNUSABLE);
+    }
+    let public = PublicEncryptingKey::from_der(&recipient.to_spki()).map_err(|_| UNUSABLE)?;
+    let public = OaepPublicEncryptingKey::new(public).map_err(|_| UNUSABLE)?;
+    let mut buffer = vec![0; public.ciphertext_size()];
+    Ok(public.encrypt(oaep(hash), key, &mut buffer, None).map_err(|_| UNUSABLE)?.to_vec())
+}
+
+/// An RSA private key, parsed for RSA-OAEP by [`crate::keys::KeyMaterial::oaep_key`].
+pub struct OaepKey(OaepPrivateDecryptingKey);
+
+impl OaepKey {
+    pub(crate) fn from_pkcs8(pkcs8: &[u8]) -> Option<Self> {
+        OaepPrivateDecryptingKey::new(PrivateDecryptingKey::from_pkcs8(pkcs8).ok()?).ok().map(Self)
+    }
+
+    /// Decrypts a key. The label is usually empty.
+    pub fn decrypt(
+        &self,
+        hash: DigestAlgorithm,
+        label: &[u8],
+        ciphertext: &[u8],
+    ) -> Option<Zeroizing<Vec<u8>>> {
+        let mut key = Zeroizing::new(vec![0; self.0.min_output_size()]);
+        let label = Some(label).filter(|label| !label.is_empty());
+        let length = self.0.decrypt(oaep(hash), ciphertext, &mut key, label).ok()?.len();
+        key.truncate(length);
+        Some(key)
+    }
+}
+
+impl fmt::Debug for OaepKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("OaepKey(…)")
+    }
+}
+
+fn oaep(hash: DigestAlgorithm) -> &'static OaepAlgorithm {
+    match hash {
+        DigestAlgorithm::Sha1 => &rsa::OAEP_SHA1_MGF1SHA1,
+        DigestAlgorithm::Sha256 => &rsa::OAEP_SHA256_MGF1SHA256,
+        DigestAlgorithm::Sha384 => &rsa::OAEP_SHA384_MGF1SHA384,
+        DigestAlgorithm::Sha512 => &rsa::OAEP_SHA512_MGF1SHA512,
+    }
+}
+
+/// Encrypts with AES-GCM. Returns a random 96-bit nonce, the ciphertext and the 128-bit tag, concatenated.
+///
+/// # Errors
+/// `KeyUnusable` for a key of another length.
+pub fn gcm_encrypt(key: &[u8], associated: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, Error> {
+    let nonce: [u8; aead::NONCE_LEN] = random::bytes();
+    let mut sealed = plaintext.to_vec();
+    gcm_key(key)
+        .ok_or(NOT_AES)?
+        .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(associated), &mut sealed)
+        .map_err(|_| NOT_AES)?;
+    Ok([&nonce[..], &sealed].concat())
+}
+
+/// Reverses [`gcm_encrypt`].
+pub fn gcm_decrypt(key: &[u8], associated: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
+    let (nonce, sealed) = encrypted.split_first_chunk()?;
+    let (nonce, mut buffer) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
+    let length = gcm_key(key)?.open_in_place(nonce, Aad::from(associated), &mut buffer).ok()?.len();
+    buffer.truncate(length);
+    Some(buffer)
+}
+
+fn gcm_key(key: &[u8]) -> Option<LessSafeKey> {
+    let algorithm = match key.len() {
+        16 => &aead::AES_128_GCM,
+        24 => &aead::AES_192_GCM,
+        32 => &aead::AES_256_GCM,
+        _ => return None,
+    };
+    UnboundKey::new(algorithm, key).ok().map(LessSafeKey::new)
+}
+
+/// Encrypts with AES-CBC and PKCS #7 padding. Returns a random initialization vector and the ciphertext, concatenated.
+///
+/// # Errors
+/// `KeyUnusable` for a key of another length.
+pub fn cbc_encrypt(key: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, Error> {
+    let key = EncryptingKey::cbc(cbc_key(key).ok_or(NOT_AES)?).map_err(|_| NOT_AES)?;
+    let iv: [u8; BLOCK_BYTES] = random::bytes();
+    let padding = BLOCK_BYTES - plaintext.len() % BLOCK_BYTES;
+    let mut encrypted = [&iv[..], plaintext].concat();
+    encrypted.extend(std::iter::repeat_n(padding.to_le_bytes()[0], padding));
+    key.less_safe_encrypt(&mut encrypted[BLOCK_BYTES..], EncryptionContext::Iv128(iv.into()))
+        .map_err(|_| NOT_AES)?;
+    Ok(encrypted)
+}
+
+/// Reverses [`cbc_encrypt`]. Only the last byte of the padding is read, because XML Encryption leaves the others open.
+///
+/// The result is not authenticated: the caller must not reveal whether it was usable.
+pub fn cbc_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
+    let (iv, blocks) = encrypted.split_first_chunk::<BLOCK_BYTES>()?;
+    if blocks.is_empty() || blocks.len() % BLOCK_BYTES != 0 {
+        return None;
+    }
+    let mut buffer = blocks.to_vec();
+    DecryptingKey::cbc(cbc_key(key)?).ok()?.decrypt(&mut buffer, DecryptionContext::Iv128(iv.into())).ok()?;
+    let padding = Some(usize::from(*buffer.last()?)).filter(|padding| (1..=BLOCK_BYTES).contains(padding))?;
+    buffer.truncate(buffer.len() - padding);
+    Some(buffer)
+}
+
+fn cbc_key(key: &[u8]) -> Option<UnboundCipherKey> {
+    let algorithm = match key.len() {
+        16 => &cipher::AES_128,
+        24 => &cipher::AES_192,
+        32 => &cipher::AES_256,
+        _ => return None,
+    };
+    UnboundCipherKey::new(algorithm, key).ok()
+}

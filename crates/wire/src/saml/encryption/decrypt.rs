@@ -1,0 +1,100 @@
+//! Reads and decrypts an encrypted element (SAML Core, section 2.2.4).
+//!
+//! Errors of reading depend only on the message and may say why. Once a private key is involved, there is one error.
+
+use keyraft_crypto::{digest::DigestAlgorithm, encoding::from_base64, keys::KeyMaterial};
+
+use super::algorithm::{Cipher, KeyTransport, Mode, XENC11, mask_from_uri};
+use crate::saml::{
+    Error,
+    signature::digest_from_uri,
+    xml::{DSIG, Element, XENC, limits::Limit},
+};
+
+const ENCRYPTED_KEYS: Limit = Limit::new(4, "4 encrypted keys");
+/// The number of private-key operations that one encrypted element can cause.
+const MAX_ATTEMPTS: usize = 16;
+
+/// The ciphertext of an element, with the candidates for its key.
+pub(in crate::saml) struct Encrypted {
+    cipher: Cipher,
+    content: Vec<u8>,
+    keys: Vec<EncryptedKey>,
+}
+
+struct EncryptedKey {
+    hash: DigestAlgorithm,
+    label: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl Encrypted {
+    /// Reads a wrapper such as `EncryptedAssertion`. Keys are inside `KeyInfo` or beside the data; no URI is followed.
+    pub(in crate::saml) fn read(wrapper: &Element) -> Result<Self, Error> {
+        let data = wrapper.required(XENC, "EncryptedData")?;
+        let cipher = Cipher::from_uri(algorithm(data.required(XENC, "EncryptionMethod")?))?;
+        let parents = data.optional(DSIG, "KeyInfo")?.into_iter().chain([wrapper]);
+        let candidates: Vec<&Element> = parents.flat_map(|parent| parent.all(XENC, "EncryptedKey")).collect();
+        ENCRYPTED_KEYS.check(candidates.len())?;
+        // A key that cannot be read may be meant for another recipient.
+        let mut fault = Error::Invalid(format!("{} has no EncryptedKey", wrapper.name()));
+        let mut keys = Vec::new();
+        for candidate in candidates {
+            match EncryptedKey::read(candidate) {
+                Ok(key) => keys.push(key),
+                Err(error) => fault = error,
+            }
+        }
+        if keys.is_empty() {
+            return Err(fault);
+        }
+        Ok(Self { cipher, content: cipher_value(data)?, keys })
+    }
+
+    /// Whether a modified ciphertext can decrypt to a related plaintext.
+    pub(in crate::saml) fn is_malleable(&self) -> bool {
+        self.cipher.mode == Mode::Cbc
+    }
+
+    /// Decrypts the content with the first key that one of the private keys opens.
+    pub(in crate::saml) fn decrypt(&self, private_keys: &[&KeyMaterial]) -> Result<Vec<u8>, Error> {
+        private_keys
+            .iter()
+            .filter_map(|private| private.oaep_key().ok())
+            .take(MAX_ATTEMPTS / self.keys.len())
+            .find_map(|private| {
+                self.keys.iter().find_map(|key| private.decrypt(key.hash, &key.label, &key.value))
+            })
+            .and_then(|key| self.cipher.decrypt(&key, &self.content))
+            .ok_or(Error::Decryption)
+    }
+}
+
+impl EncryptedKey {
+    fn read(element: &Element) -> Result<Self, Error> {
+        let method = element.required(XENC, "EncryptionMethod")?;
+        let mask = match (KeyTransport::from_uri(algorithm(method))?, method.optional(XENC11, "MGF")?) {
+            (KeyTransport::Oaep, Some(mask)) => mask_from_uri(algorithm(mask))?,
+            (KeyTransport::Oaep, None) | (KeyTransport::OaepMgf1Sha1, _) => DigestAlgorithm::Sha1,
+        };
+        let digest = method.optional(DSIG, "DigestMethod")?.map(algorithm);
+        let hash = digest.map_or(Ok(DigestAlgorithm::Sha1), digest_from_uri)?;
+        if hash != mask {
+            return Err(Error::Unsupported("RSA-OAEP with different hashes for digest and mask".to_owned()));
+        }
+        let label = method.optional(XENC, "OAEPparams")?.map(binary).transpose()?.unwrap_or_default();
+        Ok(Self { hash, label, value: cipher_value(element)? })
+    }
+}
+
+fn algorithm(element: &Element) -> &str {
+    element.attribute("Algorithm").unwrap_or_default()
+}
+
+fn cipher_value(parent: &Element) -> Result<Vec<u8>, Error> {
+    binary(parent.required(XENC, "CipherData")?.required(XENC, "CipherValue")?)
+}
+
+fn binary(element: &Element) -> Result<Vec<u8>, Error> {
+    from_base64(&element.text()).ok_or_else(|| Error::Malformed(format!("{} is not base64", element.name())))
+}

@@ -1,0 +1,162 @@
+//! Verifies the enveloped signature of one element.
+//!
+//! Signature wrapping needs a verifier and a reader that choose different elements. Here the signature chooses nothing:
+//! the digest is always computed over the caller's element, no `ID` is looked up, and `KeyInfo` is never read.
+
+use keyraft_crypto::{digest::DigestAlgorithm, encoding::from_base64};
+
+use super::{
+    Certificate, SignatureMethod,
+    algorithm::{ENVELOPED, EXCLUSIVE, EXCLUSIVE_WITH_COMMENTS, INCLUSIVE, INCLUSIVE_WITH_COMMENTS},
+    digest_from_uri, unsupported,
+};
+use crate::saml::{
+    Error,
+    xml::{
+        DSIG, Element, Namespace, Scope,
+        canonical::{Form, Method},
+        limits::{Limit, Limits},
+        parse,
+    },
+};
+
+const EC: Namespace = Namespace { prefix: "ec", uri: EXCLUSIVE };
+const SIGNED_INFO_BYTES: Limit = Limit::new(16 * 1024, "16 KiB in SignedInfo");
+
+/// Returns the canonical form of `element` without its signature, if one of the certificates has signed exactly that.
+pub(in crate::saml) fn signed_bytes(
+    element: &Element,
+    scope: &Scope,
+    limits: Limits,
+    certificates: &[Certificate],
+) -> Result<String, Error> {
+    let signature = element
+        .optional(DSIG, "Signature")
+        .map_err(|_| invalid("the element has more than one Signature"))?
+        .ok_or(Error::Unsigned(if element.name() == "Assertion" { "assertion" } else { "message" }))?;
+    let signed_info = signed_info(signature, &scope.inside(element).inside(signature), limits, certificates)?;
+    if element.attribute("ID").is_none_or(|id| id.is_empty() || signed_info.uri.strip_prefix('#') != Some(id))
+    {
+        return Err(invalid("the Reference is not to the ID of the element that contains the Signature"));
+    }
+    let bytes = signed_info.transform.apply(&element.without_signature(), scope, limits.canonical_bytes)?;
+    if signed_info.digest_algorithm.digest(bytes.as_bytes()) != signed_info.digest {
+        return Err(invalid("the digest does not match the content"));
+    }
+    Ok(bytes)
+}
+
+/// Verifies `SignatureValue` and returns what it covers. `scope` is that of the signature's children.
+fn signed_info(
+    signature: &Element,
+    scope: &Scope,
+    limits: Limits,
+    certificates: &[Certificate],
+) -> Result<SignedInfo, Error> {
+    let [unverified, value] = children(signature, ["SignedInfo", "SignatureValue", "KeyInfo"])
+        .map(|[signed_info, value, _]| [signed_info, value])
+        .or_else(|_| children(signature, ["SignedInfo", "SignatureValue"]))?;
+    // Only this is read before canonicalization, and it must read the same afterwards.
+    let [claimed, ..] = children(unverified, SignedInfo::CHILDREN)?;
+    let claimed = canonicalization(claimed)?;
+    let bytes = claimed.apply(unverified, scope, SIGNED_INFO_BYTES)?;
+    let signed_info = SignedInfo::read(&parse::canonical(&bytes, limits)?)?;
+    if signed_info.canonicalization != claimed {
+        return Err(invalid("the CanonicalizationMethod is ambiguous"));
+    }
+    signed_info.method.verify(certificates, bytes.as_bytes(), &binary(value)?)?;
+    Ok(signed_info)
+}
+
+/// A `SignedInfo` with its only `Reference`.
+struct SignedInfo {
+    canonicalization: Method,
+    method: SignatureMethod,
+    uri: String,
+    transform: Method,
+    digest_algorithm: DigestAlgorithm,
+    digest: Vec<u8>,
+}
+
+impl SignedInfo {
+    const CHILDREN: [&str; 3] = ["CanonicalizationMethod", "SignatureMethod", "Reference"];
+
+    fn read(element: &Element) -> Result<Self, Error> {
+        let [canonicalization_method, signature_method, reference] = children(element, Self::CHILDREN)?;
+        let method = SignatureMethod::from_uri(plain_algorithm(signature_method)?)?;
+        let [transforms, digest_method, digest] =
+            children(reference, ["Transforms", "DigestMethod", "DigestValue"])?;
+        Ok(Self {
+            canonicalization: canonicalization(canonicalization_method)?,
+            method,
+            uri: reference.attribute("URI").unwrap_or_default().to_owned(),
+            transform: transform(transforms)?,
+            digest_algorithm: digest_from_uri(plain_algorithm(digest_method)?)?,
+            digest: binary(digest)?,
+        })
+    }
+}
+
+fn transform(transforms: &Element) -> Result<Method, Error> {
+    let refused = || invalid("the transforms must be enveloped-signature, then exclusive canonicalization");
+    let [first, second] = children(transforms, ["Transform", "Transform"]).map_err(|_| refused())?;
+    if plain_algorithm(first) != Ok(ENVELOPED)
+        || !matches!(algorithm(second), EXCLUSIVE | EXCLUSIVE_WITH_COMMENTS)
+    {
+        return Err(refused());
+    }
+    // A reference to an ID selects no comments, whatever the transform says (XML Signature 1.1, section 4.4.3.3).
+    Ok(Method { form: exclusive(second)?, keeps_comments: false })
+}
+
+fn canonicalization(element: &Element) -> Result<Method, Error> {
+    let uri = algorithm(element);
+    let form = match uri {
+        EXCLUSIVE | EXCLUSIVE_WITH_COMMENTS => exclusive(element)?,
+        INCLUSIVE | INCLUSIVE_WITH_COMMENTS => plain_algorithm(element).map(|_| Form::Inclusive)?,
+        other => return Err(unsupported("canonicalization", other)),
+    };
+    Ok(Method { form, keeps_comments: matches!(uri, EXCLUSIVE_WITH_COMMENTS | INCLUSIVE_WITH_COMMENTS) })
+}
+
+fn exclusive(element: &Element) -> Result<Form, Error> {
+    let mut parameters = element.elements();
+    match (parameters.next(), parameters.next()) {
+        (None, _) => Form::exclusive(""),
+        (Some(list), None) if list.is(EC, "InclusiveNamespaces") => {
+            Form::exclusive(list.attribute("PrefixList").unwrap_or_default())
+        }
+        _ => Err(invalid("exclusive canonicalization takes only one InclusiveNamespaces")),
+    }
+}
+
+fn algorithm(element: &Element) -> &str {
+    element.attribute("Algorithm").unwrap_or_default()
+}
+
+/// The algorithm of an element that must have no parameters.
+fn plain_algorithm(element: &Element) -> Result<&str, Error> {
+    match element.elements().next() {
+        None => Ok(algorithm(element)),
+        Some(_) => Err(unsupported("use of parameters with", algorithm(element))),
+    }
+}
+
+/// The child elements, which must be exactly these, in this order.
+fn children<'a, const N: usize>(parent: &'a Element, names: [&str; N]) -> Result<[&'a Element; N], Error> {
+    let found: Vec<&Element> = parent.elements().take(N + 1).collect();
+    <[&Element; N]>::try_from(found)
+        .ok()
+        .filter(|found| found.iter().zip(names).all(|(child, name)| child.is(DSIG, name)))
+        .ok_or_else(|| Error::Signature(format!("{} must consist of {}", parent.name(), names.join(", "))))
+}
+
+fn binary(element: &Element) -> Result<Vec<u8>, Error> {
+    from_base64(&element.text())
+        .filter(|_| element.elements().next().is_none())
+        .ok_or_else(|| Error::Signature(format!("{} is not base64", element.name())))
+}
+
+fn invalid(reason: &str) -> Error {
+    Error::Signature(reason.to_owned())
+}

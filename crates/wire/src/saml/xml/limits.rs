@@ -1,0 +1,172 @@
+//! The limits on incoming XML, checked in one pass before the parser runs.
+//!
+//! The parser compares each attribute and namespace with its predecessors, and the code that walks the tree is
+//! recursive. These limits make the first linear in the input and bound the second.
+
+use std::collections::HashSet;
+
+use crate::saml::Error;
+
+const MIB: usize = 1024 * 1024;
+const MAX_DEPTH: usize = 64;
+const MAX_ATTRIBUTES: usize = 64;
+const MAX_NAMESPACES_IN_SCOPE: usize = 128;
+const MAX_DISTINCT_NAMESPACES: usize = 1024;
+const MAX_NAME_BYTES: usize = 128;
+const MAX_NAMESPACE_BYTES: usize = 512;
+
+/// The white space of XML.
+pub(in crate::saml) const SPACE: [char; 4] = [' ', '\t', '\n', '\r'];
+
+/// A maximum, with its description for errors.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::saml) struct Limit(usize, &'static str);
+
+impl Limit {
+    pub(in crate::saml) const fn new(maximum: usize, description: &'static str) -> Self {
+        Self(maximum, description)
+    }
+
+    pub(in crate::saml) fn check(self, amount: usize) -> Result<(), Error> {
+        if amount > self.0 { Err(Error::TooLarge(self.1)) } else { Ok(()) }
+    }
+}
+
+/// The limits that depend on the kind of document.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::saml) struct Limits {
+    pub(super) bytes: Limit,
+    /// Canonicalization repeats namespace declarations, so its output can be far larger than its input.
+    pub(in crate::saml) canonical_bytes: Limit,
+    /// Elements, attributes, runs of text, comments and processing instructions.
+    pub(super) nodes: Limit,
+    pub(super) allows_utf16: bool,
+}
+
+pub(in crate::saml) const MESSAGE: Limits = Limits {
+    bytes: Limit(MIB, "1 MiB"),
+    canonical_bytes: Limit(4 * MIB, "4 MiB in canonical form"),
+    nodes: Limit(100_000, "100,000 XML nodes"),
+    allows_utf16: false,
+};
+
+pub(in crate::saml) const METADATA: Limits = Limits {
+    bytes: Limit(32 * MIB, "32 MiB"),
+    canonical_bytes: Limit(64 * MIB, "64 MiB in canonical form"),
+    nodes: Limit(2_000_000, "2,000,000 XML nodes"),
+    allows_utf16: true,
+};
+
+/// A start tag as it is written, which has the prefixes and declarations that the parser does not keep.
+pub(super) struct StartTag<'a> {
+    pub(super) name: &'a str,
+    /// The prefix and the raw value of each namespace declaration.
+    pub(super) declarations: Vec<(&'a str, &'a str)>,
+    attributes: usize,
+    is_empty: bool,
+    rest: &'a str,
+}
+
+impl<'a> StartTag<'a> {
+    /// Reads the tag at the start of `text`, which follows its `<`.
+    pub(super) fn read(text: &'a str) -> Result<Self, Error> {
+        let (name, rest) = qualified_name(text)?;
+        let mut tag = Self { name, declarations: Vec::new(), attributes: 0, is_empty: false, rest };
+        loop {
+            let rest = tag.rest.trim_start_matches(SPACE);
+            tag.is_empty = rest.starts_with("/>");
+            if let Some(rest) = rest.strip_prefix("/>").or_else(|| rest.strip_prefix('>')) {
+                return Ok(Self { rest, ..tag });
+            }
+            let (name, rest) = qualified_name(rest)?;
+            let (value, rest) = quoted_value(rest).ok_or_else(|| malformed("a start tag is incomplete"))?;
+            tag.rest = rest;
+            tag.add(name, value)?;
+        }
+    }
+
+    fn add(&mut self, name: &'a str, value: &'a str) -> Result<(), Error> {
+        let prefix = match name.split_once(':') {
+            None if name == "xmlns" => "",
+            // Parsers disagree on whether `p:xmlns` declares the default namespace.
+            Some((_, "xmlns")) => return Err(malformed("xmlns is a reserved name")),
+            Some(("xmlns", _)) if value.is_empty() => return Err(malformed("a prefix has no namespace")),
+            Some(("xmlns", prefix)) => prefix,
+            _ => {
+                self.attributes += 1;
+                return Limit(MAX_ATTRIBUTES, "64 attributes on an element").check(self.attributes);
+            }
+        };
+        Limit(MAX_NAMESPACE_BYTES, "512 bytes in a namespace name").check(value.len())?;
+        self.declarations.push((prefix, value));
+        check_in_scope(self.declarations.len())
+    }
+}
+
+/// Checks the structure of a document against the limits, and refuses a DTD. The parser checks the rest of the syntax.
+pub(super) fn check(text: &str, limits: Limits) -> Result<(), Error> {
+    // For each open element, the number of declarations on it and its ancestors.
+    let mut open: Vec<usize> = Vec::new();
+    let mut distinct = HashSet::new();
+    let mut nodes = 0;
+    let mut rest = text;
+    while let Some((before, markup)) = rest.split_once('<') {
+        nodes += usize::from(!before.is_empty()) + usize::from(!markup.starts_with('/'));
+        rest = if let Some(comment) = markup.strip_prefix("!--") {
+            after(comment, "-->")?
+        } else if let Some(section) = markup.strip_prefix("![CDATA[") {
+            after(section, "]]>")?
+        } else if let Some(instruction) = markup.strip_prefix('?') {
+            after(instruction, "?>")?
+        } else if markup.starts_with('!') {
+            return Err(malformed("a DTD is not allowed"));
+        } else if let Some(end_tag) = markup.strip_prefix('/') {
+            open.pop();
+            qualified_name(end_tag)?.1
+        } else {
+            let tag = StartTag::read(markup)?;
+            let in_scope = open.last().unwrap_or(&0) + tag.declarations.len();
+            check_in_scope(in_scope)?;
+            Limit(MAX_DEPTH, "64 nested elements").check(open.len() + 1)?;
+            distinct.extend(tag.declarations);
+            Limit(MAX_DISTINCT_NAMESPACES, "1,024 different namespace declarations").check(distinct.len())?;
+            if !tag.is_empty {
+                open.push(in_scope);
+            }
+            nodes += tag.attributes;
+            tag.rest
+        };
+        limits.nodes.check(nodes)?;
+    }
+    Ok(())
+}
+
+fn check_in_scope(declarations: usize) -> Result<(), Error> {
+    Limit(MAX_NAMESPACES_IN_SCOPE, "128 namespace declarations in scope").check(declarations)
+}
+
+/// Splits off the name at the start of `text`.
+fn qualified_name(text: &str) -> Result<(&str, &str), Error> {
+    let end = text.find([' ', '\t', '\n', '\r', '=', '/', '>']).unwrap_or(text.len());
+    Limit(MAX_NAME_BYTES, "128 bytes in an XML name").check(end)?;
+    // The parser would read `:name` as `name`.
+    if end == 0 || text.starts_with(':') {
+        return Err(malformed("a tag has an invalid name"));
+    }
+    Ok(text.split_at(end))
+}
+
+/// Splits off the `="value"` at the start of `text`, and returns the value as it is written.
+pub(super) fn quoted_value(text: &str) -> Option<(&str, &str)> {
+    let text = text.trim_start_matches(SPACE).strip_prefix('=')?.trim_start_matches(SPACE);
+    let quote = text.chars().next().filter(|c| matches!(c, '"' | '\''))?;
+    text[1..].split_once(quote)
+}
+
+fn after<'a>(text: &'a str, end: &str) -> Result<&'a str, Error> {
+    text.split_once(end).map(|(_, rest)| rest).ok_or_else(|| Error::Malformed(format!("{end} is missing")))
+}
+
+pub(super) fn malformed(reason: &str) -> Error {
+    Error::Malformed(reason.to_owned())
+}

@@ -1,0 +1,147 @@
+//! Serializes elements so that every parser reads back the same characters.
+
+use super::{Element, Name, Node, limits::SPACE, scope::Binding};
+
+pub(super) fn compact(element: &Element) -> String {
+    let mut writer = Writer::default();
+    writer.element(element, None);
+    writer.out
+}
+
+pub(super) fn indented(element: &Element) -> String {
+    let mut writer = Writer::default();
+    writer.element(element, Some(0));
+    writer.out
+}
+
+#[derive(Default)]
+struct Writer<'a> {
+    out: String,
+    /// The declarations on the open elements, outermost first.
+    declared: Vec<&'a Binding>,
+}
+
+impl<'a> Writer<'a> {
+    /// Writes an element. `level` is its indentation, if white space may be changed.
+    fn element(&mut self, element: &'a Element, level: Option<usize>) {
+        let outer = self.declared.len();
+        self.start_tag(element);
+        if element.content.is_empty() {
+            self.out.push_str("/>");
+        } else {
+            self.out.push('>');
+            self.content(element, level);
+            end_tag(&mut self.out, &element.name);
+        }
+        self.declared.truncate(outer);
+    }
+
+    fn start_tag(&mut self, element: &'a Element) {
+        let outer = self.declared.len();
+        self.declared.extend(element.declarations.iter().map(|binding| &**binding));
+        for used in element.used_namespaces() {
+            if !used.is_in_effect(&self.declared) {
+                self.declared.push(used);
+            }
+        }
+        self.out.push('<');
+        name(&mut self.out, &element.name);
+        for binding in &self.declared[outer..] {
+            declaration(&mut self.out, binding);
+        }
+        for attribute in &element.attributes {
+            self.out.push(' ');
+            name(&mut self.out, &attribute.name);
+            value(&mut self.out, &attribute.value, in_value);
+        }
+    }
+
+    fn content(&mut self, element: &'a Element, level: Option<usize>) {
+        let level = level
+            .filter(|_| element.elements().next().is_some() && element.text().trim_matches(SPACE).is_empty());
+        let inner = level.map(|level| level + 1);
+        for node in &element.content {
+            if level.is_some() && matches!(node, Node::Text(_)) {
+                continue;
+            }
+            self.new_line(inner);
+            match node {
+                Node::Element(child) => self.element(child, inner),
+                Node::Text(text) => escape(&mut self.out, text, in_text),
+                Node::Comment(comment) => self.out.extend(["<!--", comment, "-->"]),
+                Node::Instruction(instruction) => self.out.extend(["<?", instruction, "?>"]),
+            }
+        }
+        self.new_line(level);
+    }
+
+    fn new_line(&mut self, level: Option<usize>) {
+        if let Some(level) = level {
+            self.out.push('\n');
+            self.out.extend(std::iter::repeat_n("  ", level));
+        }
+    }
+}
+
+/// The reference that replaces a character, if it needs one.
+pub(super) type Escapes = fn(char) -> Option<&'static str>;
+
+fn in_text(c: char) -> Option<&'static str> {
+    match c {
+        '&' => Some("&amp;"),
+        '<' => Some("&lt;"),
+        '>' => Some("&gt;"),
+        '\r' => Some("&#xD;"),
+        // Some parsers treat these as line ends, as XML 1.1 does.
+        '\u{85}' => Some("&#x85;"),
+        '\u{2028}' => Some("&#x2028;"),
+        '\u{2029}' => Some("&#x2029;"),
+        _ => None,
+    }
+}
+
+fn in_value(c: char) -> Option<&'static str> {
+    match c {
+        '"' => Some("&quot;"),
+        '\t' => Some("&#x9;"),
+        '\n' => Some("&#xA;"),
+        _ => in_text(c),
+    }
+}
+
+pub(super) fn escape(out: &mut String, text: &str, escapes: Escapes) {
+    for c in text.chars() {
+        match escapes(c) {
+            Some(reference) => out.push_str(reference),
+            None => out.push(c),
+        }
+    }
+}
+
+pub(super) fn name(out: &mut String, name: &Name) {
+    if !name.namespace.prefix.is_empty() {
+        out.extend([&name.namespace.prefix, ":"]);
+    }
+    out.push_str(&name.local);
+}
+
+pub(super) fn value(out: &mut String, text: &str, escapes: Escapes) {
+    out.push_str("=\"");
+    escape(out, text, escapes);
+    out.push('"');
+}
+
+pub(super) fn declaration(out: &mut String, binding: &Binding) {
+    declaration_name(out, binding);
+    value(out, &binding.uri, in_value);
+}
+
+pub(super) fn declaration_name(out: &mut String, binding: &Binding) {
+    out.extend([if binding.prefix.is_empty() { " xmlns" } else { " xmlns:" }, &binding.prefix]);
+}
+
+pub(super) fn end_tag(out: &mut String, element: &Name) {
+    out.push_str("</");
+    name(out, element);
+    out.push('>');
+}
