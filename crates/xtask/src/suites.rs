@@ -40,7 +40,7 @@ const EXCLUSIVE: [&str; 10] = [
 const RELAYS: [&str; 3] = ["pgbouncer-session", "pgbouncer-transaction", "crdb-proxy"];
 /// The modules of the e2e suite whose subject is not storage. They run on SQLite, and on database servers only under
 /// `--full`.
-const ABOVE_STORAGE: [&str; 43] = [
+const ABOVE_STORAGE: [&str; 44] = [
     "abuse_limits::",
     "account_pages::",
     "admin_tools::nulls::",
@@ -77,6 +77,7 @@ const ABOVE_STORAGE: [&str; 43] = [
     "redirects::",
     "request_ids::",
     "required_actions::",
+    "saml::",
     "smtp::",
     "smtp_oauth::",
     "step_up::",
