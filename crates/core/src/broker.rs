@@ -12,4 +12,7 @@ mod tokens;
 pub(crate) mod upstream;
 pub mod users;
 
-pub use self::{sessions::UpstreamLogoutError, tokens::BrokerTokenError};
+pub use self::{
+    sessions::{SamlSession, UpstreamLogoutError, UpstreamVisit, is_brokered, logout_request_expiry},
+    tokens::BrokerTokenError,
+};

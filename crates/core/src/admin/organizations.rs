@@ -197,7 +197,7 @@ impl Core {
             })
             .await?;
         if is_gone {
-            self.sessions.end_of_user(realm, user, actor.request().issuer.as_deref()).await?;
+            self.log_out_deleted_user(actor, realm, user).await?;
         }
         Ok(())
     }

@@ -272,7 +272,7 @@ impl Core {
             Ok::<_, Error>(())
         })
         .await?;
-        self.sessions.end_of_user(of, id, actor.request().issuer.as_deref()).await?;
+        self.log_out_deleted_user(actor, of, id).await?;
         self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, [id])).await
     }
 

@@ -3,8 +3,11 @@
 //! A logout token names its issuer, which only the request knows. For an actor whose request has no issuer, sessions
 //! end without notifications.
 
+mod channels;
 mod ending;
+mod names;
 mod operations;
+mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,20 +16,19 @@ use keyraft_cluster::{
     command::{EndUser, NewNotification, NotificationTargets},
     session::{Kind, UserSession},
 };
-use keyraft_model::{Client, ClientUuid, RealmId, UserId, client_attribute};
+use keyraft_model::{Client, ClientUuid, RealmId, UserId};
 
-pub use self::ending::{end, end_several};
+use self::{channels::listens, names::Names};
+pub use self::{
+    channels::{BackChannel, Informed, back_channel},
+    ending::{end, end_except, end_several},
+};
 use crate::{Core, Error, RealmView, admin::actor::Actor, auth::sessions::Sessions};
 
 /// The most sessions of which one `logout-all` notifies clients. Notifications wait in every node's memory.
 const MAX_NOTIFIED_SESSIONS: usize = 100_000;
 
 const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
-
-/// The `backchannel.logout.url` of an enabled client.
-pub fn backchannel_url(client: &Client) -> Option<&str> {
-    client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).filter(|_| client.enabled)
-}
 
 fn notification(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -> NewNotification {
     NewNotification {
@@ -74,6 +76,22 @@ impl Sessions {
 }
 
 impl Core {
+    /// Ends the sessions of a deleted user, and notifies their clients if the actor's request has an issuer.
+    pub(crate) async fn log_out_deleted_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmId,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let issuer = actor.request().issuer.as_deref();
+        if issuer.is_some() {
+            let sessions = self.sessions.of_user(realm, user, &[Kind::Online]).await?;
+            // Every client is in the notification, whose delivery removes the name.
+            Names::of(&sessions, |_| true).keep(self, realm).await;
+        }
+        self.sessions.end_of_user(realm, user, issuer).await
+    }
+
     /// Ends those online sessions of a disabled user in which a client expects a back-channel logout.
     ///
     /// As in Keycloak, the others stay and work again if the user is enabled.
@@ -85,18 +103,16 @@ impl Core {
     ) -> Result<(), Error> {
         let Some(issuer) = actor.request().issuer.clone() else { return Ok(()) };
         let (mut ending, mut listeners) = (BTreeSet::new(), BTreeSet::new());
-        for session in self.sessions.of_user(&realm.id, user, &[Kind::Online]).await? {
+        let sessions = self.sessions.of_user(&realm.id, user, &[Kind::Online]).await?;
+        for session in &sessions {
             for id in session.clients.keys() {
-                if self
-                    .client_by_id(realm, id)
-                    .await?
-                    .is_some_and(|view| backchannel_url(&view.client).is_some())
-                {
+                if self.client_by_id(realm, id).await?.is_some_and(|view| listens(&view.client)) {
                     ending.insert((session.sid.clone(), session.kind));
                     listeners.insert(id.clone());
                 }
             }
         }
+        Names::of(&sessions, |id| listeners.contains(id)).keep(self, &realm.id).await;
         let notify = NotificationTargets { issuer, clients: Some(Vec::from_iter(listeners)) };
         self.sessions.end_several(&Vec::from_iter(ending), notify).await.map(drop)
     }
@@ -109,8 +125,9 @@ impl Core {
     ) -> Result<Vec<NewNotification>, Error> {
         let Some(issuer) = actor.request().issuer.clone() else { return Ok(Vec::new()) };
         let (mut by_sid, mut is_cut) = (BTreeMap::new(), false);
+        let mut names = Names::default();
         for kind in BOTH_KINDS {
-            for client in clients.iter().filter(|client| backchannel_url(client).is_some()) {
+            for client in clients.iter().filter(|client| listens(client)) {
                 let whose = SessionOwner::Client(realm.clone(), client.id.clone());
                 for session in self.sessions.page(&whose, kind, (0, MAX_NOTIFIED_SESSIONS + 1)).await? {
                     if by_sid.len() == MAX_NOTIFIED_SESSIONS && !by_sid.contains_key(&session.sid) {
@@ -122,6 +139,7 @@ impl Core {
                         &mut entry.or_insert_with(|| notification(&issuer, &session, Vec::new())).clients;
                     if !listeners.contains(&client.id) {
                         listeners.push(client.id.clone());
+                        names.add(&session, |id| *id == client.id);
                     }
                 }
             }
@@ -133,6 +151,7 @@ impl Core {
                 "logout-all ends more sessions than the limit for back-channel logout; the rest get no notification"
             );
         }
+        names.keep(self, realm).await;
         Ok(by_sid.into_values().collect())
     }
 }

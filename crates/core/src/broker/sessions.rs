@@ -4,13 +4,21 @@
 
 mod inbound;
 mod outbound;
+mod saml;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_federation::identity::{BrokeredIdentity, Tokens};
+use keyraft_federation::{
+    identity::{BrokeredIdentity, Tokens},
+    saml::is_saml,
+};
 use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
 use keyraft_store::broker_sessions::{self, Key, Upstream};
 
-pub use self::inbound::UpstreamLogoutError;
+pub use self::{
+    inbound::UpstreamLogoutError,
+    outbound::UpstreamVisit,
+    saml::{SamlSession, logout_request_expiry},
+};
 use super::tokens::{Row, succeed};
 use crate::{Core, Error, RealmView};
 
@@ -18,10 +26,17 @@ use crate::{Core, Error, RealmView};
 const PROVIDER_NOTE: &str = "identity_provider";
 /// The purpose of the key that seals ID tokens.
 const PURPOSE: &str = "broker session";
+/// The most bytes of a `NameID` by which sessions are indexed.
+const MAX_NAME: usize = 1024;
 const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
 /// The shortest and the longest time between two checks of a row.
 const MIN_CHECK: DurationMs = DurationMs::from_secs(60);
 const MAX_CHECK: DurationMs = DurationMs::from_secs(30 * 24 * 3600);
+
+/// Whether a session came from an identity provider.
+pub fn is_brokered(session: &UserSession) -> bool {
+    session.notes.contains_key(PROVIDER_NOTE)
+}
 
 impl Core {
     /// Records a brokered login once its session exists, and stores the tokens if the provider's `storeToken` says so.
@@ -52,8 +67,11 @@ impl Core {
         let is_sent = provider.config("sendIdTokenOnLogout").is_none_or(is_true);
         let id_token = identity.tokens.get("id_token").filter(|_| is_sent);
         let sealed = id_token.map(|token| self.keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes()));
+        // A SAML provider's logout names the `NameID`, even if an attribute identifies the user.
+        let named =
+            SamlSession::of(session).filter(|named| is_saml(provider) && named.name().len() <= MAX_NAME);
         let upstream = Upstream {
-            subject: &identity.subject,
+            subject: named.as_ref().map_or(identity.subject.as_str(), SamlSession::name),
             sid: identity.session_id.as_deref().unwrap_or_default(),
             sealed: sealed.as_deref().unwrap_or_default(),
         };

@@ -52,7 +52,7 @@ impl Core {
             let (deleted, rest) =
                 self.write_audited(&audit, async |tx| run(&tx, realm, id, step).await).await?;
             for user in &deleted {
-                self.sessions.end_of_user(realm, user, actor.request().issuer.as_deref()).await?;
+                self.log_out_deleted_user(actor, realm, user).await?;
             }
             self.remove_admin_permissions(view, &Deleted::of(EntityType::Users, deleted)).await?;
             next = rest;

@@ -8,7 +8,7 @@ use keyraft_cluster::{
 };
 use keyraft_model::{Client, ClientUuid, UserId};
 
-use super::{BOTH_KINDS, backchannel_url, notification};
+use super::{BOTH_KINDS, Informed, Names, listens, notification};
 use crate::{Core, Error, RealmView, admin::actor::Actor};
 
 /// Ends a session, notifies those of its clients that have a back-channel logout URL, and returns the ended sessions.
@@ -17,15 +17,30 @@ use crate::{Core, Error, RealmView, admin::actor::Actor};
 /// [`Error::Unavailable`].
 pub async fn end(
     core: &Core,
+    realm: (&RealmView, &str),
+    session: (&str, Kind),
+) -> Result<Vec<UserSession>, Error> {
+    end_except(core, realm, session, Informed::default()).await
+}
+
+/// Like [`end`], without notifying the clients that are informed in another way.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn end_except(
+    core: &Core,
     (realm, issuer): (&RealmView, &str),
     (sid, kind): (&str, Kind),
+    informed: Informed<'_>,
 ) -> Result<Vec<UserSession>, Error> {
     let view = core.sessions.view_of(sid, kind).await?;
     let Some(session) = view.session(sid, kind) else { return Ok(Vec::new()) };
-    let clients = listeners(core, realm, session.clients.keys()).await;
+    let mut clients = listeners(core, realm, session.clients.keys()).await;
+    clients.retain(|id| !informed.includes(id));
     if clients.is_empty() {
         return core.sessions.end(sid, kind).await;
     }
+    Names::of(&[session], |id| clients.contains(id)).keep(core, &realm.id).await;
     let end = EndAndNotify {
         sid: sid.to_owned(),
         kind,
@@ -47,13 +62,16 @@ pub async fn end_several(
     (realm, issuer): (&RealmView, &str),
     which: &[(String, Kind)],
 ) -> Result<Vec<UserSession>, Error> {
-    let mut clients = BTreeSet::new();
+    let (mut clients, mut sessions) = (BTreeSet::new(), Vec::new());
     for (sid, kind) in which {
         if let Some(session) = core.sessions.view_of(sid, *kind).await?.session(sid, *kind) {
             clients.extend(session.clients.keys().cloned());
+            sessions.push(session);
         }
     }
-    let clients = Some(listeners(core, realm, clients.iter()).await);
+    let clients = listeners(core, realm, clients.iter()).await;
+    Names::of(&sessions, |id| clients.contains(id)).keep(core, &realm.id).await;
+    let clients = Some(clients);
     let ended =
         core.sessions.end_several(which, NotificationTargets { issuer: issuer.to_owned(), clients }).await;
     core.hurry();
@@ -74,10 +92,11 @@ impl Core {
         let Some(issuer) = &actor.request().issuer else {
             return self.sessions.end_online(of, user).await.map(|()| Vec::new());
         };
-        let (mut sessions, mut notifications) = (Vec::new(), Vec::new());
+        let (mut sessions, mut notifications, mut names) = (Vec::new(), Vec::new(), Names::default());
         for session in self.sessions.of_user(of, user, &[Kind::Online]).await? {
             let clients = listeners(self, realm, session.clients.keys()).await;
             if !clients.is_empty() {
+                names.add(&session, |id| clients.contains(id));
                 notifications.push(notification(issuer, &session, clients));
             }
             sessions.push(Arc::unwrap_or_clone(session));
@@ -85,6 +104,7 @@ impl Core {
         if notifications.is_empty() {
             return self.sessions.end_online(of, user).await.map(|()| sessions);
         }
+        names.keep(self, of).await;
         // A client may join a session before it ends, so all are named. Delivery skips those without a URL.
         let notify = NotificationTargets { issuer: issuer.clone(), clients: None };
         let end = EndUser { realm: of.clone(), user: user.clone(), notify };
@@ -104,9 +124,12 @@ impl Core {
         client: &Client,
     ) -> Result<(), Error> {
         let (of, id) = (&realm.id, &client.id);
-        if let (Some(issuer), Some(_)) = (&actor.request().issuer, backchannel_url(client)) {
+        if let Some(issuer) = &actor.request().issuer
+            && listens(client)
+        {
             let mut sessions = self.sessions.of_user(of, user, &[Kind::Online]).await?;
             sessions.retain(|session| session.clients.contains_key(id));
+            Names::of(&sessions, |one| one == id).keep(self, of).await;
             for session in sessions {
                 let end = EndAndNotify {
                     sid: session.sid.clone(),
@@ -147,7 +170,7 @@ async fn listeners<'a>(
     let mut listeners = Vec::new();
     for id in clients {
         match core.client_by_id(realm, id).await {
-            Ok(Some(client)) if backchannel_url(&client.client).is_none() => {}
+            Ok(Some(client)) if !listens(&client.client) => {}
             Ok(None) => {}
             Ok(Some(_)) | Err(_) => listeners.push(id.clone()),
         }

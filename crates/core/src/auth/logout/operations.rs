@@ -32,7 +32,7 @@ impl Core {
         let session = self.sessions.find(realm, sid, kind).await?.ok_or(Error::NotFound("session"))?;
         self.require_user(actor, realm, Permission::ManageUsers, &session.user).await?;
         let ended = self.end_for(actor, realm, sid, kind).await?;
-        self.log_out_upstream(realm, &ended).await;
+        self.log_out_upstream_for(actor, realm, &ended).await;
         let audit =
             actor.audit(realm, Operation::Delete, ResourceType::UserSession, format_args!("sessions/{sid}"));
         self.write_audit(&audit).await
@@ -61,7 +61,7 @@ impl Core {
                 ended.extend(self.sessions.end(sid, *kind).await?);
             }
         }
-        self.log_out_upstream(realm, &ended).await;
+        self.log_out_upstream_for(actor, realm, &ended).await;
         Ok(ended)
     }
 
@@ -75,7 +75,7 @@ impl Core {
         let audit = actor.audit_user(realm, Operation::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
         let ended = self.end_user(actor, realm, user).await?;
-        self.log_out_upstream(realm, &ended).await;
+        self.log_out_upstream_for(actor, realm, &ended).await;
         Ok(())
     }
 
@@ -166,6 +166,10 @@ impl Core {
         let audit = actor.audit(realm, Operation::Action, ResourceType::ClusterNode, path);
         self.write_audit(&audit.verbatim(|| json!({}))).await?;
         Ok(result)
+    }
+
+    async fn log_out_upstream_for(&self, actor: &Actor, realm: &RealmView, ended: &[UserSession]) {
+        self.log_out_upstream(realm, actor.request().issuer.as_deref(), ended).await;
     }
 
     async fn clients_to_notify(&self, realm: &RealmView) -> Result<Vec<Client>, Error> {

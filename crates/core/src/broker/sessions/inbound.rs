@@ -106,6 +106,17 @@ impl Core {
             None => Selector::Subject(token.subject.as_deref().unwrap_or_default()),
         };
         let kinds: &[Kind] = if token.revokes_offline { &BOTH_KINDS } else { &[Kind::Online] };
+        self.sessions_selected(realm, alias, selector, kinds).await
+    }
+
+    /// Returns the active sessions that came from a provider and match its name for them.
+    pub(super) async fn sessions_selected(
+        &self,
+        realm: &RealmView,
+        alias: &str,
+        selector: Selector<'_>,
+        kinds: &[Kind],
+    ) -> Result<Vec<(String, Kind)>, Error> {
         let (mut named, mut after) = (Vec::new(), String::new());
         loop {
             let mut keys = broker_sessions::named(&self.store, (&realm.id, alias), selector, &after).await?;

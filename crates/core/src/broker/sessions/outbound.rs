@@ -1,4 +1,4 @@
-//! Passes a logout on to the identity provider (OpenID Connect RP-Initiated Logout 1.0).
+//! Passes a logout on to the identity provider (OpenID Connect RP-Initiated Logout 1.0, or SAML single logout).
 //!
 //! The local session has always ended first, so no failure here keeps a user signed in.
 
@@ -6,11 +6,15 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::StreamExt as _;
 use keyraft_cluster::session::UserSession;
-use keyraft_federation::upstream::{LogoutRequest, logout_url};
+use keyraft_federation::{
+    saml::{Settings, is_saml},
+    upstream::{LogoutRequest, logout_url},
+};
 use keyraft_model::IdentityProvider;
 use keyraft_store::broker_sessions;
+use serde::{Deserialize, Serialize};
 
-use super::{PROVIDER_NOTE, PURPOSE, aad, is_true, key_of};
+use super::{PROVIDER_NOTE, PURPOSE, SamlSession, aad, is_true, key_of};
 use crate::{
     Core, RealmView,
     services::outbound::{OutboundError, UrlSource},
@@ -21,32 +25,52 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The most requests of one logout that run at the same time.
 const MAX_REQUESTS: usize = 8;
 
+/// A browser's visit to an identity provider, which ends its session there.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UpstreamVisit {
+    /// The logout URL of an OpenID Connect provider, with its parameters.
+    Url(String),
+    /// A `LogoutRequest`, which is written when the browser leaves.
+    Saml {
+        /// The provider's alias.
+        alias: String,
+        /// The session to end.
+        session: SamlSession,
+    },
+}
+
 impl Core {
     /// Continues the browser logout of an ended session at its provider, unless that is the `initiating` one.
     ///
-    /// Returns the URL to which the browser must go, if any. `state` returns to `logout_response` below `issuer`.
+    /// Returns the visit that the browser must make, if any. An OpenID Connect provider returns `state` to
+    /// `logout_response` below `issuer`.
     pub async fn continue_logout_upstream(
         &self,
         (realm, issuer): (&RealmView, &str),
         session: &UserSession,
         initiating: Option<&str>,
         state: &str,
-    ) -> Option<String> {
+    ) -> Option<UpstreamVisit> {
         let provider = provider_of(realm, session).filter(|provider| Some(&*provider.alias) != initiating)?;
         if has_back_channel(&provider) {
-            self.call_providers(vec![(provider, session.clone())]).await;
+            self.call_providers(Some(issuer), vec![(provider, session.clone())]).await;
             return None;
+        }
+        if is_saml(&provider) {
+            return Some(UpstreamVisit::Saml { alias: provider.alias, session: SamlSession::of(session)? });
         }
         let mut back = url::Url::parse(issuer).ok()?;
         back.path_segments_mut().ok()?.extend(["broker", &provider.alias, "endpoint", "logout_response"]);
         let id_token = self.upstream_id_token(&provider, session).await;
         let request =
             LogoutRequest { state, id_token: id_token.as_deref(), redirect_uri: Some(back.as_str()) };
-        logout_url(&provider, request)
+        logout_url(&provider, request).map(UpstreamVisit::Url)
     }
 
     /// Ends the upstream sessions of ended sessions, at the providers that have `backchannelSupported`.
-    pub async fn log_out_upstream(&self, realm: &RealmView, ended: &[UserSession]) {
+    ///
+    /// A SAML provider is called only with an `issuer`, which is this server's default entity id.
+    pub async fn log_out_upstream(&self, realm: &RealmView, issuer: Option<&str>, ended: &[UserSession]) {
         let mut seen = BTreeSet::new();
         let calls: Vec<_> = ended
             .iter()
@@ -56,16 +80,24 @@ impl Core {
             })
             .collect();
         if !calls.is_empty() {
-            self.call_providers(calls).await;
+            self.call_providers(issuer, calls).await;
         }
     }
 
-    async fn call_providers(&self, calls: Vec<(IdentityProvider, UserSession)>) {
-        let core = self.clone();
+    async fn call_providers(&self, issuer: Option<&str>, calls: Vec<(IdentityProvider, UserSession)>) {
+        let (core, issuer) = (self.clone(), issuer.map(str::to_owned));
         let all =
             futures::stream::iter(calls).for_each_concurrent(MAX_REQUESTS, move |(provider, session)| {
-                let core = core.clone();
-                async move { core.call_provider(&provider, &session).await }
+                let (core, issuer) = (core.clone(), issuer.clone());
+                async move {
+                    if !is_saml(&provider) {
+                        return core.call_provider(&provider, &session).await;
+                    }
+                    let (Ok(Some(realm)), Some(issuer)) = (core.realm_by_id(&session.realm).await, issuer) else { return };
+                    if let Err(error) = core.call_saml_provider((&realm, &issuer), &provider, &session).await {
+                        tracing::warn!(%error, provider = provider.alias, "logout at the identity provider failed");
+                    }
+                }
             });
         // Waiting keeps a login that follows at once from finding the upstream session still active.
         drop(tokio::time::timeout(PATIENCE, tokio::spawn(all)).await);
@@ -95,10 +127,12 @@ impl Core {
     }
 }
 
-/// Returns the provider that a session came from, if it is enabled and has a `logoutUrl`.
+/// Returns the provider that a session came from, if it is enabled and has a logout URL.
 fn provider_of(realm: &RealmView, session: &UserSession) -> Option<IdentityProvider> {
     let provider = realm.identity_provider(session.notes.get(PROVIDER_NOTE)?)?;
-    let has_url = provider.config("logoutUrl").is_some_and(|url| !url.trim().is_empty());
+    let url =
+        if is_saml(&provider) { Settings(&provider).logout_url() } else { provider.config("logoutUrl") };
+    let has_url = url.is_some_and(|url| !url.trim().is_empty());
     (provider.is_enabled() && has_url).then_some(provider)
 }
 

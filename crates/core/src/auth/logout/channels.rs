@@ -1,0 +1,98 @@
+//! Decides which clients of a session are notified by the back channel, and at which URL.
+
+use keyraft_model::{Client, ClientUuid, client_attribute, saml_attribute};
+use keyraft_wire::oauth::redirect_uri;
+
+/// The back channel of a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BackChannel {
+    /// A form is posted to this URL: a logout token, or a SAML `LogoutRequest`.
+    Form(String),
+    /// A SAML `LogoutRequest` is sent to this URL by SOAP.
+    Soap(String),
+}
+
+/// Returns the back channel of an enabled client.
+///
+/// The POST URL of a SAML client with front-channel logout is none, because it needs the browser's cookies.
+pub fn back_channel(client: &Client) -> Option<BackChannel> {
+    if !client.enabled {
+        return None;
+    }
+    if !client.is_saml() {
+        return absolute(client, client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL)?)
+            .map(BackChannel::Form);
+    }
+    let filled = |url: &&str| !url.trim().is_empty();
+    if let Some(url) = client.attribute(saml_attribute::LOGOUT_URL_SOAP).filter(filled) {
+        return absolute(client, url.trim()).map(BackChannel::Soap);
+    }
+    let url = client.attribute(saml_attribute::LOGOUT_URL_POST).or(client.admin_url.as_deref());
+    let url = url.filter(filled).filter(|_| !client.frontchannel_logout)?;
+    absolute(client, url.trim()).map(BackChannel::Form)
+}
+
+fn absolute(client: &Client, url: &str) -> Option<String> {
+    if !url.starts_with('/') {
+        return Some(url.to_owned());
+    }
+    // Never resolved against the server's own URL, where a request's `Host` could choose the target.
+    let root = client.root_url.as_deref().filter(|root| redirect_uri::origin(root).is_some())?;
+    Some(format!("{}{url}", root.trim_end_matches('/')))
+}
+
+/// Whether a client is notified when a session ends without a browser.
+pub(super) fn listens(client: &Client) -> bool {
+    if client.is_saml() {
+        return back_channel(client).is_some();
+    }
+    client.enabled && client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).is_some()
+}
+
+/// The clients that learn of a logout in another way, and are therefore left out of the back channel.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Informed<'a> {
+    /// The SAML client that asked for the logout.
+    pub initiator: Option<&'a ClientUuid>,
+    /// The SAML clients that the browser is going to visit.
+    pub visited: &'a [ClientUuid],
+}
+
+impl Informed<'_> {
+    pub(super) fn includes(self, client: &ClientUuid) -> bool {
+        self.initiator == Some(client) || self.visited.contains(client)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn saml(is_front: bool, urls: &[(&str, &str)]) -> Client {
+        Client {
+            enabled: true,
+            protocol: Some("saml".into()),
+            frontchannel_logout: is_front,
+            root_url: Some("https://sp.example/".into()),
+            attributes: urls.iter().map(|(key, url)| ((*key).to_owned(), (*url).to_owned())).collect(),
+            ..Client::default()
+        }
+    }
+
+    #[test]
+    fn saml_back_channel_prefers_soap_and_posts_only_without_front_channel_logout() {
+        let (post, soap) =
+            ((saml_attribute::LOGOUT_URL_POST, "/slo"), (saml_attribute::LOGOUT_URL_SOAP, "/soap"));
+        let by_soap = Some(BackChannel::Soap("https://sp.example/soap".into()));
+
+        assert_eq!(
+            back_channel(&saml(false, &[post])),
+            Some(BackChannel::Form("https://sp.example/slo".into()))
+        );
+        assert_eq!(back_channel(&saml(false, &[post, soap])), by_soap);
+        assert_eq!(back_channel(&saml(true, &[post, soap])), by_soap);
+        assert_eq!(back_channel(&saml(true, &[post])), None);
+        assert_eq!(back_channel(&saml(false, &[(client_attribute::BACKCHANNEL_LOGOUT_URL, "/oidc")])), None);
+        assert_eq!(back_channel(&Client { enabled: false, ..saml(false, &[soap]) }), None);
+    }
+}

@@ -1,0 +1,92 @@
+//! Keeps the names that SAML clients were given until their back-channel logout is delivered.
+//!
+//! A queued notification has no room for a `NameID`, a transient one cannot be computed again, and service providers
+//! find their session by it.
+
+use std::borrow::Borrow;
+
+use futures::{StreamExt as _, TryStreamExt as _};
+use keyraft_cluster::session::{Notes, UserSession};
+use keyraft_model::{ClientUuid, DurationMs, RealmId};
+
+use crate::{Core, Error};
+
+/// The note of a client session that holds its `NameID`, and the prefix of the notes that qualify it.
+const NAME_NOTE: &str = "SAML_NAME_ID";
+/// The time for which the outbox retries a notification.
+const LIFESPAN: DurationMs = DurationMs::from_secs(24 * 3600);
+/// The most names that one operation keeps. Each costs a command.
+const MAX_NAMES: usize = 1_000;
+/// The most commands of one operation that are proposed at the same time.
+const MAX_WRITES: usize = 32;
+
+/// The names that are kept before sessions end.
+#[derive(Debug, Default)]
+pub(super) struct Names(Vec<(String, Notes)>);
+
+impl Names {
+    /// Collects the names of those clients in the sessions that `is_notified` selects.
+    pub(super) fn of(
+        sessions: &[impl Borrow<UserSession>],
+        is_notified: impl Fn(&ClientUuid) -> bool,
+    ) -> Self {
+        let mut names = Self::default();
+        for session in sessions {
+            names.add(session.borrow(), &is_notified);
+        }
+        names
+    }
+
+    /// Adds the names of one session, up to [`MAX_NAMES`].
+    pub(super) fn add(&mut self, session: &UserSession, is_notified: impl Fn(&ClientUuid) -> bool) {
+        for (id, client) in session.clients.iter() {
+            if self.0.len() < MAX_NAMES && client.notes.contains_key(NAME_NOTE) && is_notified(id) {
+                let mut notes = client.notes.clone();
+                notes.retain(|name, _| name.starts_with(NAME_NOTE));
+                self.0.push((key(&session.sid, id), notes));
+            }
+        }
+    }
+
+    /// Stores the names. A failure is only logged, because it must not keep a user signed in.
+    pub(super) async fn keep(self, core: &Core, realm: &RealmId) {
+        if self.0.is_empty() {
+            return;
+        }
+        let (core, realm) = (core.clone(), realm.clone());
+        let writes =
+            futures::stream::iter(self.0).map(Ok).try_for_each_concurrent(MAX_WRITES, move |(key, notes)| {
+                let (core, realm) = (core.clone(), realm.clone());
+                async move { core.keep_logout_record(&realm, &key, &notes, LIFESPAN).await }
+            });
+        if let Err(error) = writes.await {
+            tracing::warn!(%error, "failed to keep the NameIDs for a SAML back-channel logout");
+        }
+    }
+}
+
+impl Core {
+    /// Returns the notes with the name that a SAML client had in an ended session, if they were kept.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn kept_name(
+        &self,
+        realm: &RealmId,
+        sid: &str,
+        client: &ClientUuid,
+    ) -> Result<Option<Notes>, Error> {
+        self.logout_record(realm, &key(sid, client)).await
+    }
+
+    /// Removes a name whose notification was delivered. After a failure, it expires.
+    pub async fn forget_name(&self, realm: &RealmId, sid: &str, client: &ClientUuid) {
+        if let Err(error) = self.consume_logout_record(realm, &key(sid, client)).await {
+            tracing::debug!(%error, "failed to remove the NameID of a delivered logout");
+        }
+    }
+}
+
+fn key(sid: &str, client: &ClientUuid) -> String {
+    format!("name|{sid}|{client}")
+}

@@ -1,0 +1,72 @@
+//! Keeps what a logout needs after its session has ended, sealed in the replicated map of pending data.
+
+use keyraft_cluster::command::{Command, Outcome, PendingKind, PutPending};
+use keyraft_model::{DurationMs, RealmId};
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{Core, Error, auth::sessions::unexpected};
+
+/// The purpose of the key that seals the records.
+const PURPOSE: &str = "logout record";
+/// The maximum size of a sealed record, which is that of the map's values.
+const MAX_BYTES: usize = 16 << 10;
+
+impl Core {
+    /// Stores a record under a key, replacing any other.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if it exceeds 16 KiB; [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
+    pub async fn keep_logout_record(
+        &self,
+        realm: &RealmId,
+        key: &str,
+        record: &(impl Serialize + Sync),
+        lifespan: DurationMs,
+    ) -> Result<(), Error> {
+        let id = id_of(key);
+        let plain = serde_json::to_vec(record).map_err(|error| Error::Internal(error.to_string()))?;
+        let value = self.keys.derive(PURPOSE, "").seal_bytes(&aad(realm, &id), &plain);
+        if value.len() > MAX_BYTES {
+            return Err(Error::Invalid { field: "logout".into(), rule: "exceeds 16 KiB".into() });
+        }
+        let put = PutPending { realm: realm.clone(), id, kind: PendingKind::Saml, value, lifespan };
+        self.sessions.write(Command::PutPending(put)).await.map(drop)
+    }
+
+    /// Returns a record without consuming it. It writes nothing, so any caller may name a key.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn logout_record<T: DeserializeOwned>(
+        &self,
+        realm: &RealmId,
+        key: &str,
+    ) -> Result<Option<T>, Error> {
+        let id = id_of(key);
+        let sealed = self.sessions.view().await?.pending(realm, &id, PendingKind::Saml);
+        let keys = self.keys.derive(PURPOSE, "");
+        let plain = sealed.and_then(|sealed| keys.open_bytes(&aad(realm, &id), &sealed).ok());
+        Ok(plain.and_then(|plain| serde_json::from_slice(&plain).ok()))
+    }
+
+    /// Removes a record. Returns `true` to the one caller that removed it.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn consume_logout_record(&self, realm: &RealmId, key: &str) -> Result<bool, Error> {
+        let take = Command::TakePending { realm: realm.clone(), id: id_of(key), kind: PendingKind::Saml };
+        match self.sessions.write(take).await? {
+            Outcome::Kept(value) => Ok(value.is_some()),
+            other => Err(unexpected(&other)),
+        }
+    }
+}
+
+/// Separates these records from the other data of their kind.
+fn id_of(key: &str) -> String {
+    format!("logout|{key}")
+}
+
+fn aad(realm: &RealmId, id: &str) -> Vec<u8> {
+    format!("{realm}|{id}").into_bytes()
+}

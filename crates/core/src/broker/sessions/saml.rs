@@ -1,0 +1,131 @@
+//! Single logout with SAML identity providers (SAML Profiles, section 4.4).
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_federation::saml::{NAME_ID_NOTE, SESSION_INDEX_NOTE, Settings, name_id_from_note};
+use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
+use keyraft_store::broker_sessions::Selector;
+use keyraft_wire::saml::{
+    Error as SamlError,
+    assertion::NameId,
+    binding::{Outgoing, Parameter},
+    message::{Header, LogoutRequest},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Core, Error, RealmView,
+    broker::saml::signer,
+    services::outbound::{OutboundError, UrlSource},
+};
+
+/// A SAML provider's name for a session.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SamlSession {
+    name_id: NameId,
+    index: Option<String>,
+}
+
+impl SamlSession {
+    /// Reads the notes of a session that came from a SAML provider.
+    pub(super) fn of(session: &UserSession) -> Option<Self> {
+        let name_id = name_id_from_note(session.notes.get(NAME_ID_NOTE)?)?;
+        Some(Self { name_id, index: session.notes.get(SESSION_INDEX_NOTE).cloned() })
+    }
+
+    /// The user's name at the provider.
+    pub(super) fn name(&self) -> &str {
+        &self.name_id.value
+    }
+
+    /// Returns the request that ends this session. As in Keycloak, it expires after `accessCodeLifespan`.
+    pub fn logout_request(&self, realm: &RealmView, header: Header) -> LogoutRequest {
+        LogoutRequest {
+            not_on_or_after: logout_request_expiry(realm, header.issue_instant),
+            header,
+            name_id: self.name_id.clone(),
+            session_indexes: self.index.iter().cloned().collect(),
+        }
+    }
+}
+
+/// Returns the `NotOnOrAfter` of a `LogoutRequest` that is issued at `now`.
+pub fn logout_request_expiry(realm: &RealmView, now: UnixMs) -> Option<UnixMs> {
+    let secs = realm.settings.access_code_lifespan;
+    (secs > 0).then(|| now.plus(DurationMs::from_secs(secs)))
+}
+
+impl Core {
+    /// Returns the active sessions from a provider that its `LogoutRequest` names: by `SessionIndex`, or else all of
+    /// the `NameID`. An unsigned request must have both right.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn sessions_named_by_saml_provider(
+        &self,
+        realm: &RealmView,
+        alias: &str,
+        request: &LogoutRequest,
+        is_signed: bool,
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        let name = request.name_id.value.as_str();
+        let mut named = Vec::new();
+        if request.session_indexes.is_empty() {
+            named = self.sessions_selected(realm, alias, Selector::Subject(name), &[Kind::Online]).await?;
+        }
+        for index in &request.session_indexes {
+            // The rows of sessions without an index hold an empty string.
+            if !index.is_empty() {
+                let selector = Selector::Session(index);
+                named.extend(self.sessions_selected(realm, alias, selector, &[Kind::Online]).await?);
+            }
+        }
+        named.sort();
+        named.dedup();
+        let mut sessions = Vec::new();
+        for (sid, kind) in named {
+            sessions.extend(self.sessions.find(realm, &sid, kind).await?);
+        }
+        sessions
+            .retain(|session| is_signed || SamlSession::of(session).is_some_and(|one| one.name() == name));
+        Ok(sessions)
+    }
+
+    /// Posts a `LogoutRequest` to a provider, as Keycloak does with `backchannelSupported`.
+    pub(super) async fn call_saml_provider(
+        &self,
+        (realm, issuer): (&RealmView, &str),
+        provider: &IdentityProvider,
+        session: &UserSession,
+    ) -> Result<(), Error> {
+        let settings = Settings(provider);
+        let (Some(url), Some(upstream)) = (settings.logout_url(), SamlSession::of(session)) else {
+            return Ok(());
+        };
+        let header = Header::new(&settings.entity_id(issuer), Some(url), self.sessions.view().await?.now());
+        let fields = form(realm, settings, &upstream.logout_request(realm, header))
+            .map_err(|error| Error::Internal(error.to_string()))?;
+        let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        match self.outbound.post_form(url, UrlSource::Administrator, &fields).await {
+            Ok(()) | Err(OutboundError::Status(300..400)) => Ok(()),
+            Err(error) => Err(Error::Internal(error.to_string())),
+        }
+    }
+}
+
+fn form(
+    realm: &RealmView,
+    settings: Settings<'_>,
+    request: &LogoutRequest,
+) -> Result<Vec<(&'static str, String)>, SamlError> {
+    let signer = signer(realm, settings)?;
+    let relay_state = Some(request.header.id.as_str());
+    Outgoing {
+        parameter: Parameter::Request,
+        message: request.to_element(),
+        relay_state,
+        signer: signer.as_ref(),
+    }
+    .into_fields()
+}
