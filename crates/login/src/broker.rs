@@ -14,7 +14,7 @@ mod pending;
 pub(crate) mod providers;
 pub(crate) mod request;
 pub(crate) mod saml;
-mod saml_logout;
+pub(crate) mod saml_logout;
 mod stored;
 
 use keyraft_federation::identity::BrokeredIdentity;

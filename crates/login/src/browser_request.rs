@@ -10,6 +10,7 @@ use crate::{
     auth_session::ClientRef,
     login::Login,
     protocol::{Browser, LoginRequest},
+    realm_request::RealmRequest,
 };
 
 /// A browser's request to a login endpoint.
@@ -23,6 +24,17 @@ pub(crate) struct BrowserRequest {
 impl BrowserRequest {
     pub(crate) fn cookies(&self) -> CookieJar {
         CookieJar::read(&self.headers, &self.origin, &self.realm.settings)
+    }
+
+    /// Returns this request as the endpoints of protocols see it.
+    pub(crate) fn realm_request(&self) -> RealmRequest {
+        RealmRequest {
+            realm: Arc::clone(&self.realm),
+            origin: self.origin.clone(),
+            issuer: self.origin.issuer(&self.realm.settings),
+            headers: self.headers.clone(),
+            id: None,
+        }
     }
 
     /// Returns the [`Browser`] for this request and client.

@@ -1,142 +1,17 @@
-//! Delivers logout notifications through the protocol of each client.
+//! Single logout for all protocols.
 //!
-//! The Raft command that ends a session also queues its notification. One node at a time delivers in the background, so
-//! that a logout does not wait for other servers, and a node that stops in between loses nothing. Delivery is at least once,
-//! with exponential backoff until the first success.
+//! A session ends in one command before any other party is contacted (`ending`), so none of them can keep a user signed
+//! in. A job delivers the back-channel notifications (`delivery`), and the browser carries the others (`steps`).
 
+mod delivery;
+mod ending;
 mod limiter;
+mod link;
+mod sequence;
+pub(crate) mod steps;
 
-use std::{sync::Arc, time::Duration};
-
-use futures::StreamExt as _;
-use keyraft_cluster::command::{LogoutNotification, Settled};
-use keyraft_core::{Core, Error, services::jobs::Job};
-use keyraft_model::{ClientUuid, DurationMs, UnixMs};
-use tokio::task::JoinSet;
-
-use self::limiter::Lanes;
-use crate::protocol::Protocols;
-
-/// The polling interval. The node that ended a session polls at once.
-const INTERVAL: Duration = Duration::from_secs(1);
-/// The most notifications that are delivered at the same time.
-const MAX_IN_FLIGHT: usize = 256;
-/// The most clients of one notification that are called at the same time. At 5 s each, they finish within [`LEASE`].
-const MAX_REQUESTS: usize = 8;
-/// The longest wait of new notifications while only slow ones are being delivered.
-const REFILL_DELAY: Duration = Duration::from_millis(100);
-/// The duration of a node's lease on a notification that it has claimed.
-const LEASE: DurationMs = DurationMs::from_secs(60);
-/// The pause after the first failure, in milliseconds. It doubles with each failure, up to [`LONGEST_PAUSE`].
-const FIRST_PAUSE: i64 = 1_000;
-const LONGEST_PAUSE: i64 = 3_600_000;
-/// The number of attempts after which delivery to a client stops, about 12 hours after the session ended.
-const MAX_ATTEMPTS: u32 = 24;
-
-/// The job that delivers logout notifications.
-pub fn job(protocols: Protocols) -> Job {
-    let protocols = Arc::new(protocols);
-    Job {
-        name: "logout notices",
-        every: INTERVAL,
-        hurries: true,
-        round: Arc::new(move |core| Box::pin(deliver(core, Arc::clone(&protocols)))),
-    }
-}
-
-/// The state of one round of the job.
-struct Round {
-    core: Core,
-    protocols: Arc<Protocols>,
-    lanes: Lanes,
-}
-
-/// Runs one round. No notification waits for another, so a client that hangs delays only its own.
-async fn deliver(core: Core, protocols: Arc<Protocols>) -> Result<(), Error> {
-    let round = Arc::new(Round { core, protocols, lanes: Lanes::default() });
-    let mut running = JoinSet::new();
-    loop {
-        let started = start_due(&round, &mut running).await;
-        if running.is_empty() {
-            return started;
-        }
-        if let Ok(first) = tokio::time::timeout(REFILL_DELAY, running.join_next()).await {
-            let ended = first.into_iter().chain(std::iter::from_fn(|| running.try_join_next()));
-            let settled = ended.flatten().collect();
-            round.core.sessions.settle_notifications(settled).await?;
-        }
-    }
-}
-
-/// Starts the deliveries that are due, up to [`MAX_IN_FLIGHT`].
-async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, Settled)>) -> Result<(), Error> {
-    let Ok(capacity @ 1..) = u32::try_from(MAX_IN_FLIGHT.saturating_sub(running.len())) else {
-        return Ok(());
-    };
-    let notifications = round.core.sessions.claim_notifications(capacity, LEASE).await?;
-    if notifications.is_empty() {
-        return Ok(());
-    }
-    let now = round.core.sessions.view().await?.now();
-    for notification in notifications {
-        let round = Arc::clone(round);
-        running.spawn(async move { (notification.id, notify_clients(&round, &notification, now).await) });
-    }
-    Ok(())
-}
-
-/// Notifies the clients of one notification, and returns which of them need another attempt.
-async fn notify_clients(round: &Round, notification: &LogoutNotification, now: UnixMs) -> Settled {
-    let realm = match round.core.realm_by_id(&notification.realm).await {
-        Ok(Some(realm)) => realm,
-        Ok(None) => return Settled::GivenUp,
-        Err(error) => {
-            tracing::warn!(%error, realm = %notification.realm, "failed to load the realm for back-channel logout; will retry");
-            return retry(notification, notification.clients.clone());
-        }
-    };
-    let realm = &*realm;
-    let requests = futures::stream::iter(notification.clients.clone()).map(|id| async move {
-        let result = match round.core.client_by_id(realm, &id).await {
-            Ok(Some(client)) => {
-                let request = round.protocols.of(&client.client).notify_logout(realm, &client, notification, now);
-                let sent = round.lanes.in_turn(&id, request).await;
-                sent.unwrap_or_else(|silent| Err(Error::Unavailable(Box::new(silent))))
-            }
-            // The client was deleted in the meantime.
-            Ok(None) => Ok(()),
-            Err(error) => Err(error),
-        };
-        let error = result.err()?;
-        tracing::warn!(%error, client = %id, tries = notification.attempts, "back-channel logout delivery failed");
-        Some(id)
-    });
-    let failed: Vec<_> =
-        requests.buffer_unordered(MAX_REQUESTS).filter_map(std::future::ready).collect().await;
-    if failed.is_empty() { Settled::Delivered } else { retry(notification, failed) }
-}
-
-fn retry(notification: &LogoutNotification, clients: Vec<ClientUuid>) -> Settled {
-    if notification.attempts >= MAX_ATTEMPTS {
-        tracing::warn!(session = %notification.sid, "giving up back-channel logout delivery");
-        return Settled::GivenUp;
-    }
-    Settled::Retry { clients, after: pause(notification.attempts) }
-}
-
-/// Returns the backoff after that many attempts.
-fn pause(attempts: u32) -> DurationMs {
-    DurationMs(FIRST_PAUSE.checked_shl(attempts.min(30)).unwrap_or(LONGEST_PAUSE).min(LONGEST_PAUSE))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retry_pauses_double_up_to_the_limit() {
-        assert_eq!([0, 1, 5].map(|tries| pause(tries).0), [1_000, 2_000, 32_000]);
-        assert_eq!(pause(12).0, LONGEST_PAUSE);
-        assert_eq!(pause(u32::MAX).0, LONGEST_PAUSE);
-    }
-}
+pub use self::{
+    delivery::job,
+    ending::Logout,
+    sequence::{Awaited, FrontChannel, Initiator, LogoutMessage, Sequence, saml_status},
+};

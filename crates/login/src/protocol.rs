@@ -9,12 +9,17 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{Hash, LogoutNotification, NewClientSession, NewCode},
-    session::{Notes, UserSession},
+    session::{ClientSession, Notes, UserSession},
 };
 use keyraft_core::{ClientView, Error, RealmView, UserRecord};
 use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
+
+use crate::{
+    logout::{FrontChannel, LogoutMessage},
+    realm_request::RealmRequest,
+};
 
 /// A client's login request. It travels sealed in `client_data`, so that an expired form can always restart the same
 /// request.
@@ -227,6 +232,27 @@ pub trait Protocol: Send + Sync {
         notification: &'a LogoutNotification,
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>>;
+
+    /// Returns the way to notify a client with front-channel logout that the session `sid` has ended, if it has one.
+    fn front_channel(
+        &self,
+        _: &RealmRequest,
+        _: &Client,
+        _sid: &str,
+        _: &ClientSession,
+    ) -> Option<FrontChannel> {
+        None
+    }
+
+    /// Returns the response that carries a logout message to a client; `None` if the client has no URL for it.
+    fn send_logout<'a>(
+        &'a self,
+        _: &'a RealmRequest,
+        _: &'a Client,
+        _: LogoutMessage<'a>,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
 
     /// Returns the response that reports an aborted login to the client.
     fn refuse<'a>(

@@ -18,7 +18,7 @@ use crate::{
     browser_request::BrowserRequest,
     consent,
     login::Login,
-    registration, required_action, reset_credentials, switch_user, view,
+    logout, registration, required_action, reset_credentials, switch_user, view,
 };
 
 /// Returns the routes below `/realms/{realm}/login-actions`, and those of a brokered login.
@@ -36,6 +36,7 @@ pub fn router(login: Login) -> Router {
         ("registration", get(registration::show).post(registration::submit)),
         ("action-token", get(action_link::follow)),
         (email_link::ENDPOINT, get(email_link::follow)),
+        (logout::steps::ENDPOINT, get(logout::steps::after_frames)),
     ];
     let router = routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         router.route(&format!("/realms/{{realm}}/login-actions/{path}"), methods.options(allowed))

@@ -1,13 +1,14 @@
 //! Sends logout tokens (OpenID Connect Back-Channel Logout 1.0). [`keyraft_login::logout`] schedules the deliveries.
 
 use keyraft_cluster::command::LogoutNotification;
-use keyraft_core::{ClientView, Core, Error, RealmView, services::outbound::UrlSource};
+use keyraft_core::{
+    ClientView, Core, Error, RealmView,
+    auth::logout::{BackChannel, back_channel},
+    services::outbound::UrlSource,
+};
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, UnixMs, client_attribute};
-use keyraft_wire::{
-    oauth::redirect_uri,
-    oidc::claims::{Claim, Claims, Object},
-};
+use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::{
     mappers::subject,
@@ -18,20 +19,8 @@ use crate::{
 const LIFESPAN: DurationMs = DurationMs::from_secs(120);
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
-/// Returns a client's back-channel logout URL. It is used even if the client has a front-channel URL, because browsers
-/// block cookies in frames.
-fn logout_url(client: &ClientView) -> Option<String> {
-    let client = &client.client;
-    let url = keyraft_core::auth::logout::backchannel_url(client)?;
-    if !url.starts_with('/') {
-        return Some(url.to_owned());
-    }
-    // Never resolved against the server's own URL, where a request's `Host` could choose the target.
-    let root = client.root_url.as_deref().filter(|root| redirect_uri::origin(root).is_some())?;
-    Some(format!("{}{url}", root.trim_end_matches('/')))
-}
-
-/// Posts a logout token to the client, if it has a back-channel logout URL.
+/// Posts a logout token to the client, if it has a back-channel logout URL. That is used even if the client has a
+/// front-channel URL, because browsers block cookies in frames.
 pub(crate) async fn post_logout_token(
     core: &Core,
     realm: &RealmView,
@@ -39,7 +28,7 @@ pub(crate) async fn post_logout_token(
     notification: &LogoutNotification,
     now: UnixMs,
 ) -> Result<(), Error> {
-    let Some(url) = logout_url(client) else { return Ok(()) };
+    let Some(BackChannel::Form(url)) = back_channel(&client.client) else { return Ok(()) };
     let token = logout_token(realm, client, notification, now)?;
     let source = UrlSource::of_client(&client.client);
     let posted = core.outbound.post_form(&url, source, &[("logout_token", token.as_str())]).await;

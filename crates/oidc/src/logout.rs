@@ -29,6 +29,7 @@ use crate::{
 };
 
 pub(crate) use confirm::{confirm, confirm_directly};
+pub(crate) use finish::frame;
 pub(crate) use upstream::{from_upstream, logout_response};
 
 /// An error of the logout endpoint. It is always shown on a page, because the redirect URI is not validated.

@@ -1,22 +1,220 @@
-//! `/broker/{alias}/endpoint`: receives a SAML provider's `LogoutRequest` or `LogoutResponse`.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
+//! Single logout with a SAML provider: the messages that the browser carries to it, and those that it sends.
 
-use axum::response::Response;
-use keyraft_model::IdentityProvider;
-use keyraft_wire::saml::binding::Received;
+use std::ops::Range;
 
-use crate::{browser_request::BrowserRequest, login::Login};
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::{
+    Error,
+    broker::{
+        SamlSession,
+        saml::{decryption_keys, key_hint, signer},
+    },
+};
+use keyraft_federation::saml::{Check, Refusal, Settings, is_saml};
+use keyraft_model::{DurationMs, EventType, IdentityProvider, UnixMs};
+use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
+use keyraft_wire::{
+    oauth::redirect_uri,
+    saml::{
+        Error as SamlError, Trusted,
+        binding::{Binding, Outgoing, Parameter, Received},
+        message::{Header, LogoutRequest, ResponseKind, StatusResponse},
+        xml::{Element, SAMLP},
+    },
+};
+
+use super::providers;
+use crate::{
+    browser_request::BrowserRequest,
+    login::Login,
+    logout::{Awaited, Initiator, Logout, Sequence, saml_status},
+    view,
+};
+
+/// The maximum age of a request, as for a logout token.
+const MAX_AGE: DurationMs = DurationMs::from_secs(600);
+/// The difference between clocks that is tolerated in addition to `allowedClockSkew`.
+const TOLERANCE: DurationMs = DurationMs::from_secs(60);
+
+/// The reason why a provider's message has no effect.
+enum Failure {
+    Refused(Refusal),
+    /// No logout waits for this response.
+    Unexpected,
+    Server(Error),
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Server(error)
+    }
+}
 
 /// Handles a logout message that arrived at `endpoint` and is not verified yet.
-///
-/// `Core::verify_saml_provider_message` verifies it, and [`super::saml::refuse`] answers a refusal. A browser's POST
-/// that came without cookies has already been repeated from this server's origin.
 pub(super) async fn receive(
     login: &Login,
-    req: BrowserRequest,
+    browser: BrowserRequest,
     provider: &IdentityProvider,
     received: Received,
     endpoint: &str,
 ) -> Response {
-    todo!()
+    let req = browser.realm_request();
+    let logout = Logout { login, req: &req, query: &browser.query };
+    let verified =
+        logout.core().verify_saml_provider_message(&req.realm, provider, &received, endpoint).await;
+    let result = match verified {
+        Err(refusal) => Err(refusal.into()),
+        Ok(message) if received.document.is(SAMLP, "LogoutRequest") => {
+            Box::pin(accept_request(logout, provider, &message, received.relay_state)).await
+        }
+        Ok(message) => Box::pin(accept_response(logout, provider, &message)).await,
+    };
+    result.unwrap_or_else(|failure| match failure {
+        Failure::Refused(refusal) => super::saml::refuse(login, &browser, provider, &refusal),
+        Failure::Unexpected => {
+            emit_error(logout, provider, "user_session_not_found");
+            view::error_at(&browser, StatusCode::BAD_REQUEST, "identityProviderUnexpectedErrorMessage")
+        }
+        Failure::Server(error) => view::unavailable_without_realm(&req.headers, req.origin.at, &error),
+    })
+}
+
+/// Ends the sessions that a request names, and starts the sequence that ends with the response.
+async fn accept_request(
+    logout: Logout<'_>,
+    provider: &IdentityProvider,
+    message: &Trusted,
+    relay_state: Option<String>,
+) -> Result<Response, Failure> {
+    let (core, realm, settings) = (logout.core(), &*logout.req.realm, Settings(provider));
+    let request = LogoutRequest::read(message, &decryption_keys(realm, settings)).map_err(Refusal::from)?;
+    let valid = validity(&request, settings.clock_skew());
+    if !valid.contains(&core.sessions.view().await?.now()) {
+        return Err(Check::Conditions.failed("the LogoutRequest has expired or is not valid yet").into());
+    }
+    // The lookup comes first, so that the provider can retry with the same request after a database outage.
+    let alias = &provider.alias;
+    let sessions = core.sessions_named_by_saml_provider(realm, alias, &request, message.is_signed()).await?;
+    let own = logout.own_session().await?.map(|session| session.sid.clone());
+    // Prevents replay. An unsigned request could be written anew, and must create no state.
+    if message.is_signed() && !core.take_saml_id(&realm.id, alias, &request.header.id, valid).await? {
+        return Err(Check::Replay.failed("the LogoutRequest was already used").into());
+    }
+    let request_id = request.header.id;
+    let mut sequence = Sequence::new(Initiator::Provider { alias: alias.clone(), request_id, relay_state });
+    let mut is_signed_out = false;
+    for session in sessions {
+        let is_own = own.as_ref() == Some(&session.sid);
+        is_signed_out |= is_own;
+        if let Some(ended) = Box::pin(logout.end(&mut sequence, &session, is_own)).await? {
+            let mut event = logout.event(EventType::Logout, None);
+            (event.user_id, event.session_id) = (Some(ended.user.to_string()), Some(ended.sid));
+            event.details.insert("identity_provider".to_owned(), alias.clone());
+            core.events.emit(&event);
+        }
+    }
+    let mut response = Box::pin(logout.start(sequence)).await?;
+    if is_signed_out {
+        logout.clear_cookies(response.headers_mut());
+    }
+    Ok(response)
+}
+
+/// Returns the period in which a request is accepted.
+fn validity(request: &LogoutRequest, skew: DurationMs) -> Range<UnixMs> {
+    let issued = request.header.issue_instant;
+    let end = request.not_on_or_after.into_iter().fold(issued.plus(MAX_AGE), UnixMs::min);
+    issued.minus(skew).minus(TOLERANCE)..end.plus(skew).plus(TOLERANCE)
+}
+
+/// Continues the logout that a response belongs to.
+async fn accept_response(
+    logout: Logout<'_>,
+    provider: &IdentityProvider,
+    message: &Trusted,
+) -> Result<Response, Failure> {
+    let response = StatusResponse::read(message, ResponseKind::Logout).map_err(Refusal::from)?;
+    let key = response.in_response_to.as_deref().ok_or(Failure::Unexpected)?;
+    let party = Awaited::SamlProvider(provider.alias.clone());
+    let is_complete = response.status.is_success() && response.status.detail.is_none();
+    let next = logout.resume(key, &party, is_complete).await?.ok_or(Failure::Unexpected)?;
+    if !response.status.is_success() {
+        emit_error(logout, provider, "logout_failed");
+    }
+    Ok(next)
+}
+
+fn emit_error(logout: Logout<'_>, provider: &IdentityProvider, error: &str) {
+    let mut event = logout.event(EventType::LogoutError, None);
+    event.error = Some(error.to_owned());
+    event.details.insert("identity_provider".to_owned(), provider.alias.clone());
+    logout.core().events.emit(&event);
+}
+
+/// Sends the browser to a provider with a `LogoutRequest` of this `ID`.
+pub(crate) async fn request(
+    logout: Logout<'_>,
+    alias: &str,
+    session: &SamlSession,
+    id: &str,
+) -> Result<Response, Error> {
+    let write = |header| {
+        session.logout_request(&logout.req.realm, Header { id: id.to_owned(), ..header }).to_element()
+    };
+    send(logout, alias, (Parameter::Request, Some(id)), write).await?.ok_or(Error::NotFound("logout URL"))
+}
+
+/// Sends the browser to a provider with the `LogoutResponse` to its request; `None` if it has no logout URL.
+pub(crate) async fn response(
+    logout: Logout<'_>,
+    alias: &str,
+    request_id: String,
+    relay_state: Option<&str>,
+    is_partial: bool,
+) -> Result<Option<Response>, Error> {
+    let write = |header| {
+        StatusResponse { header, in_response_to: Some(request_id), status: saml_status(is_partial) }
+            .to_element(ResponseKind::Logout)
+    };
+    send(logout, alias, (Parameter::Response, relay_state), write).await
+}
+
+async fn send(
+    logout: Logout<'_>,
+    alias: &str,
+    (parameter, relay_state): (Parameter, Option<&str>),
+    write: impl FnOnce(Header) -> Element + Send,
+) -> Result<Option<Response>, Error> {
+    let now = logout.core().sessions.view().await?.now();
+    let req = logout.req;
+    let Some(provider) = providers::find(&req.realm, alias).filter(is_saml) else { return Ok(None) };
+    let settings = Settings(&provider);
+    // Anything but an http or https URL could run as script in our page.
+    let Some(url) = settings.logout_url().filter(|url| redirect_uri::origin(url).is_some()) else {
+        return Ok(None);
+    };
+    let unwritable = |error: SamlError| Error::Internal(error.to_string());
+    let (binding, signer) = (settings.logout_binding(), signer(&req.realm, settings).map_err(unwritable)?);
+    let header = Header {
+        key_hint: key_hint(settings, binding, signer.as_ref()),
+        ..Header::new(&settings.entity_id(&req.issuer), Some(url), now)
+    };
+    let outgoing = Outgoing { parameter, message: write(header), relay_state, signer: signer.as_ref() };
+    if binding == Binding::Redirect {
+        return Ok(Some(redirect(StatusCode::FOUND, &outgoing.into_url(url).map_err(unwritable)?)));
+    }
+    let fields = outgoing.into_fields().map_err(unwritable)?;
+    let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let t = logout.texts();
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    Ok(Some(
+        Page::new(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t).into_response(),
+    ))
 }

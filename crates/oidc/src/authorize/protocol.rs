@@ -8,9 +8,10 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_cluster::command::{LogoutNotification, NewClientSession, NewCode};
-use keyraft_cluster::session::{Kind, Notes};
+use keyraft_cluster::session::{ClientSession, Kind, Notes};
 use keyraft_core::realm::client_policies::{Context, Effects, Event};
 use keyraft_core::{ClientView, Core, Error, RealmView, realm::limits};
+use keyraft_login::logout::FrontChannel;
 use keyraft_login::protocol::{
     AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol,
 };
@@ -26,7 +27,7 @@ use crate::pages::{self, ErrorMessage};
 use crate::realm_request::RealmRequest;
 use crate::tokens::front_channel::{self, FrontChannelRequest, FrontChannelTokens};
 use crate::tokens::{GrantedScopes, Plans, Sources};
-use crate::{acr, backchannel, code, device, notes};
+use crate::{acr, backchannel, code, device, logout, notes};
 
 /// OpenID Connect as a login protocol.
 #[derive(Debug)]
@@ -195,6 +196,16 @@ impl Protocol for OpenIdConnect {
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>> {
         backchannel::post_logout_token(&self.core, realm, client, notification, now).boxed()
+    }
+
+    fn front_channel(
+        &self,
+        req: &RealmRequest,
+        client: &Client,
+        sid: &str,
+        _: &ClientSession,
+    ) -> Option<FrontChannel> {
+        logout::frame(&req.issuer, client, sid).map(FrontChannel::Frame)
     }
 
     fn refuse<'a>(

@@ -101,7 +101,7 @@ pub(super) async fn post(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Re
         cors.check(req, &client)?;
         let answer = match end(oidc, req, &client, params).await {
             Ok(ended) => {
-                oidc.core.log_out_upstream(&req.realm, &ended).await;
+                oidc.core.log_out_upstream(&req.realm, Some(&req.issuer), &ended).await;
                 for session in &ended {
                     let mut event = event(req, EventType::Logout, Some(&client.client.client_id));
                     event.user_id = Some(session.user.to_string());

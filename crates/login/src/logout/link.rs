@@ -1,0 +1,98 @@
+//! The end of a logout that a link started: the post-logout redirect, or the "signed out" page.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::{ClientView, Error};
+use keyraft_model::{UnixMs, client_attribute};
+use keyraft_web::{Frame, Locales, Messages, Page, layout::Link, page::redirect};
+use keyraft_wire::oauth::redirect_uri;
+use serde::{Deserialize, Serialize};
+
+use super::{Awaited, Logout, steps::RETURN_LIFESPAN};
+use crate::pages::signed_out;
+
+/// The purpose of the key that seals the `state`.
+const PURPOSE: &str = "upstream sign-out";
+
+/// The last step of such a logout. It travels sealed in an OpenID Connect provider's `state`, and nothing is stored.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Remainder {
+    client_id: Option<String>,
+    /// The validated post-logout redirect URI, with the client's `state`.
+    next: Option<String>,
+    expires: UnixMs,
+}
+
+impl Remainder {
+    pub(super) fn new(client_id: Option<String>, next: Option<String>, now: UnixMs) -> Self {
+        Self { client_id, next, expires: now.plus(RETURN_LIFESPAN) }
+    }
+
+    pub(super) fn seal(&self, logout: Logout<'_>) -> Result<String, Error> {
+        let plain = postcard::to_allocvec(self).map_err(|error| Error::Internal(error.to_string()))?;
+        Ok(logout.core().keys.derive(PURPOSE, "").seal(logout.req.realm.id.as_str().as_bytes(), &plain))
+    }
+
+    fn open(logout: Logout<'_>, state: &str) -> Option<Self> {
+        let plain =
+            logout.core().keys.derive(PURPOSE, "").open(logout.req.realm.id.as_str().as_bytes(), state);
+        postcard::from_bytes(&plain.ok()?).ok()
+    }
+}
+
+impl Logout<'_> {
+    /// Continues the logout whose `state` an OpenID Connect provider has returned; `None` if there is no such logout.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn resume_with_state(self, state: &str) -> Result<Option<Response>, Error> {
+        let Some(remainder) = Remainder::open(self, state) else {
+            return self.resume(state, &Awaited::OpenIdProvider, true).await;
+        };
+        if self.core().sessions.view().await?.now() >= remainder.expires {
+            return Ok(None);
+        }
+        self.leave(remainder.client_id.as_deref(), remainder.next).await.map(Some)
+    }
+
+    /// Redirects to `next`, or shows the "signed out" page if there is none or the client asks for that page.
+    pub(super) async fn leave(
+        self,
+        client_id: Option<&str>,
+        next: Option<String>,
+    ) -> Result<Response, Error> {
+        let client = match client_id {
+            Some(id) => self.core().client(&self.req.realm, id).await?,
+            None => None,
+        };
+        let client = client.as_deref();
+        let confirms = client
+            .is_some_and(|client| client.client.is_attribute(client_attribute::LOGOUT_CONFIRMATION_ENABLED));
+        Ok(match next {
+            Some(next) if !confirms => redirect(StatusCode::FOUND, &next),
+            next => self.signed_out_page(client, next),
+        })
+    }
+
+    /// Returns the messages in the caller's language.
+    pub(crate) fn texts(self) -> Messages {
+        Messages::for_locale(&self.req.realm.settings, &Locales::read(&self.req.headers, self.query))
+    }
+
+    /// Renders the "signed out" page, with a link to `next` or else to the client.
+    pub(crate) fn signed_out_page(self, client: Option<&ClientView>, next: Option<String>) -> Response {
+        let t = client.iter().fold(self.texts(), |t, client| t.for_client(&client.client));
+        let name = client.map(|client| t.resolve(client.client.title()).into_owned());
+        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root).to(name.as_deref());
+        let heading = t.get("successLogout");
+        let home = next.or_else(|| {
+            let client = client?;
+            let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
+            redirect_uri::home(root, base, self.req.client_base(&client.client))
+        });
+        let back = name.as_deref().map(|name| t.with("backTo", &[name]));
+        let next = home.as_deref().zip(back.as_deref()).map(|(href, text)| Link { text, href });
+        let page = signed_out(&t, &frame, &heading, next);
+        Page::new(&page, &t).into_response()
+    }
+}

@@ -1,0 +1,175 @@
+//! Leads the browser through the rest of a logout: frames, clients one by one, the identity provider, the initiator.
+//!
+//! While the browser is away, the sequence waits in the replicated state under a random key that the awaited party
+//! names in its answer. It needs no cookie, and continues on any node. A step that fails is left out.
+
+use axum::{
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
+use http::StatusCode;
+use keyraft_core::{Error, broker::UpstreamVisit};
+use keyraft_crypto::random;
+use keyraft_model::{ClientUuid, DurationMs};
+use keyraft_web::{Frame, Page, headers::ContentPolicy, page::redirect};
+use keyraft_wire::{oauth::redirect_uri, saml::message::new_id};
+use serde_json::Value;
+
+use super::{Awaited, Initiator, Logout, LogoutMessage, Sequence};
+use crate::{
+    broker::saml_logout, browser_request::BrowserRequest, login::Login, pages::SigningOutPage, view,
+};
+
+/// The time within which the browser must return from a step.
+pub(super) const RETURN_LIFESPAN: DurationMs = DurationMs::from_secs(1800);
+/// The endpoint below `login-actions` to which the page with the frames leads.
+pub(crate) const ENDPOINT: &str = "logout";
+
+impl Logout<'_> {
+    /// Returns the first step of a sequence.
+    ///
+    /// # Errors
+    /// The initiator cannot be answered.
+    pub async fn start(self, mut sequence: Sequence) -> Result<Response, Error> {
+        let frames = std::mem::take(&mut sequence.frames);
+        if frames.is_empty() {
+            return Box::pin(self.advance(sequence)).await;
+        }
+        let next = match (&sequence.initiator, &sequence.upstream, sequence.visits.is_empty()) {
+            (Initiator::Link { next, .. }, None, true) => next.clone(),
+            (Initiator::Link { .. }, Some(UpstreamVisit::Url(url)), true) => Some(url.clone()),
+            _ => {
+                let key = random::base64url(24);
+                if let Err(error) = self.wait(&key, Awaited::Frames, &sequence).await {
+                    leave_out(&mut sequence, &error);
+                    return Box::pin(self.advance(sequence)).await;
+                }
+                Some(format!("{}/login-actions/{ENDPOINT}?key={key}", self.req.issuer))
+            }
+        };
+        let t = self.texts();
+        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
+        let origins = frames.iter().filter_map(|frame| redirect_uri::origin(&frame.href)).map(str::to_owned);
+        let policy = ContentPolicy::Frames(origins.collect());
+        let page = SigningOutPage { t: &t, frame: &frame, clients: &frames, next: next.as_deref() };
+        Ok(Page::new(&page, &t).policy(policy).into_response())
+    }
+
+    /// Continues the sequence that waits under `key`, once. `None` if none waits there for this party.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]; the initiator cannot be answered.
+    pub async fn resume(
+        self,
+        key: &str,
+        party: &Awaited,
+        has_succeeded: bool,
+    ) -> Result<Option<Response>, Error> {
+        let (core, realm, key) = (self.core(), &self.req.realm.id, record_key(key));
+        let waiting: Option<(Awaited, Sequence)> = core.logout_record(realm, &key).await?;
+        // The party is compared first, so that another one can neither advance nor cancel the logout.
+        let Some((_, mut sequence)) = waiting.filter(|(awaited, _)| awaited == party) else {
+            return Ok(None);
+        };
+        if !core.consume_logout_record(realm, &key).await? {
+            return Ok(None);
+        }
+        sequence.is_partial |= !has_succeeded;
+        Box::pin(self.advance(sequence)).await.map(Some)
+    }
+
+    async fn advance(self, mut sequence: Sequence) -> Result<Response, Error> {
+        while let Some((client, state)) = sequence.visits.pop_front() {
+            match self.visit_client(&sequence, client, &state).await {
+                Ok(response) => return Ok(response),
+                Err(error) => leave_out(&mut sequence, &error),
+            }
+        }
+        // The clients come before the identity provider, which may never send the browser back.
+        if let Some(visit) = sequence.upstream.take() {
+            match self.visit_provider(&sequence, visit).await {
+                Ok(response) => return Ok(response),
+                Err(error) => leave_out(&mut sequence, &error),
+            }
+        }
+        self.answer(sequence).await
+    }
+
+    async fn visit_client(self, rest: &Sequence, id: ClientUuid, state: &Value) -> Result<Response, Error> {
+        let view = self.core().client_by_id(&self.req.realm, &id).await?.ok_or(Error::NotFound("client"))?;
+        let (key, protocol) = (new_id(), self.login.services().protocols.of(&view.client));
+        let message = LogoutMessage::Request { id: &key, state };
+        let response = protocol.send_logout(self.req, &view.client, message).await?;
+        let response = response.ok_or(Error::NotFound("logout URL"))?;
+        self.wait(&key, Awaited::Client(id), rest).await?;
+        Ok(response)
+    }
+
+    async fn visit_provider(self, rest: &Sequence, visit: UpstreamVisit) -> Result<Response, Error> {
+        match visit {
+            UpstreamVisit::Url(url) => {
+                if let Some(key) = &rest.upstream_key {
+                    self.wait(key, Awaited::OpenIdProvider, rest).await?;
+                }
+                Ok(redirect(StatusCode::FOUND, &url))
+            }
+            UpstreamVisit::Saml { alias, session } => {
+                let key = new_id();
+                let response = saml_logout::request(self, &alias, &session, &key).await?;
+                self.wait(&key, Awaited::SamlProvider(alias), rest).await?;
+                Ok(response)
+            }
+        }
+    }
+
+    /// Answers the initiator, or shows the "signed out" page if it has no URL for that.
+    async fn answer(self, sequence: Sequence) -> Result<Response, Error> {
+        let is_partial = sequence.is_partial;
+        match sequence.initiator {
+            Initiator::Link { client_id, next, .. } => self.leave(client_id.as_deref(), next).await,
+            Initiator::Client { id, state } => {
+                let Some(view) = self.core().client_by_id(&self.req.realm, &id).await? else {
+                    return Ok(self.signed_out_page(None, None));
+                };
+                let message = LogoutMessage::Response { state: &state, is_partial };
+                let protocol = self.login.services().protocols.of(&view.client);
+                let response = protocol.send_logout(self.req, &view.client, message).await?;
+                Ok(response.unwrap_or_else(|| self.signed_out_page(Some(&view), None)))
+            }
+            Initiator::Provider { alias, request_id, relay_state } => {
+                let response =
+                    saml_logout::response(self, &alias, request_id, relay_state.as_deref(), is_partial);
+                Ok(response.await?.unwrap_or_else(|| self.signed_out_page(None, None)))
+            }
+        }
+    }
+
+    async fn wait(self, key: &str, awaited: Awaited, rest: &Sequence) -> Result<(), Error> {
+        let record = (awaited, rest);
+        self.core().keep_logout_record(&self.req.realm.id, &record_key(key), &record, RETURN_LIFESPAN).await
+    }
+}
+
+fn record_key(key: &str) -> String {
+    format!("step|{key}")
+}
+
+fn leave_out(sequence: &mut Sequence, error: &Error) {
+    tracing::warn!(%error, "a step of a front-channel logout failed and is left out");
+    sequence.is_partial = true;
+    // Every further visit would wait for the same failure.
+    if matches!(error, Error::Busy | Error::Unavailable(_)) {
+        sequence.visits.clear();
+    }
+}
+
+/// `GET /login-actions/logout`: continues a logout after its frames have loaded. It ends no session.
+pub(crate) async fn after_frames(State(login): State<Login>, browser: BrowserRequest) -> Response {
+    let req = browser.realm_request();
+    let logout = Logout { login: &login, req: &req, query: &browser.query };
+    match logout.resume(browser.query.get("key").unwrap_or_default(), &Awaited::Frames, true).await {
+        Ok(Some(response)) => response,
+        Ok(None) => view::error_at(&browser, StatusCode::BAD_REQUEST, "sessionNotActiveMessage"),
+        Err(error) => view::unavailable_without_realm(&browser.headers, browser.origin.at, &error),
+    }
+}
