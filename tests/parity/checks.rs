@@ -61,7 +61,7 @@ pub(crate) fn run() -> Result<()> {
     ] {
         ensure!(holds, "the suite is broken: it no longer holds that {sentence}");
     }
-    Ok(())
+    crate::saml::checks::run(&place)
 }
 
 fn differ(place: &Placeholders, ordered: bool, expected: &Value, got: &Value) -> bool {

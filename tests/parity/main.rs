@@ -21,6 +21,7 @@ mod record;
 mod replay;
 mod report;
 mod responses;
+mod saml;
 mod server;
 mod sign;
 mod steps;
@@ -85,14 +86,14 @@ fn run() -> Result<bool> {
     let ports = server.as_ref().map(Server::ports).unwrap_or_default();
     let mut replay = Replay::new(Origin::new(&base)?.of_nodes(&ports), management, listener.port)?;
     replay.vars.insert("smtp_port".into(), mailbox.port().to_string());
-    let directory = runtime.block_on(directory::start())?;
-    replay.vars.insert("ldap_url".into(), directory.url().to_owned());
+    let directory = if is_saml_only() { None } else { Some(runtime.block_on(directory::start())?) };
+    replay.vars.extend(directory.iter().map(|directory| ("ldap_url".into(), directory.url().to_owned())));
     if server.is_none() {
         clear(&mut replay)?;
     }
     let mut report = Report::default();
     let only = std::env::var("KEYRAFT_PARITY_ONLY").unwrap_or_default();
-    let runs = |part: &str| only.is_empty() || only == part;
+    let runs = |part: &str| (only.is_empty() || only == part) && (part == "exchanges" || !is_saml_only());
     if runs("fresh") {
         let files = [
             ("demo", read(&folder, "data/fresh-demo.json")?),
@@ -101,7 +102,7 @@ fn run() -> Result<bool> {
         fresh::run(&mut replay, files, &lists, &mut report)?;
     }
     if runs("exchanges") {
-        exchanges(&mut replay, &folder, &lists, &mut report)?;
+        exchanges(&mut replay, &listener, &folder, &lists, &mut report)?;
     }
     if runs("tokens") {
         let (script, lines) = (read(&folder, "tokens.toml")?, read(&folder, "data/tokens.jsonl")?);
@@ -145,16 +146,24 @@ fn clear(replay: &mut Replay) -> Result<()> {
 }
 
 /// Sends every recorded exchange and compares the responses.
-fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Report) -> Result<()> {
+fn exchanges(
+    replay: &mut Replay,
+    listener: &Listener,
+    folder: &Path,
+    lists: &Lists,
+    report: &mut Report,
+) -> Result<()> {
     let steps = Steps::parse(&read(folder, "steps.toml")?)?;
     let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
     let requests = match std::env::var_os("KEYRAFT_PARITY_REQUESTS") {
         Some(path) => std::fs::read_to_string(path)?,
-        None => ["exchanges", "more", "federation", "authorization"]
+        None if is_saml_only() => read(folder, "data/saml.jsonl")?,
+        None => ["exchanges", "more", "federation", "authorization", "saml"]
             .into_iter()
             .map(|name| read(folder, &format!("data/{name}.jsonl")))
             .collect::<Result<_>>()?,
     };
+    let mut parties = saml::Parties::new(replay, listener)?;
     let mut recorded = String::new();
     for line in requests.lines() {
         let exchange: Value = serde_json::from_str(line)?;
@@ -163,7 +172,11 @@ fn exchanges(replay: &mut Replay, folder: &Path, lists: &Lists, report: &mut Rep
         let set = !sorted(&subject.request) || steps.of(subject.n).any(|s| s.set);
         let ordered =
             subject.request.contains("/openid-connect/token") || subject.request.contains("/.well-known/");
-        let outcome = replay.run(&exchange, &steps);
+        let outcome = if subject.area == saml::AREA {
+            parties.run(replay, &exchange)
+        } else {
+            replay.run(&exchange, &steps)
+        };
         let found = match &outcome {
             Outcome::Answered(read) => responses::compare_response(
                 &place,
@@ -260,6 +273,11 @@ fn nodes() -> Result<Option<usize>> {
 fn wanted() -> Vec<String> {
     let areas = std::env::var("KEYRAFT_PARITY_AREAS").unwrap_or_default();
     areas.split(',').map(str::trim).filter(|a| !a.is_empty()).map(str::to_owned).collect()
+}
+
+/// Whether only the SAML exchanges are checked, so that nothing else needs to be sent.
+fn is_saml_only() -> bool {
+    wanted() == [saml::AREA]
 }
 
 /// By default the management port is the main port plus 1000.

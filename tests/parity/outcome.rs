@@ -9,7 +9,7 @@ use crate::http::parameters;
 use crate::responses::Read;
 
 /// The fields that tell one page of a login from another. The first one that a page has names it.
-const FIELDS: [&str; 7] =
+pub(crate) const FIELDS: [&str; 7] =
     ["firstName", "submitAction", "kc.org", "password-new", "otp", "password", "username"];
 /// The parameters whose values are new in every run.
 const RANDOM: [&str; 5] = ["code", "session_state", "state", "nonce", "code_challenge"];

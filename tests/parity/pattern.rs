@@ -4,6 +4,9 @@
 //! server sent. A placeholder says what kind of text stands there (a UUID, a JWT, so many
 //! characters), so an answer of the wrong kind differs.
 
+/// The seconds by which a time in a SAML message may differ from the recorded one.
+const TIME_TOLERANCE: u64 = 3;
+
 /// The values of one run's placeholders.
 #[derive(Debug, Clone)]
 pub(crate) struct Placeholders {
@@ -42,6 +45,9 @@ impl Placeholders {
         if is_random_uuid(pattern) && is_uuid(actual) {
             return true; // a random id that was recorded literally
         }
+        if let (Some(recorded), Some(actual)) = (offset(pattern), offset(actual)) {
+            return recorded.abs_diff(actual) <= TIME_TOLERANCE;
+        }
         pattern.contains("{{") && self.walk(&parts(pattern), actual)
     }
 
@@ -72,6 +78,11 @@ impl Placeholders {
             _ => repeated(name),
         }
     }
+}
+
+/// Reads a time of the form `now+60s`.
+fn offset(text: &str) -> Option<i64> {
+    text.strip_prefix("now")?.strip_suffix('s')?.parse().ok()
 }
 
 /// `s*4000` is the letter `s`, so many times.

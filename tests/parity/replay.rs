@@ -105,7 +105,7 @@ impl Replay {
         Ok(if follows { crate::outcome::of(read) } else { read })
     }
 
-    fn request(&mut self, recorded: &Value, path: Option<&str>, stale: bool) -> Result<Request> {
+    pub(crate) fn request(&mut self, recorded: &Value, path: Option<&str>, stale: bool) -> Result<Request> {
         let text = recorded["path"].as_str().unwrap_or_default();
         let path = self
             .filled(&moved(&path.unwrap_or(text).replace("{{recorded|", &format!("{{{{recorded:{text}|"))))?;
