@@ -14,6 +14,7 @@ pub mod email_challenge;
 pub(crate) mod hotp_counters;
 pub mod logout;
 pub mod passwords;
+pub mod persistent_names;
 pub mod recovery_codes;
 pub mod registration;
 pub mod sessions;

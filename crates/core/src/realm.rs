@@ -13,10 +13,13 @@ pub mod organization_index;
 pub mod policies;
 pub mod required_actions;
 pub mod role_index;
+pub mod role_owners;
+pub mod saml_encryption;
 pub mod settings;
 pub mod support;
 pub mod token_protection;
 pub mod user_profile;
+pub mod user_values;
 pub mod view;
 
 pub(crate) use keyraft_authz::pattern;

@@ -14,7 +14,7 @@ mod roles;
 pub(crate) mod subject;
 mod user;
 
-use keyraft_core::{UserRecord, admin::mappers::pairwise};
+use keyraft_core::{UserRecord, admin::mappers::pairwise, realm::user_values};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::tokens::TokenContext;
@@ -80,7 +80,7 @@ pub struct Mapper {
 #[derive(Clone, Debug)]
 enum Source {
     Attribute { name: String, aggregate: bool },
-    Property(user::Property),
+    Property(user_values::Property),
     FullName,
     Address(user::AddressNames),
     Groups { full_path: bool },
@@ -172,10 +172,15 @@ impl Mapper {
         let record: &'a UserRecord = context.user;
         match &self.source {
             Source::Attribute { name, aggregate } => {
-                let values = user::attribute(context.realm, record, name, *aggregate);
+                let values = user_values::attribute(context.realm, record, name, *aggregate);
                 self.put(claims, self.values(values));
             }
-            Source::Property(property) => self.put(claims, property.read(&record.user, self.json_type)),
+            Source::Property(property) => {
+                self.put(
+                    claims,
+                    property.read(&record.user).and_then(|value| user::property(value, self.json_type)),
+                );
+            }
             Source::FullName => {
                 if let Some(name) = record.user.full_name() {
                     claims.other.put("name", Claim::Text(name.into()));
@@ -187,7 +192,10 @@ impl Mapper {
                 }
             }
             Source::Groups { full_path } => {
-                self.put(claims, user::groups(context.realm, record, *full_path));
+                self.put(
+                    claims,
+                    list(user_values::group_names(context.realm, record, *full_path).map(Claim::Text)),
+                );
             }
             Source::Organizations(details) => {
                 let memberships = context.scopes.organizations(context.realm, record);

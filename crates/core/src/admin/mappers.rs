@@ -5,6 +5,7 @@
 
 pub mod bounds;
 pub mod pairwise;
+pub mod saml;
 
 use keyraft_model::{JsonObject, Operation, ProtocolMapper, ResourceType, RoleId};
 use serde::{Deserialize, Serialize};

@@ -29,14 +29,23 @@ pub fn granted_roles<'a>(
     scopes: &[&'a ClientScope],
 ) -> Vec<&'a Role> {
     let held = held_roles(realm, user);
+    let Some(allowed) = roles_in_scope(realm, client, scopes) else { return held };
+    held.into_iter().filter(|role| allowed.contains(&role.id)).collect()
+}
+
+/// Returns the roles that any user's token for `client` with these client scopes may carry; `None` means all roles.
+pub fn roles_in_scope<'a>(
+    realm: &'a RealmView,
+    client: &'a ClientView,
+    scopes: &[&'a ClientScope],
+) -> Option<HashSet<&'a RoleId>> {
     if client.client.full_scope_allowed {
-        return held;
+        return None;
     }
     let own = realm.roles.of(Some(&client.client.id)).map(|role| &role.id);
     let of_scopes = scopes.iter().flat_map(|scope| scope.scope_mappings.iter());
     let named = client.scope_mappings.iter().chain(own).chain(of_scopes);
-    let allowed: HashSet<&RoleId> = realm.roles.effective(named).into_iter().map(|role| &role.id).collect();
-    held.into_iter().filter(|role| allowed.contains(&role.id)).collect()
+    Some(realm.roles.effective(named).into_iter().map(|role| &role.id).collect())
 }
 
 /// Whether a user may be granted a client scope. A scope with role mappings requires one of those roles.

@@ -26,7 +26,7 @@ use serde_json::{Map, Value};
 
 pub use changes::changes;
 pub use email::is_email;
-use reserved::{is_internal, is_read_only, is_reserved};
+use reserved::{is_internal, is_persistent_name, is_read_only, is_reserved};
 
 /// A realm's user profile, as Keycloak's `UPConfig`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -286,6 +286,9 @@ impl UserProfile {
         for name in names(self, &submitted, change.stored) {
             let stored = change.stored.and_then(|stored| stored.get(name));
             let value = submitted.get(name).cloned().or_else(|| self.default_value(name, change));
+            // Losing a persistent name loses the user's account at a service provider, so only an empty value removes it.
+            let is_left_out = is_persistent_name(name) && !change.submitted.contains_key(name);
+            let value = stored.filter(|_| is_left_out).cloned().or(value);
             let is_selected = self
                 .attribute(name)
                 .is_none_or(|attribute| attribute.is_selected(change.editor, change.scopes));
@@ -341,7 +344,8 @@ impl UserProfile {
             return vec![Fault::new(name, "error-user-attribute-required", vec![])];
         }
         let Some(attribute) = self.attribute(name) else {
-            if is_read_only(name) && stored.map(Vec::as_slice) != Some(value) {
+            let is_for_admin = change.editor == Editor::Admin && is_persistent_name(name);
+            if is_read_only(name) && !is_for_admin && stored.map(Vec::as_slice) != Some(value) {
                 return vec![Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
             }
             return too_long(name, value);

@@ -3,7 +3,7 @@
 //! The registry in `core` declares which types and keys run. This module adds their names, help and Keycloak's defaults.
 
 use keyraft_core::{
-    admin::mappers::{blocks_tokens, bounds, pairwise},
+    admin::mappers::{blocks_tokens, bounds, pairwise, saml},
     realm::{
         settings::{Provider, mappers::MAPPERS},
         support::Support,
@@ -253,7 +253,15 @@ pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
             }
             bounds::excess(mapper).unwrap_or_else(|| "A required setting is empty".to_owned())
         }
-        Some(Support::Run | Support::Refuses) => "Keyraft runs only OpenID Connect mappers".to_owned(),
+        Some(Support::Run) if mapper.protocol == "saml" && mapper.protocol_mapper.starts_with("saml-") => {
+            let defect = saml::defect(mapper)?;
+            let effect =
+                if saml::blocks_assertions(mapper) { ", so its clients get no assertions" } else { "" };
+            return Some(format!("{defect}{effect}."));
+        }
+        Some(Support::Run | Support::Refuses) => {
+            "Keyraft does not run this type for this protocol".to_owned()
+        }
     };
     let effect = if blocks_tokens(mapper) { ", so the tokens that it applies to are refused" } else { "" };
     Some(format!("{reason}{effect}."))
@@ -265,7 +273,10 @@ mod tests {
 
     #[test]
     fn every_type_and_key_that_runs_is_described() {
-        let running: Vec<_> = MAPPERS.iter().filter(|provider| provider.support == Support::Run).collect();
+        let running: Vec<_> = MAPPERS
+            .iter()
+            .filter(|provider| provider.support == Support::Run && provider.id.starts_with("oidc-"))
+            .collect();
         assert_eq!(running.len(), TYPES.len());
         for provider in running {
             let kind = MapperType::find(provider.id).unwrap();

@@ -4,12 +4,13 @@ use keyraft_core::admin::mappers::{
     bounds::{self, MAX_DEPTH},
     pairwise,
 };
+use keyraft_core::realm::user_values::Property;
 use keyraft_model::ProtocolMapper;
 
 use crate::notes;
 
 use super::organizations::Details;
-use super::user::{AddressNames, Property};
+use super::user::AddressNames;
 use super::{ClaimPath, JsonType, Mapper, Source, Targets};
 
 /// Extends the organization claim.

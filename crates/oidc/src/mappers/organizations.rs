@@ -1,7 +1,7 @@
 //! The claims for a user's organizations and organization groups.
 
-use keyraft_core::{RealmView, UserRecord, admin::organizations};
-use keyraft_model::{Group, Organization, ProtocolMapper, Role};
+use keyraft_core::{RealmView, UserRecord, realm::user_values};
+use keyraft_model::{Organization, ProtocolMapper, Role};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use super::{Mapper, Source};
@@ -64,15 +64,8 @@ pub(crate) fn roles<'a>(
     if !mappers.iter().any(maps_group_roles) {
         return Vec::new();
     }
-    let roles = |one| groups(realm, user, one).into_iter().flat_map(|group| &group.roles);
     let memberships = realm.organizations.of_user(&user.user).into_iter();
-    memberships.map(|one| (one, realm.roles.effective(roles(one)))).collect()
-}
-
-/// Returns the organization's groups that the user is a direct member of.
-fn groups<'a>(realm: &'a RealmView, user: &UserRecord, of: &Organization) -> Vec<&'a Group> {
-    let is_there = |group: &&Group| organizations::of_group(realm, &group.id) == Some(of.id.as_str());
-    user.groups.iter().filter_map(|id| realm.organization_groups.find(id)).filter(is_there).collect()
+    memberships.map(|one| (one, user_values::organization_roles(realm, user, one))).collect()
 }
 
 impl Mapper {
@@ -98,8 +91,7 @@ impl Mapper {
                 Some(Claim::Object(known)) => known.clone(),
                 _ => Object::default(),
             };
-            let groups = groups(context.realm, context.user, one).into_iter();
-            let paths = groups.map(|group| context.realm.organization_groups.path(&group.id));
+            let paths = user_values::organization_group_paths(context.realm, context.user, one).into_iter();
             members.put("groups", Claim::List(paths.map(|path| Claim::Text(path.into())).collect()));
             let mut access = context.organization_access.iter();
             if let Some((_, access)) = access.find(|(known, _)| with_roles && known.id == one.id) {

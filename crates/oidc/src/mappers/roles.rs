@@ -47,14 +47,6 @@ impl<'a> Access<'a> {
         access
     }
 
-    /// Returns the sorted clients that own any of the roles, whose ids [`Access::resolve`] will need.
-    pub fn owners(granted: impl Iterator<Item = &'a Role>) -> Vec<&'a ClientUuid> {
-        let mut owners: Vec<_> = granted.filter_map(|role| role.client.as_ref()).collect();
-        owners.sort_unstable();
-        owners.dedup();
-        owners
-    }
-
     /// The clients with at least one role.
     pub(super) fn clients(&self) -> impl Iterator<Item = &str> {
         self.clients.iter().filter(|(_, roles)| !roles.is_empty()).map(|(client, _)| client.as_str())

@@ -151,13 +151,7 @@ impl<'a> GrantedScopes<'a> {
 
     /// Returns the roles that the client's tokens with these scopes may carry; `None` means all roles.
     pub fn roles(&self, realm: &RealmView, client: &ClientView) -> Option<HashSet<RoleId>> {
-        if client.client.full_scope_allowed {
-            return None;
-        }
-        let own = realm.roles.of(Some(&client.client.id)).map(|role| &role.id);
-        let of_scopes = self.scopes.iter().flat_map(|scope| scope.scope_mappings.iter());
-        let named: Vec<&RoleId> = client.scope_mappings.iter().chain(own).chain(of_scopes).collect();
-        Some(realm.roles.effective(named).into_iter().map(|role| role.id.clone()).collect())
+        Some(authz::roles_in_scope(realm, client, &self.scopes)?.into_iter().cloned().collect())
     }
 
     /// Whether an ID token is requested.

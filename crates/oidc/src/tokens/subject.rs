@@ -77,20 +77,11 @@ impl<'a> Subject<'a> {
         if let Some(limit) = limit {
             granted.retain(|role| limit.contains(&role.id));
         }
-        let mut names: Vec<(&ClientUuid, Arc<ClientView>)> = Vec::new();
         let of_organizations = organizations::roles(realm, user, &plan.mappers);
         let elsewhere = of_organizations.iter().flat_map(|(_, roles)| roles);
-        let owners = Access::owners(granted.iter().chain(elsewhere).copied());
-        sources.core.preload_clients(&realm.id, &owners).await;
-        for owner in owners {
-            if let Some(view) = sources.core.client_by_id(realm, owner).await? {
-                names.push((owner, view));
-            }
-        }
-        let client_id = |owner: &ClientUuid| {
-            let at = names.binary_search_by(|(id, _)| (*id).cmp(owner)).ok()?;
-            Some(names[at].1.client.client_id.as_str())
-        };
+        let all: Vec<_> = granted.iter().chain(elsewhere).copied().collect();
+        let owners = sources.core.role_owners(realm, &all).await?;
+        let client_id = |owner: &ClientUuid| Some(owners.find(owner)?.client_id.as_str());
         let access = Access::resolve(&granted, &plan.mappers, client_id);
         let organization_access = of_organizations.iter();
         let organization_access =

@@ -33,7 +33,8 @@ fn repeated(kind: &str) -> &'static [&'static str] {
         "oidc-usermodel-realm-role-mapper" => &["usermodel.realmRoleMapping.rolePrefix"],
         "oidc-usermodel-client-role-mapper" => &["usermodel.clientRoleMapping.rolePrefix", "claim.name"],
         "oidc-hardcoded-role-mapper" => &["role"],
-        "oidc-role-name-mapper" => &["new.role.name"],
+        "oidc-role-name-mapper" | "saml-role-name-mapper" => &["new.role.name"],
+        "saml-role-list-mapper" | "saml-group-membership-mapper" => &["attribute.name", "friendly.name"],
         _ => &[],
     }
 }

@@ -4,6 +4,7 @@
 use keyraft_model::user_attribute;
 
 use super::ROOT;
+use crate::auth::persistent_names::ATTRIBUTE_PREFIX;
 
 /// Attributes that a directory owns, or that administrators set through fields of the user.
 const READ_ONLY: [&str; 10] = [
@@ -19,10 +20,14 @@ const READ_ONLY: [&str; 10] = [
     "disabledreason",
 ];
 
-/// Whether neither an administrator nor a user may change this unmanaged attribute.
+/// Whether the server writes this unmanaged attribute. Users may change none, and administrators only persistent names.
 pub(super) fn is_read_only(name: &str) -> bool {
-    let name = fold(name);
-    READ_ONLY.contains(&name.as_str()) || name.starts_with("saml.persistent.name.id.for.")
+    READ_ONLY.contains(&fold(name).as_str()) || is_persistent_name(name)
+}
+
+/// Whether this attribute holds a persistent SAML name, by which a service provider recognizes the user.
+pub(super) fn is_persistent_name(name: &str) -> bool {
+    fold(name).starts_with(ATTRIBUTE_PREFIX)
 }
 
 /// Whether a user's change to this attribute is an error, even if the profile permits it.

@@ -1,0 +1,37 @@
+//! Finds the clients that own a set of roles, whose ids tokens and assertions name.
+
+use std::sync::Arc;
+
+use keyraft_model::{Client, ClientUuid, Role};
+
+use crate::{ClientView, Core, Error, RealmView};
+
+/// The clients that own some roles, sorted by UUID.
+#[derive(Debug, Default)]
+pub struct RoleOwners(Vec<Arc<ClientView>>);
+
+impl RoleOwners {
+    /// The client with this UUID, unless it was deleted or owns none of the roles.
+    pub fn find(&self, id: &ClientUuid) -> Option<&Client> {
+        let at = self.0.binary_search_by(|view| view.client.id.cmp(id)).ok()?;
+        Some(&self.0[at].client)
+    }
+}
+
+impl Core {
+    /// Reads the clients that own any of the roles.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn role_owners(&self, realm: &RealmView, roles: &[&Role]) -> Result<RoleOwners, Error> {
+        let mut ids: Vec<_> = roles.iter().filter_map(|role| role.client.as_ref()).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        self.preload_clients(&realm.id, &ids).await;
+        let mut owners = Vec::with_capacity(ids.len());
+        for id in ids {
+            owners.extend(self.client_by_id(realm, id).await?);
+        }
+        Ok(RoleOwners(owners))
+    }
+}

@@ -1,0 +1,151 @@
+//! The values that protocol mappers read from a user, their groups and their organizations.
+
+use std::borrow::Cow;
+
+use keyraft_model::{Group, Organization, Role, User};
+
+use crate::{RealmView, UserRecord, admin::organizations};
+
+/// A user field that is not an attribute.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants are the fields of a user by name")]
+pub enum Property {
+    Id,
+    Username,
+    Email,
+    FirstName,
+    LastName,
+    EmailVerified,
+    Enabled,
+    CreatedTimestamp,
+    FederationLink,
+    ServiceAccountClient,
+}
+
+/// The value of a [`Property`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PropertyValue<'a> {
+    /// A string.
+    Text(&'a str),
+    /// A boolean.
+    Flag(bool),
+    /// A whole number.
+    Number(i64),
+}
+
+impl<'a> PropertyValue<'a> {
+    /// The value as a string.
+    pub fn into_text(self) -> Cow<'a, str> {
+        match self {
+            Self::Text(text) => text.into(),
+            Self::Flag(flag) => if flag { "true" } else { "false" }.into(),
+            Self::Number(number) => number.to_string().into(),
+        }
+    }
+}
+
+impl Property {
+    /// The property with Keycloak's name for it.
+    pub fn parse(name: &str) -> Option<Self> {
+        // Keycloak derives a getter name from it, so the case of the first letter is ignored.
+        let (first, rest) = name.split_at_checked(1)?;
+        let name = first.to_ascii_lowercase() + rest;
+        Some(match name.as_str() {
+            "id" => Self::Id,
+            "username" => Self::Username,
+            "email" => Self::Email,
+            "firstName" => Self::FirstName,
+            "lastName" => Self::LastName,
+            "emailVerified" => Self::EmailVerified,
+            "enabled" => Self::Enabled,
+            "createdTimestamp" => Self::CreatedTimestamp,
+            "federationLink" => Self::FederationLink,
+            "serviceAccountClientLink" => Self::ServiceAccountClient,
+            _ => return None,
+        })
+    }
+
+    /// The user's value, if they have one.
+    pub fn read(self, user: &User) -> Option<PropertyValue<'_>> {
+        use PropertyValue::{Flag, Number, Text};
+        Some(match self {
+            Self::EmailVerified => Flag(user.email_verified),
+            Self::Enabled => Flag(user.enabled),
+            Self::CreatedTimestamp => Number(user.created_timestamp),
+            Self::Id => Text(user.id.as_str()),
+            Self::ServiceAccountClient => Text(user.service_account_client.as_ref()?.as_str()),
+            Self::FederationLink => Text(user.federation_link.as_deref()?),
+            Self::Username => Text(&user.username),
+            Self::Email => Text(user.email.as_deref()?),
+            Self::FirstName => Text(user.first_name.as_deref()?),
+            Self::LastName => Text(user.last_name.as_deref()?),
+        })
+    }
+}
+
+/// Returns the values of a user's attribute, or else those of the first group or ancestor group that has it. With
+/// `aggregate`, returns all of them.
+pub fn attribute<'a>(
+    realm: &'a RealmView,
+    record: &'a UserRecord,
+    name: &str,
+    aggregate: bool,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    let own = own_attribute(&record.user, name);
+    let mut values: Vec<&'a str> = own.collect();
+    if values.is_empty() || aggregate {
+        let groups = record.groups.iter().flat_map(|id| realm.groups.with_ancestors(id));
+        let mut found =
+            groups.filter_map(|group| group.attributes.get(name).filter(|values| !values.is_empty()));
+        if aggregate {
+            for value in found.flatten() {
+                if !values.contains(&value.as_str()) {
+                    values.push(value);
+                }
+            }
+        } else if let Some(first) = found.next() {
+            values.extend(first.iter().map(String::as_str));
+        }
+    }
+    values.into_iter()
+}
+
+/// Returns the values of a user's own attribute. The username, email address and names count as attributes.
+pub fn own_attribute<'a>(user: &'a User, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let (one, many): (Option<&str>, &[String]) = match name {
+        "username" => (Some(&user.username), &[]),
+        "email" => (user.email.as_deref(), &[]),
+        "firstName" => (user.first_name.as_deref(), &[]),
+        "lastName" => (user.last_name.as_deref(), &[]),
+        _ => (None, user.attributes.get(name).map_or(&[][..], Vec::as_slice)),
+    };
+    one.into_iter().chain(many.iter().map(String::as_str))
+}
+
+/// Returns the paths or names of the user's direct groups.
+pub fn group_names<'a>(
+    realm: &'a RealmView,
+    record: &'a UserRecord,
+    full_path: bool,
+) -> impl Iterator<Item = Cow<'a, str>> {
+    let found = record.groups.iter().filter_map(|id| realm.groups.find(id));
+    found.map(
+        move |group| if full_path { realm.groups.path(&group.id).into() } else { group.name.as_str().into() },
+    )
+}
+
+/// Returns the paths of the organization's groups that the user is a direct member of.
+pub fn organization_group_paths(realm: &RealmView, user: &UserRecord, of: &Organization) -> Vec<String> {
+    let groups = organization_groups(realm, user, of).into_iter();
+    groups.map(|group| realm.organization_groups.path(&group.id)).collect()
+}
+
+/// Returns the effective roles of the organization's groups that the user is a direct member of.
+pub fn organization_roles<'a>(realm: &'a RealmView, user: &UserRecord, of: &Organization) -> Vec<&'a Role> {
+    realm.roles.effective(organization_groups(realm, user, of).into_iter().flat_map(|group| &group.roles))
+}
+
+fn organization_groups<'a>(realm: &'a RealmView, user: &UserRecord, of: &Organization) -> Vec<&'a Group> {
+    let is_there = |group: &&Group| organizations::of_group(realm, &group.id) == Some(of.id.as_str());
+    user.groups.iter().filter_map(|id| realm.organization_groups.find(id)).filter(is_there).collect()
+}
