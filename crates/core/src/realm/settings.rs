@@ -9,6 +9,7 @@ pub mod mappers;
 pub mod realm;
 pub mod registration_policies;
 pub mod required_actions;
+pub mod saml_client;
 pub mod validators;
 
 use crate::realm::support::{Keys, Support};

@@ -99,7 +99,7 @@ async fn imported_realm_is_exported_unchanged() {
 
     let found = differences(&representation, &server.export("rich", Options::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
-    assert!(report.unbuilt.iter().any(|line| line.contains("samlsp")), "{report}");
+    assert!(report.unbuilt.iter().all(|line| !line.contains("samlsp")), "{report}");
     assert!(report.unbuilt.iter().all(|line| !line.contains("identity provider \"corp\"")), "{report}");
 }
 

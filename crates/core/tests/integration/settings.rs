@@ -10,7 +10,7 @@ use keyraft_core::realm::{
     required_actions::Action,
     settings::{
         Provider, Settings, client, mappers::MAPPERS, realm, registration_policies::POLICIES,
-        required_actions::ACTIONS, validators::VALIDATORS,
+        required_actions::ACTIONS, saml_client, validators::VALIDATORS,
     },
     support::Support,
     token_protection,
@@ -26,7 +26,7 @@ const KEYCLOAK_SETTINGS: &str = include_str!("../../../../tests/fixtures/keycloa
 /// Each registry with its name in the fixture and the source that runs it, below `crates/`.
 const PROVIDERS: [(&str, &[Provider], &[&str]); 4] = [
     ("validators", VALIDATORS, &["core/src/realm/user_profile"]),
-    ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/admin/mappers/pairwise.rs"]),
+    ("mappers", MAPPERS, &["oidc/src/mappers", "core/src/admin/mappers/pairwise.rs", "saml/src/assertions"]),
     (
         "requiredActions",
         ACTIONS,
@@ -34,10 +34,11 @@ const PROVIDERS: [(&str, &[Provider], &[&str]); 4] = [
     ),
     ("clientRegistrationPolicies", POLICIES, &["core/src/admin/client_registration"]),
 ];
-const SETTINGS: [(&str, &[Settings]); 3] = [
+const SETTINGS: [(&str, &[Settings]); 4] = [
     ("realmFields", realm::FIELDS),
     ("realmAttributes", realm::ATTRIBUTES),
     ("clientAttributes", client::ATTRIBUTES),
+    ("samlClientAttributes", saml_client::ATTRIBUTES),
 ];
 
 /// Prefixes of names that the code assembles, and the text that does it.
@@ -116,8 +117,14 @@ fn source(path: &Path) -> String {
 }
 
 /// The modules of `model` that only define constants for names.
-const NAME_LISTS: [&str; 5] =
-    ["action_id", "client_attribute", "realm_attribute", "scope_attribute", "user_attribute"];
+const NAME_LISTS: [&str; 6] = [
+    "action_id",
+    "client_attribute",
+    "realm_attribute",
+    "saml_attribute",
+    "scope_attribute",
+    "user_attribute",
+];
 
 /// The code at these paths, followed by the value of each constant of [`NAME_LISTS`] that it uses.
 #[expect(clippy::disallowed_methods, reason = "a synchronous test has no runtime to block")]
@@ -161,7 +168,7 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
                 .extend(keys.map(|(key, _)| *key).chain([provider.id]).filter(|name| !is_read(&code, name)));
         }
     }
-    let code = sources(&["core/src", "oidc/src", "login/src", "web/src", "model/src"]);
+    let code = sources(&["core/src", "oidc/src", "saml/src", "login/src", "web/src", "model/src"]);
     let running =
         SETTINGS.iter().flat_map(|(_, registry)| *registry).filter(|group| group.support == Support::Run);
     missing.extend(running.flat_map(|group| group.names).filter(|name| !is_read(&code, name)));
@@ -237,4 +244,39 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
         assert!(lines.iter().zip(parts).all(|(line, part)| line.contains(part)), "{report}");
     }
     assert!(!report.to_string().contains("hunter2"), "{report}");
+}
+
+#[tokio::test]
+async fn saml_clients_are_reported_only_for_what_is_not_built() {
+    let client =
+        |id: &str, attributes: Value| json!({"clientId": id, "protocol": "saml", "attributes": attributes});
+    let signed =
+        |id: &str| client(id, json!({"saml.server.signature": "true", "saml.signature.algorithm": id}));
+    let encrypted = |id: &str, key: &str| {
+        let algorithm = format!("http://www.w3.org/2001/04/xmlenc#{id}");
+        client(id, json!({"saml.encrypt": "true", "saml.useMetadataDescriptorUrl": "true", key: algorithm}))
+    };
+    let mapper = |kind: &str| json!({"name": kind, "protocol": "saml", "protocolMapper": kind});
+    let mappers =
+        ["saml-javascript-mapper", "saml-audience-resolve-mapper", "saml-role-list-mapper"].map(mapper);
+    let clients = json!([
+        signed("RSA_SHA512"), signed("RSA_SHA1"), signed("DSA_SHA1"),
+        client("unsigned", json!({"saml.server.signature": "false", "saml.signature.algorithm": "RSA_SHA1"})),
+        encrypted("aes256-cbc", "saml.encryption.algorithm"),
+        encrypted("tripledes-cbc", "saml.encryption.algorithm"),
+        encrypted("rsa-1_5", "saml.encryption.keyAlgorithm"),
+        client("keyless", json!({"saml.encrypt": "true"})),
+        client("ecp", json!({"saml.allow.ecp.flow": "true"})),
+        {"clientId": "mapped", "protocol": "saml", "protocolMappers": mappers},
+    ]);
+
+    let report = Fixture::open().await.import(json!({"realm": "r", "clients": clients})).await;
+
+    let mut refused: Vec<_> = report.unbuilt.iter().filter_map(|line| line.split('"').nth(1)).collect();
+    refused.sort_unstable();
+    assert_eq!(refused, ["DSA_SHA1", "RSA_SHA1", "ecp", "keyless", "rsa-1_5", "tripledes-cbc"], "{report}");
+    assert_eq!(report.ignored.len(), 2, "{report}");
+    for part in ["(saml-javascript-mapper) is not built", "does not run: attribute.name is empty"] {
+        assert!(report.ignored.iter().any(|line| line.contains(part)), "{report}");
+    }
 }

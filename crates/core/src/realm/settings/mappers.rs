@@ -1,6 +1,6 @@
 //! Keycloak's protocol mappers.
 //!
-//! Those of SAML and Docker refuse because their protocols do. A mapper that is not listed is skipped, as Keycloak
+//! That of Docker refuses because its protocol does. A mapper that is not listed is skipped, as Keycloak
 //! skips one whose provider is not deployed. An OpenID Connect mapper blocks tokens only if it cannot run and would have
 //! renamed a role or hidden a user's identity; see [`crate::admin::mappers::blocks_tokens`].
 
@@ -17,6 +17,8 @@ const ALL_TOKENS: Keys = &[
 const ACCESS_TOKENS: Keys =
     &[("access.token.claim", Run), ("lightweight.claim", Run), ("introspection.token.claim", Run)];
 const TYPED_CLAIM: Keys = &[("claim.name", Run), ("jsonType.label", Run)];
+const SAML_ATTRIBUTE: Keys =
+    &[("attribute.name", Run), ("friendly.name", Run), ("attribute.nameformat", Run)];
 
 const CLAIMS_PARAMETER: &str = "tokens lack the claims that a client requests in the claims parameter";
 
@@ -114,18 +116,27 @@ pub const MAPPERS: &[Provider] = &[
         "oidc-usersessionmodel-note-mapper",
         &[ALL_TOKENS, TYPED_CLAIM, &[("user.session.note", Run), ("access.tokenResponse.claim", Run)]],
     ),
-    Provider::refuses("saml-audience-mapper"),
-    Provider::refuses("saml-audience-resolve-mapper"),
-    Provider::refuses("saml-authn-context-class-ref-mapper"),
-    Provider::refuses("saml-group-membership-mapper"),
-    Provider::refuses("saml-hardcode-attribute-mapper"),
-    Provider::refuses("saml-hardcode-role-mapper"),
-    Provider::refuses("saml-organization-group-membership-mapper"),
-    Provider::refuses("saml-organization-membership-mapper"),
-    Provider::refuses("saml-role-list-mapper"),
-    Provider::refuses("saml-role-name-mapper"),
-    Provider::refuses("saml-user-attribute-mapper"),
-    Provider::refuses("saml-user-attribute-nameid-mapper"),
-    Provider::refuses("saml-user-property-mapper"),
-    Provider::refuses("saml-user-session-note-mapper"),
+    Provider::run(
+        "saml-audience-mapper",
+        &[&[("included.client.audience", Run), ("included.custom.audience", Run)]],
+    ),
+    Provider::run("saml-audience-resolve-mapper", &[]),
+    Provider::run("saml-authn-context-class-ref-mapper", &[]),
+    Provider::run("saml-group-membership-mapper", &[SAML_ATTRIBUTE, &[("single", Run), ("full.path", Run)]]),
+    Provider::run("saml-hardcode-attribute-mapper", &[SAML_ATTRIBUTE, &[("attribute.value", Run)]]),
+    Provider::run("saml-hardcode-role-mapper", &[&[("role", Run)]]),
+    Provider::run("saml-organization-group-membership-mapper", &[&[("addGroupRoleMappings", Run)]]),
+    Provider::run("saml-organization-membership-mapper", &[]),
+    Provider::run("saml-role-list-mapper", &[SAML_ATTRIBUTE, &[("single", Run)]]),
+    Provider::run("saml-role-name-mapper", &[&[("role", Run), ("new.role.name", Run)]]),
+    Provider::run(
+        "saml-user-attribute-mapper",
+        &[SAML_ATTRIBUTE, &[("user.attribute", Run), ("aggregate.attrs", Run)]],
+    ),
+    Provider::run(
+        "saml-user-attribute-nameid-mapper",
+        &[&[("mapper.nameid.format", Run), ("user.attribute", Run)]],
+    ),
+    Provider::run("saml-user-property-mapper", &[SAML_ATTRIBUTE, &[("user.attribute", Run)]]),
+    Provider::run("saml-user-session-note-mapper", &[SAML_ATTRIBUTE, &[("note", Run)]]),
 ];

@@ -284,11 +284,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         IfTrue,
         NO_ENDPOINTS,
     ),
-    Settings::harmless(
-        &["acr.uri.map", "saml.signature.algorithm", "saml.descriptor.cache.seconds"],
-        IF_SET,
-        "applies only to SAML, which is refused",
-    ),
+    Settings::run(&["acr.uri.map", "saml.signature.algorithm", "saml.descriptor.cache.seconds"]),
     Settings::harmless(
         &["client-types"],
         IF_SET,

@@ -1,11 +1,14 @@
-//! Reports clients whose protocol or authenticator is not built.
+//! Reports clients whose protocol, authenticator or SAML algorithms are not built.
 
 use std::collections::HashMap;
+
+use keyraft_model::{Client, saml_attribute as attribute};
+use keyraft_wire::saml::signature::{Certificate, SignatureMethod};
 
 use crate::{
     admin::flows::providers::{self, Kind},
     auth::client_access,
-    realm::group_index::Groups,
+    realm::{group_index::Groups, saml_encryption},
     transfer::realm_data::RealmData,
 };
 
@@ -18,11 +21,34 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
         if client.is_confidential() && !is_built {
             unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not built"));
         }
-        if !client.is_openid_connect() {
+        if client.is_saml() {
+            let problems = saml_problems(client).into_iter();
+            unbuilt
+                .extend(problems.map(|problem| format!("client {name:?}: {problem}; it gets no assertions")));
+        } else if !client.is_openid_connect() {
             let protocol = client.protocol.as_deref().unwrap_or_default();
             unbuilt.push(format!("client {name:?}: the protocol {protocol:?} is not built"));
         }
     }
+}
+
+/// Returns the reasons why a SAML client's assertions cannot be signed or encrypted as its settings demand.
+fn saml_problems(client: &Client) -> Vec<String> {
+    let mut problems = Vec::new();
+    if client.is_attribute(attribute::SERVER_SIGNATURE) || client.is_attribute(attribute::ASSERTION_SIGNATURE)
+    {
+        let method = SignatureMethod::for_signing(client.attribute(attribute::SIGNATURE_ALGORITHM));
+        problems.extend(method.err().map(|error| error.to_string()));
+    }
+    if !client.is_attribute(attribute::ENCRYPT) {
+        return problems;
+    }
+    problems.extend(saml_encryption::of(client).err().map(|error| error.to_string()));
+    let certificate = client.attribute(attribute::ENCRYPTION_CERTIFICATE).unwrap_or_default();
+    if !client.is_attribute(attribute::USE_METADATA_URL) && Certificate::parse(certificate).is_err() {
+        problems.push(format!("{} is missing or unusable", attribute::ENCRYPTION_CERTIFICATE));
+    }
+    problems
 }
 
 /// Reports the admitted roles and groups that the realm does not have.

@@ -3,7 +3,7 @@
 use keyraft_model::ProtocolMapper;
 
 use crate::{
-    admin::mappers::{blocks_tokens, bounds},
+    admin::mappers::{blocks_tokens, bounds, saml},
     realm::{
         settings::{Provider, mappers::MAPPERS},
         support::Support,
@@ -12,17 +12,49 @@ use crate::{
 };
 
 pub(super) fn mappers(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
-    for client in data.clients.iter().map(|entry| &entry.client).filter(|client| client.is_openid_connect()) {
-        report(&format!("client {:?}", client.client_id), &client.protocol_mappers, unbuilt, ignored);
+    for client in data.clients.iter().map(|entry| &entry.client) {
+        let owner = format!("client {:?}", client.client_id);
+        report(&owner, client.protocol.as_deref(), &client.protocol_mappers, unbuilt, ignored);
     }
     for scope in &data.parts.client_scopes {
-        if scope.protocol.as_deref().is_none_or(|protocol| protocol == "openid-connect") {
-            report(&format!("client scope {:?}", scope.name), &scope.protocol_mappers, unbuilt, ignored);
+        let owner = format!("client scope {:?}", scope.name);
+        report(&owner, scope.protocol.as_deref(), &scope.protocol_mappers, unbuilt, ignored);
+    }
+}
+
+fn report(
+    owner: &str,
+    protocol: Option<&str>,
+    all: &[ProtocolMapper],
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    match protocol {
+        None | Some("openid-connect") => of_tokens(owner, all, unbuilt, ignored),
+        Some("saml") => of_assertions(owner, all, unbuilt, ignored),
+        Some(_) => {}
+    }
+}
+
+fn of_assertions(owner: &str, all: &[ProtocolMapper], unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    for mapper in all.iter().filter(|mapper| mapper.protocol == "saml") {
+        let subject = format!("{owner}: the mapper {:?} ({})", mapper.name, mapper.protocol_mapper);
+        match saml::defect(mapper) {
+            Some(cause) if saml::blocks_assertions(mapper) => {
+                unbuilt.push(format!(
+                    "{subject} cannot run ({cause}); assertions that it applies to are refused"
+                ));
+            }
+            Some(cause) => ignored.push(format!("{subject} does not run: {cause}")),
+            None if Provider::find(MAPPERS, &mapper.protocol_mapper).is_none() => {
+                ignored.push(format!("{subject} is not built; assertions lack its attributes"));
+            }
+            None => {}
         }
     }
 }
 
-fn report(owner: &str, all: &[ProtocolMapper], unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+fn of_tokens(owner: &str, all: &[ProtocolMapper], unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
     for mapper in all.iter().filter(|mapper| mapper.protocol == "openid-connect") {
         let subject = format!("{owner}: the mapper {:?} ({})", mapper.name, mapper.protocol_mapper);
         let support = Provider::find(MAPPERS, &mapper.protocol_mapper).map(|provider| provider.support);

@@ -1,6 +1,7 @@
 //! Reports realm settings and client attributes that are set and do not run. Values are never printed: some are secrets.
 
 use keyraft_model::{
+    Client,
     branding::{ThemeKind, is_built_in_theme},
     client_attribute, locale,
 };
@@ -9,7 +10,7 @@ use serde_json::Value;
 use super::few;
 use crate::{
     realm::{
-        settings::{Settings, client, realm},
+        settings::{Settings, client, realm, saml_client},
         support::Support,
     },
     transfer::{realm_data::RealmData, realm_defaults},
@@ -20,10 +21,14 @@ const THEME_PARTS: &str = "pages and emails get only the theme's messages and im
                            installed; its FreeMarker templates and Keycloak stylesheets are not used";
 
 pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
-    let names = client::ATTRIBUTES.iter().flat_map(|group| group.names.iter().map(move |name| (group, name)));
-    for (group, name) in names.filter(|(group, _)| group.support != Support::Run) {
+    let of_oidc = client::ATTRIBUTES.iter().map(|group| (group, false));
+    let groups = of_oidc.chain(saml_client::ATTRIBUTES.iter().map(|group| (group, true)));
+    let names =
+        groups.flat_map(|(group, of_saml)| group.names.iter().map(move |name| (group, of_saml, name)));
+    for (group, of_saml, name) in names.filter(|(group, ..)| group.support != Support::Run) {
+        let has_protocol = if of_saml { Client::is_saml } else { Client::is_openid_connect };
         let clients = data.clients.iter().map(|entry| &entry.client).filter(|client| {
-            client.is_openid_connect() && client.attribute(name).is_some_and(|value| group.is_reported(value))
+            has_protocol(client) && client.attribute(name).is_some_and(|value| group.is_reported(value))
         });
         let ids: Vec<_> = clients.map(|client| client.client_id.clone()).collect();
         match group.support {
