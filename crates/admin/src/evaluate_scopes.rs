@@ -1,6 +1,9 @@
 //! `clients/{id}/evaluate-scopes`: previews the contents of a client's tokens for a requested scope.
 
-use keyraft_model::{ClientUuid, ProtocolMapper, Role, UserId};
+use std::sync::Arc;
+
+use keyraft_core::{ClientView, UserRecord, realm::authz};
+use keyraft_model::{ClientScope, ClientUuid, ProtocolMapper, Role, UserId};
 use keyraft_oidc::{
     example::{Example, ExampleRequest, example},
     tokens::GrantedScopes,
@@ -24,12 +27,43 @@ pub(crate) async fn userinfo(cx: Context) -> Result<Reply, Error> {
     generate_example(&cx, Example::UserInfo).await
 }
 
-/// Generates an example token. It reveals the user's attributes, so the caller must be allowed to view users.
-async fn generate_example(cx: &Context, kind: Example) -> Result<Reply, Error> {
+/// `GET …/generate-example-saml-response`. Keycloak sends the XML as a JSON string.
+pub(crate) async fn saml_response(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
+    let user = example_user(&cx, &client).await?;
+    let request = keyraft_saml::example::ExampleRequest {
+        realm: &cx.realm,
+        issuer: &cx.origin.issuer(&cx.realm.settings),
+        base_url: cx.origin.realm_base(&cx.realm.settings),
+        client: &client,
+        user: &user,
+        scope: cx.query.get("scope"),
+    };
+    let xml = keyraft_saml::example::response(&cx.core, request).await?;
+    let missing = || Error::not_found("Could not generate a SAML response for the given user and client");
+    Ok(Reply::Json(xml.ok_or_else(missing)?.into()))
+}
+
+/// Returns the user of an example. It reveals their attributes, so the caller must be allowed to view them.
+async fn example_user(cx: &Context, client: &ClientView) -> Result<Arc<UserRecord>, Error> {
     let user = cx.query.filled("userId").ok_or_else(|| Error::not_found("No userId provided"))?;
     let user = cx.core.example_token_user(&cx.actor, &cx.realm, &client.client, &UserId::from(user)).await?;
-    let user = user.ok_or_else(|| Error::not_found("No user found"))?;
+    user.ok_or_else(|| Error::not_found("No user found"))
+}
+
+/// Returns the client scopes that apply with the `scope` parameter.
+fn scopes<'a>(cx: &'a Context, client: &'a ClientView) -> Vec<&'a ClientScope> {
+    let requested = cx.query.get("scope");
+    if !client.client.is_saml() {
+        return GrantedScopes::of(&cx.realm, client, requested).iter().collect();
+    }
+    let ids = keyraft_saml::assertions::requested_scopes(&cx.realm, &client.client, requested);
+    ids.iter().filter_map(|id| cx.realm.scopes.get(id)).collect()
+}
+
+async fn generate_example(cx: &Context, kind: Example) -> Result<Reply, Error> {
+    let client = cx.client().await?;
+    let user = example_user(cx, &client).await?;
     let case = ExampleRequest {
         realm: &cx.realm,
         issuer: &cx.origin.issuer(&cx.realm.settings),
@@ -74,7 +108,6 @@ fn narrowed(mut claims: Value, audience: &str) -> Option<Value> {
 /// `GET …/protocol-mappers`: every effective mapper and its container.
 pub(crate) async fn mappers(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let scopes = GrantedScopes::of(&cx.realm, &client, cx.query.get("scope"));
     let row = |mapper: &ProtocolMapper, (id, name, kind): (&str, &str, &str)| {
         json!({
             "mapperId": mapper.id,
@@ -86,7 +119,7 @@ pub(crate) async fn mappers(cx: Context) -> Result<Reply, Error> {
         })
     };
     let mut shown: Vec<Value> = Vec::new();
-    for scope in scopes.iter() {
+    for scope in scopes(&cx, &client) {
         let of = (scope.id.as_str(), scope.name.as_str(), "client-scope");
         shown.extend(scope.protocol_mappers.iter().map(|mapper| row(mapper, of)));
     }
@@ -109,8 +142,7 @@ pub(crate) async fn not_granted(cx: Context) -> Result<Reply, Error> {
 async fn roles(cx: &Context, wanted: bool) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let container = container(cx).await?;
-    let roles_in_scope =
-        GrantedScopes::of(&cx.realm, &client, cx.query.get("scope")).roles(&cx.realm, &client);
+    let roles_in_scope = authz::roles_in_scope(&cx.realm, &client, &scopes(cx, &client));
     let is_carried =
         |role: &Role| roles_in_scope.as_ref().is_none_or(|roles_in_scope| roles_in_scope.contains(&role.id));
     let roles = cx.realm.roles.of(container.as_ref()).filter(|role| is_carried(role) == wanted);

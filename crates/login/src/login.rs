@@ -36,6 +36,11 @@ impl Login {
         Self(Arc::new(Services { core, protocols, sealing }))
     }
 
+    /// The protocol of a client.
+    pub fn protocol(&self, client: &keyraft_model::Client) -> &Arc<dyn Protocol> {
+        self.0.protocols.of(client)
+    }
+
     /// The protocol of the browser's client.
     pub(crate) fn protocol_of(&self, browser: &Browser) -> &Arc<dyn Protocol> {
         self.0.protocols.of(&browser.client.client)

@@ -3,6 +3,8 @@
 //! The login depends on neither OAuth nor SAML. A protocol passes it a [`LoginRequest`] and implements [`Protocol`],
 //! which determines the grant for an authenticated user and the response to the client.
 
+mod exchange;
+
 use std::sync::Arc;
 
 use axum::response::Response;
@@ -16,6 +18,7 @@ use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
 
+pub use self::exchange::{AssertionRequest, Exchanged};
 use crate::{
     logout::{FrontChannel, LogoutMessage},
     realm_request::RealmRequest,
@@ -223,6 +226,12 @@ pub trait Protocol: Send + Sync {
         finished: &'a Finished,
         granted: Granted<'a>,
     ) -> BoxFuture<'a, (Response, EventDetails)>;
+
+    /// Returns an assertion for one of its clients, which another client has requested by token exchange.
+    fn exchange_assertion<'a>(&'a self, _: AssertionRequest<'a>) -> BoxFuture<'a, Result<Exchanged, Error>> {
+        let refused = Exchanged::Refused("the protocol of the audience has no assertions".to_owned());
+        Box::pin(std::future::ready(Ok(refused)))
+    }
 
     /// Notifies a client that a session has ended. Succeeds without a request if the client wants no notification.
     fn notify_logout<'a>(

@@ -126,6 +126,9 @@ pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form
         if legacy::is_for_provider(grant, &cx) {
             return Ok(cors.open(Box::pin(legacy::provider_tokens(cx, events)).await));
         }
+        if legacy::is_for_assertion(grant, &cx) {
+            return Ok(cors.open(Box::pin(legacy::assertion(cx, events)).await));
+        }
         let answer = match redeem(grant, cx).await {
             Ok(tokens) => {
                 events.issued(&client, &tokens);

@@ -1,10 +1,38 @@
 //! Builds the assertion about a signed-in user.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
-use keyraft_cluster::session::{ClientSession, Notes, UserSession};
-use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord};
-use keyraft_model::{ClientUuid, ScopeId, UnixMs};
-use keyraft_wire::saml::{assertion::NameId, xml::Element};
+mod attributes;
+mod class_refs;
+pub(crate) mod exchange;
+mod mappers;
+mod names;
+
+use keyraft_cluster::{
+    handle,
+    session::{Kind, Notes, UserSession},
+};
+use keyraft_core::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    realm::{limits, saml_encryption},
+};
+use keyraft_model::{Client, ClientUuid, DurationMs, ScopeId, UnixMs, saml_attribute as attribute};
+use keyraft_wire::saml::{
+    self,
+    assertion::{Assertion, AuthnStatement, Conditions, Confirmation, NameId},
+    message::{self, Header, ResponseKind, Status, StatusResponse},
+    uri,
+    xml::{self, Element},
+};
+
+pub use self::mappers::requested_scopes;
+use self::mappers::{Mappers, Subject};
+pub(crate) use self::names::{example_name_id, name_id, name_id_notes, noted_name_id};
+use crate::client;
+
+/// The time by which `NotBefore` lies in the past, for service providers whose clock is behind.
+const CLOCK_SKEW: DurationMs = DurationMs::from_secs(2);
+
+/// The lifetime in seconds if neither the client nor the realm has a positive one.
+const FALLBACK_LIFESPAN: i64 = 60;
 
 /// The facts of one login that an assertion states.
 #[derive(Clone, Copy, Debug)]
@@ -18,8 +46,10 @@ pub(crate) struct Authentication<'a> {
     /// The client scopes whose mappers and role scope mappings apply.
     pub(crate) scopes: &'a [ScopeId],
     pub(crate) name_id: &'a NameId,
-    /// The assertion consumer URL.
+    /// The assertion consumer URL. Only an example can have an empty one.
     pub(crate) recipient: &'a str,
+    /// Whether the response travels by the redirect binding, whose signature has no `KeyInfo`.
+    pub(crate) by_redirect: bool,
     pub(crate) in_response_to: Option<&'a str>,
     /// The requested `AuthnContextClassRef` that the login has met.
     pub(crate) class_ref: Option<&'a str>,
@@ -29,34 +59,153 @@ pub(crate) struct Authentication<'a> {
     pub(crate) now: UnixMs,
 }
 
-/// Returns a user's name for a client, and stores a persistent one on its first use. `requested` is the format in the
-/// request's `NameIDPolicy`. `None` means `InvalidNameIDPolicy`: the user has no such name.
-pub(crate) async fn name_id(
-    core: &Core,
-    realm: &RealmView,
-    client: &ClientView,
-    user: &UserRecord,
-    requested: Option<&str>,
-) -> Result<Option<NameId>, Error> {
-    todo!()
+impl Authentication<'_> {
+    fn recipient(&self) -> Option<&str> {
+        Some(self.recipient).filter(|url| !url.is_empty())
+    }
+
+    /// Writes a successful `Response` around an assertion.
+    pub(crate) fn enclose(&self, assertion: Element, key_hint: Option<String>) -> Element {
+        let response = StatusResponse {
+            header: Header { key_hint, ..Header::new(self.issuer, self.recipient(), self.now) },
+            in_response_to: self.in_response_to.map(str::to_owned),
+            status: Status::success(),
+        };
+        response.to_element(ResponseKind::Authentication).with_child(assertion)
+    }
 }
 
 /// Returns the unsigned `Response`. Its assertion is signed and encrypted as the client's settings demand.
 pub(crate) async fn response(core: &Core, authentication: Authentication<'_>) -> Result<Element, Error> {
-    todo!()
+    let (realm, client) = (authentication.realm, &authentication.client.client);
+    let wants_key_hint = authentication.by_redirect
+        && client.is_attribute(attribute::SERVER_SIGNATURE)
+        && client.is_attribute(attribute::KEY_INFO_EXTENSION);
+    let key_hint =
+        if wants_key_hint { client::signer(realm, client).map_err(unusable)?.key_name() } else { None };
+    Ok(authentication.enclose(protected(core, authentication).await?, key_hint))
 }
 
-/// Returns the notes in which a client session keeps the name that its client was given.
-pub(crate) fn name_id_notes(name_id: &NameId) -> Notes {
-    todo!()
+/// Returns the assertion, signed and encrypted as the client's settings demand.
+async fn protected(core: &Core, authentication: Authentication<'_>) -> Result<Element, Error> {
+    let (realm, client) = (authentication.realm, &authentication.client.client);
+    let mut element = assertion(core, authentication).await?.to_element();
+    if client.is_attribute(attribute::ASSERTION_SIGNATURE) {
+        element = client::signer(realm, client).and_then(|signer| signer.sign(element)).map_err(unusable)?;
+    }
+    if !client.is_attribute(attribute::ENCRYPT) {
+        return Ok(element);
+    }
+    let encryption = saml_encryption::of(client).map_err(unusable)?;
+    let certificate = client::encryption_certificate(core, realm, client).await.map_err(unusable)?;
+    encryption.encrypt(&element, "EncryptedAssertion", &certificate).map_err(unusable)
 }
 
-/// Returns the name that a client was given.
-pub(crate) fn noted_name_id(session: &ClientSession) -> Option<NameId> {
-    todo!()
+/// Returns the statements about the user, with the results of the client's mappers.
+pub(crate) async fn assertion(core: &Core, authentication: Authentication<'_>) -> Result<Assertion, Error> {
+    let Authentication { realm, client, user, session, now, .. } = authentication;
+    let mappers = Mappers::of(realm, client, user, authentication.scopes);
+    let subject = Subject::gather(core, &authentication, &mappers).await?;
+    let (attributes, audiences) = (attributes::of(&mappers, &subject), mappers.audiences(&subject));
+    // Service providers identify users by attributes too, so an altered value could name another user.
+    if let Some(unfit) = attributes.iter().find(|one| !one.values.iter().all(|value| xml::can_hold(value))) {
+        return Err(refusal(format!("the attribute {:?} has a character that XML cannot hold", unfit.name)));
+    }
+    if !audiences.iter().all(|audience| xml::can_hold(audience)) {
+        return Err(refusal("an audience has a character that XML cannot hold".to_owned()));
+    }
+    let not_before = now.minus(CLOCK_SKEW);
+    let end = |of_realm| Some(not_before.plus(lifespan(&client.client, of_realm)));
+    let statement = client.client.is_attribute(attribute::AUTHN_STATEMENT).then(|| AuthnStatement {
+        instant: authentication.auth_time,
+        session_index: Some(session_index(&session.sid, &client.client.id)),
+        session_not_on_or_after: Some(now.plus(realm.session_max(false))),
+        class_ref: Some(
+            mappers.class_ref(&authentication).unwrap_or_else(|| uri::CONTEXT_UNSPECIFIED.to_owned()),
+        ),
+    });
+    Ok(Assertion {
+        id: message::new_id(),
+        issue_instant: now,
+        issuer: authentication.issuer.to_owned(),
+        name_id: Some(authentication.name_id.clone()),
+        confirmations: vec![Confirmation {
+            method: uri::CONFIRMATION_BEARER.to_owned(),
+            in_response_to: authentication.in_response_to.map(str::to_owned),
+            not_before: None,
+            not_on_or_after: end(realm.access_token_lifespan),
+            recipient: authentication.recipient().map(str::to_owned),
+        }],
+        conditions: Some(Conditions {
+            not_before: Some(not_before),
+            not_on_or_after: end(realm.access_code_lifespan),
+            audience_restrictions: vec![audiences],
+            is_one_time_use: client.client.is_attribute(attribute::ONE_TIME_USE),
+            others: Vec::new(),
+        }),
+        authn_statements: statement.into_iter().collect(),
+        attributes,
+    })
+}
+
+/// Returns the client's assertion lifespan, or else the realm's setting in seconds.
+fn lifespan(client: &Client, of_realm: i64) -> DurationMs {
+    let settings = client.attribute_number(attribute::ASSERTION_LIFESPAN).into_iter().chain([of_realm]);
+    let mut valid = settings.filter(|secs| (1..=i64::from(i32::MAX)).contains(secs));
+    DurationMs::from_secs(valid.next().unwrap_or(FALLBACK_LIFESPAN))
 }
 
 /// Returns the `SessionIndex` of a client session, in Keycloak's form.
 pub(crate) fn session_index(sid: &str, client: &ClientUuid) -> String {
     format!("{sid}::{client}")
+}
+
+/// Returns a session that is never stored, for an assertion that belongs to no login.
+pub(crate) fn transient_session(realm: &RealmView, user: &UserRecord, now: UnixMs) -> UserSession {
+    UserSession {
+        sid: handle::new_sid(&realm.id, &user.user.id),
+        kind: Kind::Online,
+        realm: realm.id.clone(),
+        user: user.user.id.clone(),
+        started: now,
+        last_use: now,
+        expires: now,
+        limits: limits::of_session(&realm.settings, Kind::Online, false),
+        remember_me: false,
+        ip_address: String::new(),
+        notes: Notes::new(),
+        clients: std::iter::empty().collect(),
+    }
+}
+
+/// The error for settings or data from which no assertion can be made.
+fn refusal(rule: String) -> Error {
+    Error::Invalid { field: "assertion".to_owned(), rule }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+fn unusable(error: saml::Error) -> Error {
+    refusal(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn assertion_lifespan_of_the_client_applies_only_if_it_is_a_positive_number() {
+        for (setting, of_realm, secs) in [
+            ("90", 300, 90),
+            ("0", 300, 300),
+            ("-1", 300, 300),
+            ("soon", 300, 300),
+            ("9999999999", 300, 300),
+            ("", 0, 60),
+        ] {
+            let mut client = Client::default();
+            client.attributes.insert(attribute::ASSERTION_LIFESPAN.to_owned(), setting.to_owned());
+
+            assert_eq!(lifespan(&client, of_realm).secs(), secs, "{setting}");
+        }
+    }
 }

@@ -6,7 +6,8 @@ use futures::future::BoxFuture;
 use keyraft_cluster::command::LogoutNotification;
 use keyraft_core::{ClientView, Core, Error, RealmView};
 use keyraft_login::protocol::{
-    AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol,
+    AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted, LoginRequest,
+    Protocol,
 };
 use keyraft_model::UnixMs;
 
@@ -67,6 +68,13 @@ impl Protocol for SamlProtocol {
         why: AbortReason,
     ) -> BoxFuture<'a, Response> {
         todo!()
+    }
+
+    fn exchange_assertion<'a>(
+        &'a self,
+        request: AssertionRequest<'a>,
+    ) -> BoxFuture<'a, Result<Exchanged, Error>> {
+        Box::pin(crate::assertions::exchange::assertion(&self.core, request))
     }
 
     fn notify_logout<'a>(

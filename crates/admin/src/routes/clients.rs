@@ -41,7 +41,7 @@ routes! {
     DELETE "~/clients/{client-uuid}/default-client-scopes/{clientScopeId}" ManageClients => scope_lists::remove_client_default;
     GET "~/clients/{client-uuid}/evaluate-scopes/generate-example-access-token" ViewClients => evaluate_scopes::access_token;
     GET "~/clients/{client-uuid}/evaluate-scopes/generate-example-id-token" ViewClients => evaluate_scopes::id_token;
-    GET "~/clients/{client-uuid}/evaluate-scopes/generate-example-saml-response" ViewClients;
+    GET "~/clients/{client-uuid}/evaluate-scopes/generate-example-saml-response" ViewClients => evaluate_scopes::saml_response;
     GET "~/clients/{client-uuid}/evaluate-scopes/generate-example-userinfo" ViewClients => evaluate_scopes::userinfo;
     GET "~/clients/{client-uuid}/evaluate-scopes/protocol-mappers" ViewClients => evaluate_scopes::mappers;
     GET "~/clients/{client-uuid}/evaluate-scopes/scope-mappings/{roleContainerId}/granted" ViewClients => evaluate_scopes::granted;

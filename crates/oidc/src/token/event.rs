@@ -35,11 +35,11 @@ impl GrantEvents<'_> {
         self.oidc.core.events.passed(&self.req.realm.settings, self.kind(), event);
     }
 
-    /// Emits the event of an exchange that returned an identity provider's token.
-    pub(crate) fn exchanged_for_provider(&self, client: &ClientView) {
+    /// Emits the event of an exchange that returned an identity provider's token or a SAML assertion.
+    pub(crate) fn exchanged_without_tokens(&self, client: &ClientView, session_id: Option<String>) {
         let mut details = self.details(Some(client));
         details.extend(self.of_exchange(true));
-        self.oidc.core.events.emit(&Event { details, ..self.event(self.kind(), Some(client)) });
+        self.oidc.core.events.emit(&Event { session_id, details, ..self.event(self.kind(), Some(client)) });
     }
 
     fn of_tokens(&self, client: &ClientView, tokens: &TokenSet) -> Event {

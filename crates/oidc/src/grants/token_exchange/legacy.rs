@@ -1,13 +1,16 @@
 //! Version 1 of Keycloak's token exchange, behind the feature `token-exchange`.
 //!
 //! A request first finds its subject: the user of a token of this realm, the user of a provider's token, or a user to
-//! impersonate. It then gets either tokens that carry the scopes and claims of a target client, or a provider's token.
+//! impersonate. It then gets tokens that carry the scopes and claims of a target client, a SAML assertion for that
+//! client, or a provider's token.
+//!
 //! Fine-grained admin permissions decide everything except the exchange of a client's own token.
 
 mod refusal;
 mod session;
 mod subject;
 mod to_provider;
+mod to_saml;
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -19,6 +22,7 @@ use keyraft_wire::oauth::{scope, token_request::GrantType};
 pub use self::refusal::Refusal;
 use self::subject::Subject;
 pub(crate) use self::to_provider::{is_requested as is_for_provider, respond as provider_tokens};
+pub(crate) use self::to_saml::{is_requested as is_for_assertion, respond as assertion};
 use super::{ExchangeError, check_consent, check_holder, standard_subject, without_offline};
 use crate::{
     grants::{GrantContext, GrantError},

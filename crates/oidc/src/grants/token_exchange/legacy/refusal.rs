@@ -42,6 +42,11 @@ pub enum Refusal {
     NotInSession,
     #[error("linked token is expired")]
     TokenExpired,
+    #[error("Client requires assertion consumer url set up")]
+    NoRecipient,
+    /// The response does not say why, because the reason concerns another client's settings.
+    #[error("{0}")]
+    NoAssertion(String),
 }
 
 impl Refusal {
@@ -52,7 +57,10 @@ impl Refusal {
             Self::NotAllowed(_) => return denied("Client not allowed to exchange".to_owned()),
             Self::NotHolder => return denied(self.to_string()),
             Self::External(error) => return external(error),
-            Self::ConsentRequired => ErrorCode::InvalidClient,
+            Self::NoAssertion(_) => {
+                return ErrorResponse::bad_request(ErrorCode::InvalidRequest, "Can not get SAML 2.0 token");
+            }
+            Self::ConsentRequired | Self::NoRecipient => ErrorCode::InvalidClient,
             Self::Unprotected(_) | Self::NoSubject | Self::SubjectType | Self::UnknownRequestedIssuer => {
                 ErrorCode::InvalidRequest
             }
@@ -70,7 +78,10 @@ impl Refusal {
         match self {
             Self::NotAllowed(_) | Self::NotHolder | Self::Unprotected(_) => "not_allowed",
             Self::ConsentRequired => "consent_denied",
-            Self::NoSubject | Self::ProviderTokenType | Self::NotInSession => "invalid_request",
+            Self::NoSubject | Self::ProviderTokenType | Self::NotInSession | Self::NoAssertion(_) => {
+                "invalid_request"
+            }
+            Self::NoRecipient => "invalid_client",
             Self::UnknownSubjectIssuer => "invalid_issuer",
             Self::ExternalType => "invalid_token_type",
             Self::UnknownRequestedIssuer => "unknown_identity_provider",

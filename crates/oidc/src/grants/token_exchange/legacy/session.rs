@@ -1,7 +1,7 @@
 //! Joins or starts the session of the exchanged tokens.
 
 use keyraft_cluster::{
-    command::{AttachClient, StartSession},
+    command::{AttachClient, NewClientSession, StartSession},
     handle,
     session::{Kind, Notes, UserSession},
 };
@@ -18,7 +18,7 @@ use super::subject::{Origin, Presented, Subject};
 use crate::{
     grants::{
         GrantContext, GrantError,
-        token_exchange::{client_session, join, link_to_subject_client, with_guest},
+        token_exchange::{ExchangeError, client_session, join, link_to_subject_client, with_guest},
     },
     tokens::issue::Issued,
 };
@@ -59,6 +59,35 @@ pub(super) async fn enter(
         session = with_guest(session, target, scope.to_owned(), now);
     }
     Ok(Entered { session: Some(session), now, is_guest, is_refreshable })
+}
+
+/// Adds the client session of an assertion's audience to an online session, so that a logout reaches it.
+///
+/// An existing one stays, because its notes hold the name under which the service provider knows the browser's login.
+pub(super) async fn add_service_provider(
+    cx: &GrantContext<'_>,
+    entered: &Entered,
+    target: &Client,
+    client: NewClientSession,
+) -> Result<(), GrantError> {
+    let session =
+        entered.session.as_ref().filter(|session| session.kind == Kind::Online && !entered.is_guest);
+    let Some(session) = session.filter(|session| !is_live(cx, session, target, entered.now)) else {
+        return Ok(());
+    };
+    let command = AttachClient {
+        sid: session.sid.clone(),
+        realm: session.realm.clone(),
+        user: session.user.clone(),
+        client,
+        code: None,
+        login: None,
+        notes: Notes::new(),
+    };
+    match cx.oidc.core.sessions.attach(command).await? {
+        Started::Started { .. } => Ok(()),
+        Started::NoSession | Started::OtherUser | Started::LoginTaken => Err(ExchangeError::Subject.into()),
+    }
 }
 
 /// Adds the client and the target to the subject token's session. Revoking the subject token's client ends both.

@@ -33,7 +33,7 @@ pub(crate) async fn respond(cx: GrantContext<'_>, events: GrantEvents<'_>) -> Re
     let mut link_url = None;
     let (status, mut body) = match retrieve(cx, &mut link_url).await {
         Ok(body) => {
-            events.exchanged_for_provider(cx.client);
+            events.exchanged_without_tokens(cx.client, None);
             (StatusCode::OK, body)
         }
         Err(error) => {

@@ -1,0 +1,40 @@
+//! The input and result of a token exchange whose target client uses another protocol than OAuth.
+
+use keyraft_cluster::{command::NewClientSession, session::UserSession};
+use keyraft_core::{ClientView, RealmView, UserRecord};
+use keyraft_model::{DurationMs, UnixMs};
+
+/// A permitted exchange for an assertion.
+#[derive(Clone, Copy, Debug)]
+pub struct AssertionRequest<'a> {
+    /// The realm.
+    pub realm: &'a RealmView,
+    /// The realm's issuer.
+    pub issuer: &'a str,
+    /// The client that the assertion is for.
+    pub client: &'a ClientView,
+    /// The subject.
+    pub user: &'a UserRecord,
+    /// The subject's session; `None` for a token without one.
+    pub session: Option<&'a UserSession>,
+    /// The current time by the cluster's clock.
+    pub now: UnixMs,
+}
+
+/// The result of [`Protocol::exchange_assertion`](super::Protocol::exchange_assertion).
+#[derive(Clone, Debug)]
+pub enum Exchanged {
+    /// The assertion.
+    Issued {
+        /// Its XML.
+        xml: String,
+        /// The time for which it is valid.
+        lifespan: DurationMs,
+        /// The client session through which the client takes part in single logout.
+        client: NewClientSession,
+    },
+    /// The client has no assertion consumer URL.
+    NoRecipient,
+    /// No assertion can be made, for this reason.
+    Refused(String),
+}

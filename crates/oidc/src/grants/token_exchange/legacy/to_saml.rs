@@ -1,0 +1,88 @@
+//! Answers a request for the token type `saml2`: an assertion for the SAML client in `audience`.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_crypto::encoding;
+use keyraft_login::protocol::{AssertionRequest, Exchanged};
+use keyraft_wire::oauth::token_request::GrantType;
+use serde_json::{Value, json};
+
+use super::{Refusal, session, subject::Subject, target};
+use crate::{
+    error_response::json,
+    grants::{
+        GrantContext, GrantError,
+        token_exchange::{check_consent, without_offline},
+    },
+    token::{TokenError, admit, event::GrantEvents},
+    tokens::GrantedScopes,
+};
+
+const SAML2: &str = "urn:ietf:params:oauth:token-type:saml2";
+
+/// Whether the request asks for an assertion.
+pub(crate) fn is_requested(grant: GrantType, cx: &GrantContext<'_>) -> bool {
+    grant == GrantType::TokenExchange
+        && cx.params.get("requested_token_type") == Some(SAML2)
+        && super::applies(cx)
+}
+
+/// Returns the response, and emits its event.
+pub(crate) async fn respond(cx: GrantContext<'_>, events: GrantEvents<'_>) -> Response {
+    let answer = async {
+        let (key, _) = admit(GrantType::TokenExchange, cx).await?;
+        Ok::<_, TokenError>(issue(GrantContext { key: key.as_deref(), ..cx }).await?)
+    };
+    match answer.await {
+        Ok((body, sid)) => {
+            events.exchanged_without_tokens(cx.client, sid);
+            json(StatusCode::OK, body.to_string())
+        }
+        Err(error) => {
+            events.emit_error(Some(cx.client), &error);
+            error.error_response().into_response()
+        }
+    }
+}
+
+/// Returns the body of the response, and the id of the assertion's session.
+async fn issue(cx: GrantContext<'_>) -> Result<(Value, Option<String>), GrantError> {
+    let subject = Subject::find(&cx).await?;
+    let reloaded = cx.request_for(&subject.user).await?;
+    let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
+    let (realm, requester) = (&cx.req.realm, &cx.client.client);
+    let target = target(&cx, subject.token()).await?;
+    if !target.client.is_saml() {
+        return Err(Refusal::NoAssertion("the audience is not a SAML client".to_owned()).into());
+    }
+    cx.require_admitted(requester, &subject.user).await?;
+    cx.require_admitted(&target.client, &subject.user).await?;
+    let scope =
+        without_offline(&GrantedScopes::of(realm, cx.client, None).permitted(realm, &subject.user).all());
+    check_consent(&cx, &subject.user, &scope).await?;
+    let entered = session::enter(&cx, &subject, requester, &scope, false).await?;
+    let request = AssertionRequest {
+        realm,
+        issuer: cx.req.issuer.as_str(),
+        client: &target,
+        user: &subject.user,
+        session: entered.session.as_ref(),
+        now: entered.now,
+    };
+    let (xml, lifespan, client) =
+        match cx.oidc.login.protocol(&target.client).exchange_assertion(request).await? {
+            Exchanged::Issued { xml, lifespan, client } => (xml, lifespan, client),
+            Exchanged::NoRecipient => return Err(Refusal::NoRecipient.into()),
+            Exchanged::Refused(reason) => return Err(Refusal::NoAssertion(reason).into()),
+        };
+    session::add_service_provider(&cx, &entered, &target.client, client).await?;
+    let body = json!({
+        "access_token": encoding::base64url(xml.as_bytes()),
+        "expires_in": lifespan.secs(),
+        "refresh_expires_in": 0,
+        "token_type": "Bearer",
+        "not-before-policy": 0,
+        "issued_token_type": SAML2,
+    });
+    Ok((body, entered.session.map(|session| session.sid)))
+}

@@ -1,0 +1,140 @@
+//! Chooses the format and the value of a user's name identifier.
+
+use keyraft_cluster::session::{ClientSession, Notes};
+use keyraft_core::{
+    ClientView, Core, Error, RealmView, UserRecord, auth::persistent_names, realm::user_values,
+};
+use keyraft_model::{Client, saml_attribute as attribute};
+use keyraft_wire::saml::{assertion::NameId, uri, xml};
+
+use super::mappers::Mappers;
+
+/// Keycloak's notes of a client session.
+const NAME_NOTE: &str = "SAML_NAME_ID";
+const FORMAT_NOTE: &str = "SAML_NAME_ID_FORMAT";
+
+/// The maximum length of a name in bytes. Every client session keeps one in memory.
+const MAX_NAME: usize = 2048;
+
+/// The origin of a name.
+enum Source {
+    /// The name is known, or the user has none.
+    Known(Option<String>),
+    /// The user has no persistent name for the client yet.
+    NewPersistent,
+}
+
+/// Returns a user's name for a client, and stores a persistent one on its first use. `requested` is the format in the
+/// request's `NameIDPolicy`. `None` means `InvalidNameIDPolicy`: the user has no such name.
+pub(crate) async fn name_id(
+    core: &Core,
+    realm: &RealmView,
+    client: &ClientView,
+    user: &UserRecord,
+    requested: Option<&str>,
+) -> Result<Option<NameId>, Error> {
+    let Some(format) = format(&client.client, requested) else { return Ok(None) };
+    let mappers = Mappers::of(realm, client, user, &client.client.default_client_scopes);
+    let value = match source(&mappers, &client.client, user, format) {
+        Source::Known(value) => value,
+        Source::NewPersistent => {
+            Some(Box::pin(core.persistent_name(realm, &user.user, &client.client.client_id)).await?)
+        }
+    };
+    Ok(value.and_then(|value| checked(value, format)))
+}
+
+/// Like [`name_id`], but a new persistent name is not stored.
+pub(crate) fn example_name_id(
+    realm: &RealmView,
+    client: &ClientView,
+    user: &UserRecord,
+    scopes: &[keyraft_model::ScopeId],
+) -> Option<NameId> {
+    let format = format(&client.client, None)?;
+    let value = match source(&Mappers::of(realm, client, user, scopes), &client.client, user, format) {
+        Source::Known(value) => value?,
+        Source::NewPersistent => persistent_names::generate(),
+    };
+    checked(value, format)
+}
+
+/// Returns the requested format, or the client's if that is forced or none is requested; `None` for an unknown one.
+fn format(client: &Client, requested: Option<&str>) -> Option<&'static str> {
+    if let Some(requested) = requested.filter(|_| !client.is_attribute(attribute::FORCE_NAME_ID_FORMAT)) {
+        let known =
+            [uri::NAME_ID_EMAIL, uri::NAME_ID_PERSISTENT, uri::NAME_ID_TRANSIENT, uri::NAME_ID_UNSPECIFIED];
+        return known.into_iter().find(|format| *format == requested);
+    }
+    Some(match client.attribute(attribute::NAME_ID_FORMAT) {
+        Some("email") => uri::NAME_ID_EMAIL,
+        Some("persistent") => uri::NAME_ID_PERSISTENT,
+        Some("transient") => uri::NAME_ID_TRANSIENT,
+        _ => uri::NAME_ID_UNSPECIFIED,
+    })
+}
+
+fn source(mappers: &Mappers<'_>, client: &Client, record: &UserRecord, format: &str) -> Source {
+    let user = &record.user;
+    let mut of_names = mappers.of_type("saml-user-attribute-nameid-mapper");
+    // A user without the mapped attribute gets no other name: it could be another user's value of that attribute.
+    if let Some(mapper) = of_names.find(|mapper| mapper.config("mapper.nameid.format") == Some(format)) {
+        let value =
+            mapper.config("user.attribute").and_then(|name| user_values::own_attribute(user, name).next());
+        return Source::Known(value.map(str::to_owned));
+    }
+    match format {
+        uri::NAME_ID_EMAIL => Source::Known(user.email.clone()),
+        uri::NAME_ID_TRANSIENT => Source::Known(Some(persistent_names::generate())),
+        uri::NAME_ID_PERSISTENT => persistent_names::stored(user, &client.client_id)
+            .map_or(Source::NewPersistent, |name| Source::Known(Some(name.to_owned()))),
+        _ => Source::Known(Some(user.username.clone())),
+    }
+}
+
+/// Refuses a name that would have to be altered, because the result could be another user's.
+fn checked(value: String, format: &str) -> Option<NameId> {
+    let is_usable = !value.trim().is_empty() && value.len() <= MAX_NAME && xml::can_hold(&value);
+    is_usable.then(|| NameId { value, format: Some(format.to_owned()), ..NameId::default() })
+}
+
+/// Returns the notes in which a client session keeps the name that its client was given.
+pub(crate) fn name_id_notes(name_id: &NameId) -> Notes {
+    let mut notes = Notes::new();
+    notes.insert(NAME_NOTE.into(), name_id.value.clone());
+    if let Some(format) = &name_id.format {
+        notes.insert(FORMAT_NOTE.into(), format.clone());
+    }
+    notes
+}
+
+/// Returns the name that a client was given.
+pub(crate) fn noted_name_id(session: &ClientSession) -> Option<NameId> {
+    let note = |name: &str| session.notes.get(name).cloned();
+    Some(NameId { value: note(NAME_NOTE)?, format: note(FORMAT_NOTE), ..NameId::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requested_name_id_format_wins_unless_the_clients_is_forced() {
+        let mut client = Client::default();
+        assert_eq!(format(&client, None), Some(uri::NAME_ID_UNSPECIFIED));
+        client.attributes.insert(attribute::NAME_ID_FORMAT.to_owned(), "email".to_owned());
+        assert_eq!(format(&client, None), Some(uri::NAME_ID_EMAIL));
+        assert_eq!(format(&client, Some(uri::NAME_ID_TRANSIENT)), Some(uri::NAME_ID_TRANSIENT));
+        assert_eq!(format(&client, Some(uri::NAME_ID_ENTITY)), None);
+        client.attributes.insert(attribute::FORCE_NAME_ID_FORMAT.to_owned(), "true".to_owned());
+        assert_eq!(format(&client, Some(uri::NAME_ID_ENTITY)), Some(uri::NAME_ID_EMAIL));
+    }
+
+    #[test]
+    fn name_id_that_would_have_to_be_altered_is_refused() {
+        for name in ["", " ", "admin\u{1}", "admin\u{ffff}", &"a".repeat(MAX_NAME + 1)] {
+            assert_eq!(checked(name.to_owned(), uri::NAME_ID_UNSPECIFIED), None, "{name:?}");
+        }
+        assert!(checked("<é & \u{1f600}>".to_owned(), uri::NAME_ID_UNSPECIFIED).is_some());
+    }
+}
