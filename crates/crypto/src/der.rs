@@ -65,7 +65,10 @@ pub(crate) fn certificate(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
 }
 
 /// Returns the expiry time of an X.509 certificate, in Unix seconds (RFC 5280 §4.1.2.5).
-pub(crate) fn certificate_not_after(der: &[u8]) -> Result<i64, Error> {
+///
+/// # Errors
+/// The bytes are no certificate.
+pub fn certificate_not_after(der: &[u8]) -> Result<i64, Error> {
     Ok(certificate(der)?.validity().not_after.timestamp())
 }
 

@@ -39,6 +39,9 @@ pub struct Claims {
     pub id_token: JsonObject,
     /// The userinfo response, or the profile of a social provider.
     pub user_info: JsonObject,
+    /// The statements of a SAML provider.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub saml: Option<crate::saml::Statements>,
 }
 
 /// A token response. It never appears in logs.

@@ -3,13 +3,21 @@
 //! Every check is a pure function. The caller supplies keys and the time, and accepts each assertion once.
 
 mod checks;
+mod identity;
 mod refusal;
+mod request;
+mod response;
 mod session;
 mod settings;
+#[cfg(test)]
+mod tests;
 
 pub use self::{
-    checks::{check_addressing, is_same_url},
+    checks::{check_addressing, check_settings, is_same_url},
+    identity::{Statements, identity_of, response_in, tokens_of},
     refusal::{Check, Refusal},
-    session::{NAME_ID_NOTE, SESSION_INDEX_NOTE, name_id_from_note, name_id_note},
+    request::{Login, authn_request},
+    response::{Expected, Response, validity},
+    session::{NAME_ID_NOTE, SESSION_INDEX_NOTE, name_id_from_note, name_id_note, session_notes},
     settings::{Principal, Settings, is_saml},
 };

@@ -49,6 +49,10 @@ pub fn router(login: Login) -> Router {
         .route(
             "/realms/{realm}/broker/{alias}/endpoint",
             get(broker::callback::get).post(broker::callback::post),
+        )
+        .route(
+            "/realms/{realm}/broker/{alias}/endpoint/clients/{url_name}",
+            get(broker::saml::get_for_client).post(broker::saml::post_for_client),
         );
     router.method_not_allowed_fallback(wrong_method).with_state(login)
 }

@@ -19,6 +19,7 @@ pub mod soap;
 pub mod uri;
 mod values;
 pub mod xml;
+pub mod xpath;
 
 pub use self::{
     document::{Document, Trusted},

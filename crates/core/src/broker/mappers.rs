@@ -2,6 +2,7 @@
 //!
 //! A mapper that cannot run refuses the provider's logins, because it might have removed a role or changed an id.
 
+mod attributes;
 mod claims;
 mod settings;
 mod template;
@@ -11,6 +12,7 @@ use keyraft_model::{
     IdentityProvider, Realm, User, text,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
 };
+use keyraft_wire::saml::assertion::Attribute;
 
 use self::settings::{Condition, Effect, Mapper, Source, Target};
 pub(super) use self::settings::{Granted, SyncMode};
@@ -75,7 +77,9 @@ impl<'a> Mappers<'a> {
                 | (Effect::Attribute { source: Source::Profile(_), .. }, SyncMode::Legacy) => {}
                 (Effect::Attribute { name, source, clears }, _) => {
                     let values = source.values(claims);
-                    if !values.is_empty() || *clears || field(user, name).is_none() {
+                    let may_clear =
+                        !matches!(source, Source::XPath(..)) && (*clears || field(user, name).is_none());
+                    if !values.is_empty() || may_clear {
                         set(user, name, values);
                     }
                 }
@@ -98,8 +102,9 @@ impl<'a> Mappers<'a> {
             let applies = match (mode, what, condition) {
                 _ if is_new => holds,
                 (SyncMode::Force, ..)
+                | (SyncMode::Legacy, _, Condition::Attributes(_))
                 | (SyncMode::Legacy, Granted::Group(_) | Granted::OrganizationGroup(_), _) => true,
-                // Keycloak's legacy role mappers only take away.
+                // Keycloak's legacy role mappers for claims only take away.
                 (SyncMode::Legacy, _, Condition::Claims(_)) => !holds,
                 _ => false,
             };
@@ -109,12 +114,36 @@ impl<'a> Mappers<'a> {
     }
 }
 
+impl Effect {
+    /// Whether a value of a SAML attribute may change the result.
+    fn reads(&self, attribute: &Attribute, value: &str) -> bool {
+        match self {
+            Self::Attribute { source: Source::Attributes(selector) | Source::XPath(selector, _), .. } => {
+                selector.selects(attribute)
+            }
+            Self::Grant { condition: Condition::Attributes(all), .. } => all
+                .iter()
+                .any(|(selector, expected)| selector.selects(attribute) && expected.accepts_text(value)),
+            Self::Username { template, .. } => attribute
+                .friendly_name
+                .iter()
+                .chain([&attribute.name])
+                .any(|name| template::may_read(template, name)),
+            _ => false,
+        }
+    }
+}
+
 impl Source {
     fn values(&self, claims: &Claims) -> Vec<String> {
         match self {
             Self::Claim(path) => claims::values(claims::find(claims, path)),
             Self::Profile(path) => claims::values(claims::find_in(&claims.user_info, path)),
             Self::Fixed(value) => vec![value.clone()],
+            Self::Attributes(selector) => selector.values(claims).cloned().collect(),
+            Self::XPath(selector, xpath) => {
+                selector.values(claims).filter_map(|value| xpath.text_in(value)).collect()
+            }
         }
     }
 }
@@ -125,6 +154,9 @@ impl Condition {
             Self::Always => true,
             Self::Claims(expected) => expected.iter().all(|(path, expected)| {
                 claims::find(claims, path).is_some_and(|claim| expected.accepts(claim))
+            }),
+            Self::Attributes(expected) => expected.iter().all(|(selector, expected)| {
+                selector.values(claims).any(|value| expected.accepts_text(value))
             }),
             Self::ExternalRole(name) => {
                 let (access, role) = match name.rsplit_once('.') {
@@ -198,6 +230,18 @@ pub(super) fn preprocess(
     identity.first_name = mapped.first_name.or(identity.first_name);
     identity.last_name = mapped.last_name.or(identity.last_name);
     Ok(identity)
+}
+
+/// Removes the values of SAML attributes that no mapper reads, so that the stored login of a user with thousands of
+/// groups stays small.
+pub(super) fn drop_unread_attributes(realm: &Realm, provider: &IdentityProvider, claims: &mut Claims) {
+    let (Ok(mappers), Some(statements)) = (Mappers::read(realm, provider), &mut claims.saml) else { return };
+    statements.attributes.retain_mut(|attribute| {
+        let mut values = std::mem::take(&mut attribute.values);
+        values.retain(|value| mappers.all.iter().any(|mapper| mapper.effect.reads(attribute, value)));
+        attribute.values = values;
+        !attribute.values.is_empty()
+    });
 }
 
 /// Returns the user that a first login proposes: username, names, email address and mapped attributes, without an id.

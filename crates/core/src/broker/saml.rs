@@ -1,8 +1,12 @@
 //! Signs the messages to a SAML provider, and verifies those from it.
 
-use keyraft_crypto::keys::KeyMaterial;
+mod diagnose;
+mod examine;
+mod response;
+
+use keyraft_crypto::{der, keys::KeyMaterial};
 use keyraft_federation::saml::check_addressing;
-pub use keyraft_federation::saml::{Check, Refusal, Settings, is_saml};
+pub use keyraft_federation::saml::{Check, Refusal, Settings, is_saml, response_in};
 use keyraft_model::IdentityProvider;
 use keyraft_wire::saml::{
     Error as SamlError, Trusted,
@@ -11,6 +15,10 @@ use keyraft_wire::saml::{
     signature::{Certificate, Signer},
 };
 
+pub use self::{
+    examine::Examination,
+    response::{Answer, Verdict},
+};
 use crate::{
     Core, RealmView,
     saml::{self, Freshness},
@@ -75,7 +83,11 @@ impl Core {
             return Ok(verify(None)?);
         }
         let Some(url) = settings.metadata_url().filter(|_| settings.uses_metadata_url()) else {
-            return Ok(verify(Some(&settings.certificates()))?);
+            let configured = self.unexpired(settings.certificates());
+            if configured.is_empty() {
+                return Err(Check::Signature.failed("every signingCertificate has expired or cannot be read"));
+            }
+            return Ok(verify(Some(&configured))?);
         };
         let cached = self.published_certificates(realm, settings, url, Freshness::Cached(None)).await?;
         match verify(Some(&cached)) {
@@ -99,7 +111,17 @@ impl Core {
         let role = entity_of(&entities, settings).and_then(|entity| entity.identity_provider.as_ref());
         let role =
             role.ok_or_else(|| Check::Settings.failed("the metadata does not describe this provider"))?;
-        Ok(role.certificates("signing").filter_map(|text| Certificate::parse(text).ok()).collect())
+        Ok(self.unexpired(
+            role.certificates("signing").filter_map(|text| Certificate::parse(text).ok()).collect(),
+        ))
+    }
+
+    /// As in Keycloak, an expired certificate verifies nothing.
+    fn unexpired(&self, mut certificates: Vec<Certificate>) -> Vec<Certificate> {
+        let now = self.cluster.local_view().now().secs();
+        certificates
+            .retain(|certificate| der::certificate_not_after(certificate.der()).is_ok_and(|end| now <= end));
+        certificates
     }
 }
 

@@ -1,9 +1,9 @@
-//! The checks that all messages of a provider share.
+//! The checks of a provider's settings, and those that all of its messages share.
 
-use keyraft_wire::saml::{Trusted, xml::SAML};
+use keyraft_wire::saml::{Trusted, binding::Binding, uri, xml::SAML};
 use url::Url;
 
-use super::{Check, Refusal, Settings, refusal::quoted};
+use super::{Check, Principal, Refusal, Settings, refusal::quoted};
 
 /// Checks the `Destination` and the `Issuer` of a message that arrived at `endpoint`.
 ///
@@ -41,4 +41,51 @@ pub(super) fn check_issuer(settings: Settings<'_>, issuer: Option<&str>, of: &st
 /// Whether two URLs are equal but for notation, such as a default port or the case of the host.
 pub fn is_same_url(one: &str, other: &str) -> bool {
     one == other || Url::parse(one).is_ok_and(|one| Url::parse(other).is_ok_and(|other| one == other))
+}
+
+/// Checks, without calling the provider, that its settings suffice for a login.
+///
+/// # Errors
+/// [`Check::Settings`] with the first fault.
+pub fn check_settings(settings: Settings<'_>) -> Result<(), Refusal> {
+    let is_http = |url: Option<&str>| {
+        url.and_then(|url| Url::parse(url).ok()).is_some_and(|url| matches!(url.scheme(), "http" | "https"))
+    };
+    let is_transient = settings.name_id_format() == uri::NAME_ID_TRANSIENT;
+    let (validates, uses_metadata) = (settings.validates_signatures(), settings.uses_metadata_url());
+    let faults = [
+        (!is_http(settings.sign_on_url()), "singleSignOnServiceUrl is not an HTTP URL"),
+        (
+            settings.response_binding() == Binding::Artifact && !is_http(settings.artifact_url()),
+            "artifactResolutionServiceUrl is not an HTTP URL",
+        ),
+        (
+            validates && uses_metadata && !is_http(settings.metadata_url()),
+            "metadataDescriptorUrl is not an HTTP URL",
+        ),
+        (
+            validates && !uses_metadata && settings.certificates().is_empty(),
+            "signingCertificate holds no usable certificate",
+        ),
+        (
+            settings.signs_requests() && settings.signature_method().is_err(),
+            "signatureAlgorithm is not supported",
+        ),
+        (
+            is_transient && settings.principal() == Principal::Subject,
+            "a transient NameID cannot be the principal",
+        ),
+        (
+            matches!(settings.principal(), Principal::Attribute("") | Principal::FriendlyAttribute("")),
+            "principalAttribute is not set",
+        ),
+        (
+            !["exact", "minimum", "maximum", "better"].contains(&settings.context_comparison()),
+            "authnContextComparisonType is unknown",
+        ),
+    ];
+    faults
+        .into_iter()
+        .find(|(is_found, _)| *is_found)
+        .map_or(Ok(()), |(_, why)| Err(Check::Settings.failed(why)))
 }

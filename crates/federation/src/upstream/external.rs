@@ -96,6 +96,6 @@ impl Upstream<'_> {
         profile.session_id = text(&own, "sid");
         let user_info = user_info.unwrap_or_default();
         let access_token = if is_id { JsonObject::new() } else { own.clone() };
-        Ok((profile, Claims { access_token, id_token: own, user_info }))
+        Ok((profile, Claims { access_token, id_token: own, user_info, saml: None }))
     }
 }

@@ -30,6 +30,14 @@ const PARAMETERS: [&str; 6] = ["state", "code", "iss", "user", "error", "error_d
 /// The maximum characters of a provider's error code that are kept.
 const MAX_ERROR: usize = 64;
 
+/// A provider's answer that it has not authenticated the user.
+pub(super) struct Declined {
+    /// The OAuth error code; empty for SAML.
+    pub(super) code: String,
+    /// The reason, for the event.
+    pub(super) reason: String,
+}
+
 /// `GET`: an answer in the query.
 pub(crate) async fn get(
     State(login): State<Login>,
@@ -72,74 +80,112 @@ pub(crate) async fn post(
 }
 
 /// Finds the login that an answer belongs to, and continues it.
-async fn receive(login: &Login, mut req: BrowserRequest, alias: &str, answer: &Fields) -> Response {
+async fn receive(login: &Login, req: BrowserRequest, alias: &str, answer: &Fields) -> Response {
     let Some(provider) = providers::find(&req.realm, alias) else {
         return view::error_at(&req, StatusCode::NOT_FOUND, "identityProviderNotFoundMessage");
     };
     let Some(state) = answer.filled("state") else {
         return failure::stray_answer(login, &req, alias, "identityProviderMissingStateMessage");
     };
-    if !pending::is_present(&req.cookies(), state) {
-        // A `state` that names no tab is none of this server's.
-        let key = if state.contains('.') { "cookieNotFoundMessage" } else { "invalidRequestMessage" };
-        return failure::stray_answer(login, &req, alias, key);
-    }
-    let recalled = Pending::recall(&login.services().sealing, &req, &provider, state);
-    let Some((pending, query)) = recalled.filter(|_| answer.duplicated().is_none()) else {
-        return failure::stray_answer(login, &req, alias, "invalidRequestMessage");
+    let (pending, query) = match recall(login, &req, &provider, state) {
+        Ok(recalled) if answer.duplicated().is_none() => recalled,
+        Ok(_) => return failure::stray_answer(login, &req, alias, "invalidRequestMessage"),
+        Err(key) => return failure::stray_answer(login, &req, alias, key),
     };
     if answer.filled("code").or(answer.filled("error")).is_none() {
         return failure::stray_answer(login, &req, alias, "identityProviderMissingCodeOrErrorMessage");
     }
-    req.query = query;
-    let mut cx = match req.try_resume(login).await {
-        Ok(Some(cx)) => cx,
-        Ok(None) => return view::error_at(&req, StatusCode::BAD_REQUEST, "clientNotFoundMessage"),
+    let mut cx = match resume(login, req, query).await {
+        Ok(cx) => cx,
         Err(response) => return *response,
     };
     let result = Box::pin(accept(&mut cx, &provider, &pending, answer)).await;
     cx.respond(result.map(Some)).await
 }
 
-/// Checks that the request is still open, and acts on the answer.
+/// Returns this browser's request with that `state`, and the parameters of its login. The error is a message key.
+pub(super) fn recall(
+    login: &Login,
+    req: &BrowserRequest,
+    provider: &IdentityProvider,
+    state: &str,
+) -> Result<(Pending, Fields), &'static str> {
+    if !pending::is_present(&req.cookies(), state) {
+        // A `state` that names no tab is none of this server's.
+        return Err(if state.contains('.') { "cookieNotFoundMessage" } else { "invalidRequestMessage" });
+    }
+    Pending::recall(&login.services().sealing, req, provider, state).ok_or("invalidRequestMessage")
+}
+
+/// Resumes the login that [`recall`] has found.
+pub(super) async fn resume(
+    login: &Login,
+    mut req: BrowserRequest,
+    query: Fields,
+) -> Result<AuthContext, Box<Response>> {
+    req.query = query;
+    let resumed = req.try_resume(login).await?;
+    resumed.ok_or_else(|| Box::new(view::error_at(&req, StatusCode::BAD_REQUEST, "clientNotFoundMessage")))
+}
+
+/// Acts on the answer of an OAuth provider.
 async fn accept(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
     pending: &Pending,
     answer: &Fields,
 ) -> Result<Response, Error> {
-    let (alias, is_link) = (provider.alias.as_str(), pending.linker.is_some());
-    let key = pending.once_key(&cx.browser.realm.id);
-    let is_answered = cx.core().sessions.view().await?.is_taken(&key);
-    if is_answered || cx.is_over().await? {
-        return Ok(cx.abort(AbortReason::Expired).await);
-    }
-    let is_late = cx.now.since(pending.issued_at) >= pending::lifespan(cx);
-    // Prevents linking an account to another user who has signed in at this browser since the request.
-    if is_link && (is_late || cx.current_linker(alias) != pending.linker) {
-        return Ok(failure::link_expired(cx, alias));
-    }
-    if is_late {
-        let restarted = required_action::restart_login(cx).await?;
-        return Ok(
-            restarted.unwrap_or_else(|| view::error(cx, StatusCode::BAD_REQUEST, "expiredCodeMessage"))
-        );
-    }
-    if !is_link && providers::is_link_only(provider) {
-        failure::emit(cx, alias, "not_allowed", "the identity provider is only for linking");
-        return Ok(cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, failure::NOT_SENT)));
+    if let Some(response) = refuse_closed(cx, provider, pending).await? {
+        return Ok(response);
     }
     if has_timed_out(answer) && !pending.is_retry {
         return Ok(retry(cx, provider, pending).await);
     }
     pending::retire(cx);
     let outcome = match answer.filled("error") {
-        Some(error) => Err(error.chars().take(MAX_ERROR).collect::<String>()),
+        Some(error) => {
+            let code: String = error.chars().take(MAX_ERROR).collect();
+            Err(Declined { reason: format!("the identity provider answered {code:?}"), code })
+        }
         None => match redeem(cx, provider, pending, answer).await {
             Ok(identity) => Ok(identity),
             Err(error) => return Ok(failure::upstream(cx, provider, &error).await),
         },
     };
+    conclude(cx, provider, pending, outcome).await
+}
+
+/// Returns the response to an answer whose request is not open any more.
+pub(super) async fn refuse_closed(
+    cx: &mut AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+) -> Result<Option<Response>, Error> {
+    let (alias, is_link) = (provider.alias.as_str(), pending.linker.is_some());
+    let is_answered = cx.core().sessions.view().await?.is_taken(&pending.once_key(&cx.browser.realm.id));
+    if is_answered || cx.is_over().await? {
+        return Ok(Some(cx.abort(AbortReason::Expired).await));
+    }
+    let is_late = cx.now.since(pending.issued_at) >= pending::lifespan(cx);
+    // Prevents linking an account to another user who has signed in at this browser since the request.
+    if is_link && (is_late || cx.current_linker(alias) != pending.linker) {
+        return Ok(Some(failure::link_expired(cx, alias)));
+    }
+    if is_late {
+        let restarted = required_action::restart_login(cx).await?;
+        return Ok(restarted.or_else(|| Some(view::error(cx, StatusCode::BAD_REQUEST, "expiredCodeMessage"))));
+    }
+    Ok((!is_link && providers::is_link_only(provider)).then(|| failure::only_for_linking(cx, alias)))
+}
+
+/// Closes the request, and signs in or links the identity that its verified answer names.
+pub(super) async fn conclude(
+    cx: &mut AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+    outcome: Result<BrokeredIdentity, Declined>,
+) -> Result<Response, Error> {
+    let key = pending.once_key(&cx.browser.realm.id);
     // Prevents replay. The marker is written only now, so that an unauthenticated caller creates no state.
     if outcome.is_ok()
         && !cx.core().sessions.take_issued(key, pending.issued_at, pending::lifespan(cx)).await?
@@ -147,12 +193,12 @@ async fn accept(
         return Ok(cx.abort(AbortReason::Expired).await);
     }
     match outcome {
-        outcome if is_link => {
+        outcome if pending.linker.is_some() => {
             cx.forget_linker();
-            Box::pin(cx.conclude_link(provider, outcome)).await
+            Box::pin(cx.conclude_link(provider, outcome.map_err(|declined| declined.code))).await
         }
         Ok(identity) => Box::pin(cx.sign_in_brokered(provider, identity)).await,
-        Err(error) => Box::pin(failure::declined(cx, provider, &error)).await,
+        Err(declined) => Box::pin(failure::declined(cx, provider, &declined)).await,
     }
 }
 
@@ -163,7 +209,7 @@ fn has_timed_out(answer: &Fields) -> bool {
 }
 
 /// Sends the request again, once.
-async fn retry(cx: &mut AuthContext, provider: &IdentityProvider, pending: &Pending) -> Response {
+pub(super) async fn retry(cx: &mut AuthContext, provider: &IdentityProvider, pending: &Pending) -> Response {
     let mut again = Pending::new(cx, pending.linker.clone(), pending.login_hint.clone());
     again.is_retry = true;
     let details = [("identity_provider", provider.alias.as_str()), ("login_retry", "true")];

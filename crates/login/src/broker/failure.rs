@@ -6,6 +6,7 @@ use keyraft_core::{Error, broker::links::display_name};
 use keyraft_federation::upstream::UpstreamError;
 use keyraft_model::{Event, EventType, IdentityProvider};
 
+use super::callback::Declined;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -51,20 +52,35 @@ pub(super) fn link_expired(cx: &AuthContext, alias: &str) -> Response {
     )
 }
 
+/// Renders the page for a sign-in through a provider with `linkOnly`.
+pub(super) fn only_for_linking(cx: &AuthContext, alias: &str) -> Response {
+    emit(cx, alias, "not_allowed", "the identity provider is only for linking");
+    cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, NOT_SENT))
+}
+
 /// Renders the 400 for an answer that is malformed or belongs to no login of this browser.
 pub(super) fn stray_answer(login: &Login, req: &BrowserRequest, alias: &str, key: &str) -> Response {
+    let details = [("identity_provider", alias), ("reason", key)];
+    emit_stray(login, req, EventType::IdentityProviderLoginError, LOGIN_FAILURE, &details);
+    view::error_at(req, StatusCode::BAD_REQUEST, key)
+}
+
+/// Emits the error event of a request that belongs to no login.
+pub(super) fn emit_stray(
+    login: &Login,
+    req: &BrowserRequest,
+    kind: EventType,
+    error: &str,
+    details: &[(&str, &str)],
+) {
     login.services().core.events.emit(&Event {
-        kind: EventType::IdentityProviderLoginError.to_string(),
+        kind: kind.to_string(),
         realm_id: req.realm.id.clone(),
         ip_address: Some(req.origin.client_ip.to_string()),
-        error: Some(LOGIN_FAILURE.to_owned()),
-        details: [("identity_provider", alias), ("reason", key)]
-            .into_iter()
-            .map(|(name, text)| (name.to_owned(), text.to_owned()))
-            .collect(),
+        error: Some(error.to_owned()),
+        details: details.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect(),
         ..Event::default()
     });
-    view::error_at(req, StatusCode::BAD_REQUEST, key)
 }
 
 /// Responds to a provider that is unreachable, or whose answer failed a check.
@@ -91,13 +107,13 @@ pub(super) async fn upstream(
 pub(super) async fn declined(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
-    error: &str,
+    Declined { code, reason }: &Declined,
 ) -> Result<Response, Error> {
-    match error {
+    match code.as_str() {
         "login_required" => return Ok(cx.abort(AbortReason::LoginRequired).await),
         "interaction_required" => return Ok(cx.abort(AbortReason::InteractionRequired).await),
         "access_denied" => {}
-        _ => emit(cx, &provider.alias, LOGIN_FAILURE, &format!("the identity provider answered {error:?}")),
+        _ => emit(cx, &provider.alias, LOGIN_FAILURE, reason),
     }
     if cx.request.silent {
         return Ok(cx.abort(AbortReason::LoginRequired).await);
@@ -108,7 +124,7 @@ pub(super) async fn declined(
     }
     cx.auth_session.notes.insert(DECLINED.to_owned(), String::new());
     let name = display_name(provider);
-    let (status, key, notice) = if error == "access_denied" {
+    let (status, key, notice) = if code == "access_denied" {
         (StatusCode::UNAUTHORIZED, DENIED, Notice::DeniedByProvider(name.to_owned()))
     } else {
         (StatusCode::BAD_GATEWAY, UNEXPECTED, Notice::Problem(UNEXPECTED))

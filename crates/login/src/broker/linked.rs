@@ -159,6 +159,7 @@ impl AuthContext {
             return Vec::new();
         };
         let mut notes = mappers::session_notes(&self.browser.realm, &provider, &login.identity);
+        notes.extend(keyraft_federation::saml::session_notes(&login.identity));
         notes.push(("identity_provider".to_owned(), login.alias.clone()));
         notes.push(("identity_provider_identity".to_owned(), login.identity.username.clone()));
         notes

@@ -41,7 +41,7 @@ pub(super) struct Pending {
     pub(super) login_hint: Option<String>,
     /// Whether the request repeats one that timed out at the provider.
     pub(super) is_retry: bool,
-    /// The source of the nonce and the PKCE code verifier.
+    /// The source of the nonce, the PKCE code verifier and the `ID` of a SAML request.
     seed: [u8; 32],
 }
 
@@ -66,6 +66,11 @@ impl Pending {
 
     pub(super) fn code_verifier(&self) -> String {
         encoding::base64url(&digest::hmac_sha256(&self.seed, b"code_verifier"))
+    }
+
+    pub(super) fn saml_request_id(&self) -> String {
+        let digest = digest::hmac_sha256(&self.seed, b"saml request");
+        format!("ID_{}", encoding::uuid(&std::array::from_fn(|at| digest[at])))
     }
 
     /// The key of the marker that the request has been answered.

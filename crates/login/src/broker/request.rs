@@ -3,7 +3,10 @@
 use axum::{extract::Path, response::Response};
 use http::StatusCode;
 use keyraft_crypto::{digest, encoding};
-use keyraft_federation::upstream::{AuthorizationRequest, Exchange, UpstreamError};
+use keyraft_federation::{
+    saml::is_saml,
+    upstream::{AuthorizationRequest, Exchange, UpstreamError},
+};
 use keyraft_model::IdentityProvider;
 use keyraft_web::{
     extract::{query_value, segment},
@@ -13,7 +16,7 @@ use keyraft_web::{
 use super::{
     Purpose, failure, forwarding,
     pending::{self, Pending},
-    providers,
+    providers, saml,
 };
 use crate::{
     auth_context::AuthContext, auth_session, browser_request::BrowserRequest, extractors::ResumedLogin,
@@ -139,21 +142,17 @@ pub(crate) async fn start(
     Box::pin(send(&mut cx, &provider, &pending)).await
 }
 
-/// Sets the cookie of a new request, and redirects to the provider.
+/// Sets the cookie of a new request, and sends the browser to the provider.
 pub(super) async fn send(cx: &mut AuthContext, provider: &IdentityProvider, pending: &Pending) -> Response {
     let state = pending::new_state(&cx.tab_id);
-    let (redirect_uri, nonce, code_verifier) =
-        (cx.broker_endpoint(&provider.alias), pending.nonce(), pending.code_verifier());
-    let locale = view::texts(cx).lang().to_owned();
-    let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
-    let request = AuthorizationRequest {
-        exchange: Exchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
-        state: &state,
-        parameters: &parameters,
-        locale: &locale,
+    let departure = if is_saml(provider) {
+        let departure = saml::request::to_provider(cx, provider, pending, &state);
+        departure.map_err(|refusal| UpstreamError::Misconfigured(refusal.reason))
+    } else {
+        authorization_redirect(cx, provider, pending, &state).await
     };
-    let url = match cx.core().upstream_authorization_url(&cx.browser.realm, provider, request).await {
-        Ok(url) => url,
+    let response = match departure {
+        Ok(response) => response,
         Err(error @ UpstreamError::Unreachable(_)) => return failure::upstream(cx, provider, &error).await,
         Err(error) => {
             let reason = error.to_string();
@@ -163,7 +162,27 @@ pub(super) async fn send(cx: &mut AuthContext, provider: &IdentityProvider, pend
     if pending.remember(cx, provider, &state).is_none() {
         return view::error(cx, StatusCode::BAD_REQUEST, "requestTooLargeMessage");
     }
-    cx.with_cookies(redirect(StatusCode::SEE_OTHER, &url))
+    cx.with_cookies(response)
+}
+
+async fn authorization_redirect(
+    cx: &AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+    state: &str,
+) -> Result<Response, UpstreamError> {
+    let (redirect_uri, nonce, code_verifier) =
+        (cx.broker_endpoint(&provider.alias), pending.nonce(), pending.code_verifier());
+    let locale = view::texts(cx).lang().to_owned();
+    let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
+    let request = AuthorizationRequest {
+        exchange: Exchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        state,
+        parameters: &parameters,
+        locale: &locale,
+    };
+    let url = cx.core().upstream_authorization_url(&cx.browser.realm, provider, request).await?;
+    Ok(redirect(StatusCode::SEE_OTHER, &url))
 }
 
 fn is_login_hint(text: &str) -> bool {

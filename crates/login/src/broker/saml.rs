@@ -1,13 +1,16 @@
 //! `/broker/{alias}/endpoint` of a SAML provider: decodes a message and passes it to the login or the logout.
 
+pub(super) mod request;
+mod response;
+
 use axum::{
-    extract::Request,
+    extract::{Path, RawQuery, Request, State},
     response::{IntoResponse as _, Response},
 };
 use http::{StatusCode, header};
-use keyraft_core::broker::links::display_name;
+use keyraft_core::{RealmView, broker::saml::Answer};
 use keyraft_federation::saml::{Check, Refusal, is_saml};
-use keyraft_model::{Event, EventType, IdentityProvider};
+use keyraft_model::{EventType, IdentityProvider};
 use keyraft_web::{
     Fields, Form, Frame, Messages, Page,
     extract::{Locales, segment},
@@ -15,7 +18,7 @@ use keyraft_web::{
 };
 use keyraft_wire::saml::{binding::Received, xml::SAMLP};
 
-use super::{providers, saml_logout};
+use super::{failure, providers, saml_logout};
 use crate::{
     browser_request::BrowserRequest,
     login::{BROWSER, Login},
@@ -34,6 +37,32 @@ pub(super) fn provider(req: &BrowserRequest, alias: &str) -> Option<IdentityProv
     providers::find(&req.realm, alias).filter(is_saml)
 }
 
+/// `GET …/endpoint/clients/{name}`: an IdP-initiated login by the redirect binding.
+pub(crate) async fn get_for_client(
+    State(login): State<Login>,
+    Path((_, alias, url_name)): Path<(String, String, String)>,
+    RawQuery(raw_query): RawQuery,
+    req: BrowserRequest,
+) -> Response {
+    let Some(provider) = provider(&req, &alias) else { return not_found(&req) };
+    Box::pin(by_query(&login, req, &provider, Some(&url_name), raw_query)).await
+}
+
+/// `POST …/endpoint/clients/{name}`: an IdP-initiated login by the POST binding.
+pub(crate) async fn post_for_client(
+    State(login): State<Login>,
+    Path((_, alias, url_name)): Path<(String, String, String)>,
+    req: BrowserRequest,
+    request: Request,
+) -> Response {
+    let Some(provider) = provider(&req, &alias) else { return not_found(&req) };
+    Box::pin(by_form(&login, req, &provider, Some(&url_name), request)).await
+}
+
+fn not_found(req: &BrowserRequest) -> Response {
+    view::error_at(req, StatusCode::NOT_FOUND, "identityProviderNotFoundMessage")
+}
+
 /// Receives a message in the query. `url_name` names the client of an IdP-initiated login.
 pub(super) async fn by_query(
     login: &Login,
@@ -43,7 +72,8 @@ pub(super) async fn by_query(
     raw_query: Option<String>,
 ) -> Response {
     let decoded = Received::from_query(raw_query.as_deref().unwrap_or_default()).map_err(Refusal::from);
-    dispatch(login, req, provider, url_name, decoded).await
+    let fields = req.query.clone();
+    dispatch(login, req, provider, url_name, &fields, decoded).await
 }
 
 /// Receives a message in a form.
@@ -62,7 +92,7 @@ pub(super) async fn by_form(
         return repost(&req, &endpoint(&req, &provider.alias, url_name), &form);
     }
     let decoded = Received::from_form(form.iter()).map_err(Refusal::from);
-    dispatch(login, req, provider, url_name, decoded).await
+    dispatch(login, req, provider, url_name, &form, decoded).await
 }
 
 async fn dispatch(
@@ -70,18 +100,36 @@ async fn dispatch(
     req: BrowserRequest,
     provider: &IdentityProvider,
     url_name: Option<&str>,
+    fields: &Fields,
     decoded: Result<Option<Received>, Refusal>,
 ) -> Response {
-    let received = match decoded {
-        Ok(Some(received)) => received,
-        Ok(None) => return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
-        Err(refusal) => return refuse(login, &req, provider, &refusal),
+    let received = match (decoded, fields.filled("SAMLart")) {
+        (Ok(Some(received)), None) => received,
+        (Ok(None), Some(artifact)) if url_name.is_none() && fields.duplicated().is_none() => {
+            let (answer, relay_state) = (Answer::Artifact(artifact), fields.get("RelayState"));
+            return Box::pin(response::solicited(login, req, provider, answer, relay_state)).await;
+        }
+        (Err(refusal), _) => return refuse(login, &req, provider, &refusal),
+        _ => {
+            let details = [("identity_provider", provider.alias.as_str())];
+            failure::emit_stray(login, &req, EventType::LoginError, "invalid_request", &details);
+            return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage");
+        }
     };
     if ["LogoutRequest", "LogoutResponse"].iter().any(|name| received.document.is(SAMLP, name)) {
         let endpoint = endpoint(&req, &provider.alias, url_name);
         return Box::pin(saml_logout::receive(login, req, provider, received, &endpoint)).await;
     }
-    refuse(login, &req, provider, &Check::Document.failed("the message is not expected here"))
+    let Some(encoded) = fields.get("SAMLResponse").filter(|_| received.document.is(SAMLP, "Response")) else {
+        return refuse(login, &req, provider, &Check::Document.failed("the message is not expected here"));
+    };
+    let answer = Answer::Response(&received, encoded);
+    match url_name {
+        Some(url_name) => Box::pin(response::unsolicited(login, req, provider, answer, url_name)).await,
+        None => {
+            Box::pin(response::solicited(login, req, provider, answer, received.relay_state.as_deref())).await
+        }
+    }
 }
 
 /// Returns the URL at which a provider's messages arrive.
@@ -113,20 +161,23 @@ pub(super) fn refuse(
     provider: &IdentityProvider,
     refusal: &Refusal,
 ) -> Response {
-    let details = details(&provider.alias, refusal);
-    login.services().core.events.emit(&Event {
-        kind: EventType::IdentityProviderResponseError.to_string(),
-        realm_id: req.realm.id.clone(),
-        ip_address: Some(req.origin.client_ip.to_string()),
-        error: Some(refusal.check.event_error().to_owned()),
-        details: details.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect(),
-        ..Event::default()
-    });
-    tracing::warn!(%refusal, realm = req.realm.name, provider = display_name(provider), "refused a SAML message");
-    if matches!(refusal.check, Check::Settings | Check::Connection) {
-        return view::error_at(req, StatusCode::BAD_GATEWAY, super::failure::UNEXPECTED);
+    log(&req.realm, provider, refusal);
+    let (error, details) = (refusal.check.event_error(), details(&provider.alias, refusal));
+    failure::emit_stray(login, req, EventType::IdentityProviderResponseError, error, &details);
+    let key =
+        if refusal.check == Check::Connection { failure::UNEXPECTED } else { refusal.check.message_key() };
+    view::error_at(req, status(refusal), key)
+}
+
+fn log(realm: &RealmView, provider: &IdentityProvider, refusal: &Refusal) {
+    tracing::warn!(%refusal, realm = realm.name, alias = provider.alias, "refused a SAML provider's message");
+}
+
+fn status(refusal: &Refusal) -> StatusCode {
+    match refusal.check {
+        Check::Settings | Check::Connection => StatusCode::BAD_GATEWAY,
+        _ => StatusCode::BAD_REQUEST,
     }
-    view::error_at(req, StatusCode::BAD_REQUEST, refusal.check.message_key())
 }
 
 /// Returns the details of a refusal's event. `reason` is Keycloak's where it has one, and the precise one otherwise.

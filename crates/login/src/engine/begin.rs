@@ -71,7 +71,8 @@ impl AuthContext {
         }
     }
 
-    async fn in_new_tab(
+    /// Creates the context of a login in a new tab, without running a step.
+    pub(crate) async fn in_new_tab(
         login: Login,
         browser: Browser,
         request: LoginRequest,

@@ -5,7 +5,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{Method, StatusCode, Uri, header};
-use keyraft_core::broker::BrokerTokenError;
+use keyraft_core::broker::{BrokerTokenError, exchange::Tokens, saml};
 use keyraft_model::{Event, EventType};
 use keyraft_web::Query;
 use keyraft_wire::oauth::ErrorCode;
@@ -36,7 +36,7 @@ enum TokenError {
     Stored(#[from] BrokerTokenError),
 }
 
-/// `GET`: answers with the provider's token response.
+/// `GET`: answers with the provider's token response, or with its last `SAMLResponse`.
 pub(crate) async fn get(
     State(oidc): State<Oidc>,
     req: RealmRequest,
@@ -62,7 +62,12 @@ pub(crate) async fn get(
     oidc.core.events.emit(&event_of(&req, &bearer, &alias, result.as_ref().err()));
     let (client, user) = (&bearer.client.client.client_id, &bearer.user.user.id);
     let response = match result {
-        Ok(tokens) => json(StatusCode::OK, tokens.to_string()),
+        Ok(tokens) => match saml::response_in(&tokens) {
+            Some(response) => {
+                ([(header::CONTENT_TYPE, "text/plain;charset=UTF-8")], response).into_response()
+            }
+            None => json(StatusCode::OK, Value::Object(tokens.0).to_string()),
+        },
         Err(TokenError::NoRole) => message(
             StatusCode::FORBIDDEN,
             &format!("Client [{client}] not authorized to retrieve tokens from identity provider [{alias}]."),
@@ -101,7 +106,7 @@ pub(crate) async fn post(req: RealmRequest) -> Response {
     Cors::new(&req).open(refusal.into_response())
 }
 
-async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Value, TokenError> {
+async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Tokens, TokenError> {
     // The token decides, not the user's roles, so that a hardcoded role mapper can grant this to a client.
     let roles =
         bearer.token.claims.get("resource_access").and_then(|access| access[BROKER]["roles"].as_array());
@@ -111,7 +116,7 @@ async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Value, To
     }
     let provider = bearer.realm.identity_provider(alias).filter(keyraft_model::IdentityProvider::is_enabled);
     let provider = provider.ok_or(TokenError::UnknownProvider)?;
-    Ok(Value::Object(oidc.core.broker_tokens(&bearer.realm, &provider, &bearer.user.user).await?.0))
+    Ok(oidc.core.broker_tokens(&bearer.realm, &provider, &bearer.user.user).await?)
 }
 
 fn event_of(req: &RealmRequest, bearer: &Bearer, alias: &str, error: Option<&TokenError>) -> Event {

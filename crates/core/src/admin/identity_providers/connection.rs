@@ -26,6 +26,11 @@ impl Core {
     ) -> Result<[Finding; 4], Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        if keyraft_federation::saml::is_saml(&provider) {
+            return Ok(self
+                .diagnose_saml_provider(view, keyraft_federation::saml::Settings(&provider))
+                .await);
+        }
         let connection = Connection::new(self, view, &provider);
         let client = connection.client().map_err(|_| invalid("providerId", "This type signs nobody in"))?;
         Ok(client.diagnose(redirect_uri).await)

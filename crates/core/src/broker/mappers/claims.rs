@@ -14,6 +14,13 @@ pub(super) enum Expected {
 }
 
 impl Expected {
+    pub(super) fn accepts_text(&self, text: &str) -> bool {
+        match self {
+            Self::Equal(expected) => expected == text,
+            Self::Matching(pattern) => pattern.matches(text),
+        }
+    }
+
     pub(super) fn accepts(&self, claim: &Value) -> bool {
         match (self, claim) {
             (_, Value::Null) => false,

@@ -1,13 +1,18 @@
 //! Reads the settings of an identity provider's mappers.
 
+use keyraft_federation::saml::is_saml;
 use keyraft_model::{IdentityProvider, IdentityProviderMapper};
+use keyraft_wire::saml::xpath::XPath;
 use serde::Deserialize;
 
-use super::claims::Expected;
+use super::{attributes::Selector, claims::Expected};
 use crate::realm::pattern::Pattern;
 
 /// The maximum number of claims that one mapper compares.
 const MAX_CONDITIONS: usize = 64;
+/// The keys of a list of expected values, and of the switch that makes them regular expressions.
+const CLAIMS: (&str, &str) = ("claims", "are.claim.values.regex");
+const ATTRIBUTES: (&str, &str) = ("attributes", "are.attribute.values.regex");
 
 /// The logins at which a provider or mapper changes a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +70,10 @@ pub(super) enum Source {
     /// A field of a social provider's profile.
     Profile(String),
     Fixed(String),
+    /// The values of SAML attributes.
+    Attributes(Selector),
+    /// The texts that an expression selects in the values of SAML attributes.
+    XPath(Selector, XPath),
 }
 
 /// The name that a template gives.
@@ -89,6 +98,8 @@ pub(super) enum Condition {
     Always,
     /// Every claim has its expected value.
     Claims(Vec<(String, Expected)>),
+    /// Each choice of SAML attributes has its expected value.
+    Attributes(Vec<(Selector, Expected)>),
     /// The provider's access token has this realm role, or this `client.role`.
     ExternalRole(String),
 }
@@ -108,6 +119,10 @@ impl Mapper {
             None => SyncMode::Legacy,
             Some(own) => SyncMode::parse(own)?,
         };
+        let kind = mapper.identity_provider_mapper.as_deref().unwrap_or_default();
+        if kind.starts_with("saml-") && !is_saml(provider) {
+            return Err(format!("the type {kind:?} needs a SAML provider"));
+        }
         Ok(Self { mode, effect: effect(mapper)? })
     }
 }
@@ -139,7 +154,7 @@ fn effect(mapper: &IdentityProviderMapper) -> Result<Effect, String> {
         | "stackoverflow-user-attribute-mapper" => {
             attribute("userAttribute", Source::Profile(text("jsonField")))
         }
-        "oidc-username-idp-mapper" => Effect::Username {
+        "oidc-username-idp-mapper" | "saml-username-idp-mapper" => Effect::Username {
             template: mapper.config("template").ok_or("it has no template")?.to_owned(),
             target: match mapper.config("target").unwrap_or_default() {
                 "" | "LOCAL" => Target::Local,
@@ -152,26 +167,63 @@ fn effect(mapper: &IdentityProviderMapper) -> Result<Effect, String> {
         "oidc-role-idp-mapper" => {
             role(Condition::Claims(vec![(text("claim"), Expected::Equal(text("claim.value")))]))
         }
-        "oidc-advanced-role-idp-mapper" => role(Condition::Claims(expectations(mapper)?)),
+        "oidc-advanced-role-idp-mapper" => role(Condition::Claims(expectations(mapper, CLAIMS)?)),
         "keycloak-oidc-role-to-role-idp-mapper" => role(Condition::ExternalRole(text("external.role"))),
         "oidc-hardcoded-group-idp-mapper" => group(Condition::Always),
-        "oidc-advanced-group-idp-mapper" => group(Condition::Claims(expectations(mapper)?)),
+        "oidc-advanced-group-idp-mapper" => group(Condition::Claims(expectations(mapper, CLAIMS)?)),
         "hardcoded-user-session-attribute-idp-mapper" => {
             Effect::Note { name: text("attribute"), value: text("attribute.value") }
         }
-        "oidc-user-session-note-idp-mapper" => Effect::ClaimNotes(expectations(mapper)?),
+        "oidc-user-session-note-idp-mapper" => Effect::ClaimNotes(expectations(mapper, CLAIMS)?),
+        "saml-user-attribute-idp-mapper" => {
+            let name = attribute_name(mapper).unwrap_or_default();
+            attribute("user.attribute", Source::Attributes(Selector::Either(name)))
+        }
+        "saml-xpath-attribute-idp-mapper" => {
+            let all = Selector::Both { name: None, friendly_name: None };
+            let xpath = XPath::parse(&text("attribute.xpath")).map_err(|error| error.to_string())?;
+            attribute(
+                "user.attribute",
+                Source::XPath(attribute_name(mapper).map_or(all, Selector::Either), xpath),
+            )
+        }
+        "saml-role-idp-mapper" => {
+            let (name, friendly_name) =
+                (filled(mapper, "attribute.name"), filled(mapper, "attribute.friendly.name"));
+            let expected = Expected::Equal(text("attribute.value"));
+            role(Condition::Attributes(vec![(Selector::Both { name, friendly_name }, expected)]))
+        }
+        "saml-advanced-role-idp-mapper" => role(attribute_condition(mapper)?),
+        "saml-advanced-group-idp-mapper" => group(attribute_condition(mapper)?),
         other => return Err(format!("the type {other:?} is not available in this release")),
     })
 }
 
-/// Reads `claims`, a JSON list of keys and values.
-fn expectations(mapper: &IdentityProviderMapper) -> Result<Vec<(String, Expected)>, String> {
-    let pairs: Vec<Pair> = serde_json::from_str(mapper.config("claims").unwrap_or("[]"))
-        .map_err(|_| "its claims are not a JSON list of keys and values")?;
+fn filled(mapper: &IdentityProviderMapper, key: &str) -> Option<String> {
+    mapper.config(key).filter(|value| !value.trim().is_empty()).map(str::to_owned)
+}
+
+/// Returns the name under which an importer looks for a SAML attribute.
+fn attribute_name(mapper: &IdentityProviderMapper) -> Option<String> {
+    filled(mapper, "attribute.name").or_else(|| filled(mapper, "attribute.friendly.name"))
+}
+
+fn attribute_condition(mapper: &IdentityProviderMapper) -> Result<Condition, String> {
+    let all = expectations(mapper, ATTRIBUTES)?.into_iter();
+    Ok(Condition::Attributes(all.map(|(name, expected)| (Selector::Either(name), expected)).collect()))
+}
+
+/// Reads a JSON list of keys and values.
+fn expectations(
+    mapper: &IdentityProviderMapper,
+    (list, regex_flag): (&str, &str),
+) -> Result<Vec<(String, Expected)>, String> {
+    let pairs: Vec<Pair> = serde_json::from_str(mapper.config(list).unwrap_or("[]"))
+        .map_err(|_| format!("its {list} are not a JSON list of keys and values"))?;
     if pairs.len() > MAX_CONDITIONS {
-        return Err(format!("it compares more than {MAX_CONDITIONS} claims"));
+        return Err(format!("it compares more than {MAX_CONDITIONS} {list}"));
     }
-    let (count, are_patterns) = (pairs.len(), is_set(mapper, "are.claim.values.regex"));
+    let (count, are_patterns) = (pairs.len(), is_set(mapper, regex_flag));
     let expect = |Pair { key, value }| {
         if !are_patterns {
             return Ok((key, Expected::Equal(value)));

@@ -1,11 +1,20 @@
-//! Expands the template of `oidc-username-idp-mapper`.
+//! Expands the template of `oidc-username-idp-mapper` and `saml-username-idp-mapper`.
 
 use keyraft_federation::identity::Claims;
 
-use super::claims;
+use super::{attributes::Selector, claims};
 
-/// Replaces `${ALIAS}`, `${UUID}` and `${CLAIM.name}`, each with an optional `| lowercase`, `| uppercase` or
-/// `| localpart`. Returns `None` if a claim is missing. A claim's text is never expanded again.
+/// The prefix of a variable that names a SAML attribute.
+const ATTRIBUTE: &str = "ATTRIBUTE.";
+
+/// Whether a template may read the SAML attribute with this name or friendly name.
+pub(super) fn may_read(template: &str, name: &str) -> bool {
+    template.split(ATTRIBUTE).skip(1).any(|rest| rest.starts_with(name))
+}
+
+/// Replaces `${ALIAS}`, `${UUID}`, `${CLAIM.name}` and, for SAML, `${NAMEID}` and `${ATTRIBUTE.name}`, each with an
+/// optional `| lowercase`, `| uppercase` or `| localpart`. Returns `None` if a claim is missing. A claim's text is never
+/// expanded again.
 pub(super) fn expand(template: &str, alias: &str, claims: &Claims) -> Option<String> {
     let (mut expanded, mut rest) = (String::new(), template);
     while let Some((before, (inner, after))) =
@@ -15,6 +24,11 @@ pub(super) fn expand(template: &str, alias: &str, claims: &Claims) -> Option<Str
         let value = match variable.trim_end() {
             "ALIAS" => alias.to_owned(),
             "UUID" => keyraft_crypto::random::uuid(),
+            "NAMEID" if claims.saml.is_some() => claims.saml.as_ref()?.name_id.as_ref()?.value.clone(),
+            name if claims.saml.is_some() && name.starts_with(ATTRIBUTE) => {
+                let selector = Selector::Either(name[ATTRIBUTE.len()..].to_owned());
+                selector.values(claims).next().filter(|value| !value.trim().is_empty())?.clone()
+            }
             name => match name.strip_prefix("CLAIM.") {
                 Some(path) => match claims::values(claims::find(claims, path)).as_slice() {
                     [] => return None,

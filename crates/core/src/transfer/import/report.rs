@@ -125,6 +125,7 @@ impl Report {
         clients::clients(data, &mut unbuilt);
         clients::access(data, &mut unbuilt);
         integrations::providers(data, &mut unbuilt);
+        integrations::unverified_providers(data, &mut ignored);
         policies::password_policies(data, &mut unbuilt);
         policies::hash_algorithm(data, &mut ignored);
         policies::registration_policies(data, &mut unbuilt);

@@ -91,6 +91,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write create_identity_provider(realm, &provider);
         write update_identity_provider(realm, "up", &provider);
         write test_identity_provider(realm, "up", "https://id.test/endpoint");
+        write examine_saml_response(realm, "up", ("https://id.test", "https://id.test/endpoint"), "<a/>");
         read reload_identity_provider_keys(realm, "up");
         write delete_identity_provider(realm, "up");
         write discover_provider_config(realm, "oidc", "not a URL");

@@ -135,7 +135,7 @@ async fn unusable_settings_are_refused_without_a_request() {
         assert_refused(mock.redeem().await, "Misconfigured", reason);
         assert!(mock.requests.lock().unwrap().is_empty());
     }
-    for id in ["saml", "twitter", "kubernetes", ""] {
+    for id in ["twitter", "kubernetes", ""] {
         assert_refused(check_settings(&Mock::of(id, &json!({})).provider), "Misconfigured", id);
         assert!(!signs_in(id));
     }

@@ -1,7 +1,10 @@
 //! Reports identity providers, directories, key providers and event listeners that are not built.
 
 use keyraft_crypto::keys::KeyMaterial;
-use keyraft_federation::upstream::{self, UpstreamError};
+use keyraft_federation::{
+    saml,
+    upstream::{self, UpstreamError},
+};
 use keyraft_model::{IdentityProvider, Realm, component::KEY_PROVIDER};
 
 use super::users::{Sample, Samples};
@@ -48,12 +51,27 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
     }
 }
 
+/// Warns of SAML providers whose responses anyone can forge.
+pub(super) fn unverified_providers(data: &RealmData, ignored: &mut Vec<String>) {
+    for idp in data.parts.realm.identity_providers() {
+        if idp.is_enabled() && saml::is_saml(&idp) && !saml::Settings(&idp).validates_signatures() {
+            ignored.push(format!(
+                "identity provider {:?} (saml): validateSignature is off; as in Keycloak, anyone can sign in as any of its users",
+                idp.alias
+            ));
+        }
+    }
+}
+
 fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
     let name = format!("identity provider {:?} ({})", idp.alias, idp.provider_id);
     if !upstream::signs_in(&idp.provider_id) {
         return unbuilt.push(format!("{name} is not built; it signs nobody in"));
     }
-    if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(idp) {
+    if saml::is_saml(idp) {
+        let fault = saml::check_settings(saml::Settings(idp)).err();
+        unbuilt.extend(fault.map(|reason| format!("{name} signs nobody in: {reason}")));
+    } else if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(idp) {
         unbuilt.push(format!("{name} signs nobody in: {reason}"));
     }
     if let Some(reason) = mappers::defect(realm, idp) {

@@ -1,0 +1,101 @@
+//! Explains to an administrator why a SAML provider's response would be refused.
+
+use keyraft_crypto::encoding;
+use keyraft_federation::{
+    identity::BrokeredIdentity,
+    saml::{Check, Expected, Refusal, Response, Settings, is_saml},
+};
+use keyraft_wire::saml::binding::Received;
+use url::form_urlencoded;
+
+use super::response::mapped_identity;
+use crate::{
+    Core, Error, RealmView,
+    admin::{
+        actor::{Actor, Permission, Resource},
+        identity_providers::find,
+        merge::invalid,
+    },
+};
+
+/// The result of [`Core::examine_saml_response`].
+#[derive(Debug, Default)]
+pub struct Examination {
+    /// The indented XML of the message, if it can be decoded.
+    pub xml: Option<String>,
+    /// The indented XML of the assertion, if its signatures hold and it can be decrypted.
+    pub assertion_xml: Option<String>,
+    /// The failed checks. A login reports the first. After a failed signature, no further check runs.
+    pub refusals: Vec<Refusal>,
+    /// The user whom the assertion names, after the mappers that change the id, the names or the email address.
+    pub identity: Option<BrokeredIdentity>,
+}
+
+impl Core {
+    /// Runs the checks of a login on a pasted response, and consumes nothing. It cannot tell whether the response has
+    /// been used, or which browser made its request.
+    ///
+    /// `pasted` is XML, base64, a form body or a URL. `issuer` is the realm's URL, and `endpoint` the provider's.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] for a provider of another type.
+    pub async fn examine_saml_response(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        (issuer, endpoint): (&str, &str),
+        pasted: &str,
+    ) -> Result<Examination, Error> {
+        // The result shows decrypted assertions, so viewing providers is not enough.
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        if !is_saml(&provider) {
+            return Err(invalid("providerId", "This is not a SAML provider"));
+        }
+        let received = match decode(pasted.trim()) {
+            Ok(received) => received,
+            Err(refusal) => return Ok(Examination { refusals: vec![refusal], ..Examination::default() }),
+        };
+        let (settings, xml) = (Settings(&provider), Some(received.document.to_indented_xml()));
+        let (response, opened) = match Box::pin(self.open_saml_response(view, settings, &received)).await {
+            Ok(opened) => opened,
+            Err(refusal) => {
+                return Ok(Examination { xml, refusals: vec![refusal], ..Examination::default() });
+            }
+        };
+        let (endpoint, request_id) = presumed_arrival(&response, endpoint);
+        let (entity_id, now) = (&settings.entity_id(issuer), self.cluster.local_view().now());
+        let mut refusals = response.refusals(settings, Expected { entity_id, endpoint, request_id, now });
+        let identity = response.assertion.as_ref().and_then(|assertion| {
+            mapped_identity(view, &provider, assertion).map_err(|refusal| refusals.push(refusal)).ok()
+        });
+        let assertion_xml = opened.assertion.map(|assertion| assertion.element().to_indented_xml());
+        Ok(Examination { xml, assertion_xml, refusals, identity })
+    }
+}
+
+/// Returns the URL at which a response would arrive, and the request that the browser would have made.
+fn presumed_arrival<'a>(response: &'a Response, endpoint: &'a str) -> (&'a str, Option<&'a str>) {
+    let is_for_client =
+        |url: &&str| url.strip_prefix(endpoint).is_some_and(|rest| rest.starts_with("/clients/"));
+    match response.envelope.header.destination.as_deref().filter(is_for_client) {
+        Some(url) => (url, None),
+        None => (endpoint, Some(response.envelope.in_response_to.as_deref().unwrap_or_default())),
+    }
+}
+
+fn decode(pasted: &str) -> Result<Received, Refusal> {
+    let posted = |base64: &str| Received::from_form([("SAMLResponse", base64)]);
+    let received = if pasted.starts_with('<') {
+        posted(&encoding::base64(pasted.as_bytes()))
+    } else if pasted.contains("SAMLResponse=") {
+        let query = pasted.split_once('?').map_or(pasted, |(_, query)| query);
+        let mut pairs = form_urlencoded::parse(query.as_bytes());
+        let field = pairs.find(|(name, _)| name == "SAMLResponse").unwrap_or_default().1;
+        posted(&field).or_else(|_| Received::from_query(query))
+    } else {
+        posted(pasted)
+    };
+    received?.ok_or_else(|| Check::Document.failed("the text holds no SAML response"))
+}

@@ -1,0 +1,95 @@
+//! Turns a validated assertion into a [`BrokeredIdentity`], with the id and the username that Keycloak gives it.
+
+use std::io::Read as _;
+
+use flate2::{
+    Compression,
+    read::{DeflateDecoder, DeflateEncoder},
+};
+use keyraft_crypto::encoding;
+use keyraft_model::text;
+use keyraft_wire::saml::{
+    assertion::{Assertion, Attribute, NameId},
+    uri,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Check, Principal, Refusal, Settings, name_id_note};
+use crate::identity::{BrokeredIdentity, Claims, Tokens};
+
+/// The maximum length in characters of a principal and of a session index.
+const MAX_ID: usize = 255;
+/// The maximum size of a `NameID` with its qualifiers, which every node holds for the length of the session.
+const MAX_NAME_ID_BYTES: usize = 2048;
+/// The name of the X.500 attribute for an email address.
+const EMAIL_OID: &str = "urn:oid:1.2.840.113549.1.9.1";
+/// The member of [`Tokens`] that holds a response, compressed and in base64.
+const RESPONSE: &str = "saml_response";
+
+/// The statements of an assertion that mappers read. They are stored as JSON while a login lasts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Statements {
+    /// The subject's name.
+    pub name_id: Option<NameId>,
+    /// The attributes.
+    pub attributes: Vec<Attribute>,
+}
+
+/// Returns the user whom an assertion describes, without tokens.
+///
+/// # Errors
+/// [`Check::Principal`].
+pub fn identity_of(settings: Settings<'_>, assertion: &Assertion) -> Result<BrokeredIdentity, Refusal> {
+    let first = |is_wanted: &dyn Fn(&Attribute) -> bool| {
+        assertion.attributes.iter().filter(|one| is_wanted(one)).find_map(|one| one.values.first().cloned())
+    };
+    let name_id = assertion.name_id.as_ref();
+    let (principal, source) = match settings.principal() {
+        Principal::Subject => (name_id.map(|name_id| name_id.value.clone()), "NameID".to_owned()),
+        Principal::Attribute(name) => (first(&|one| one.name == name), format!("attribute named {name:?}")),
+        Principal::FriendlyAttribute(name) => (
+            first(&|one| one.friendly_name.as_deref() == Some(name)),
+            format!("attribute with the friendly name {name:?}"),
+        ),
+    };
+    // Otherwise all users with an empty name would share one account.
+    let subject = principal.filter(|principal| !principal.trim().is_empty());
+    let subject = subject.ok_or_else(|| Check::Principal.failed(format!("the assertion has no {source}")))?;
+    let session_id = assertion.authn_statements.first().and_then(|statement| statement.session_index.clone());
+    if [Some(&subject), session_id.as_ref()].into_iter().flatten().any(|id| id.chars().count() > MAX_ID) {
+        let reason = format!("the principal or the SessionIndex is longer than {MAX_ID} characters");
+        return Err(Check::Principal.failed(reason));
+    }
+    if name_id.is_some_and(|name_id| name_id_note(name_id).len() > MAX_NAME_ID_BYTES) {
+        return Err(Check::Principal.failed(format!("the NameID is larger than {MAX_NAME_ID_BYTES} bytes")));
+    }
+    let named_email = name_id.filter(|name_id| name_id.format.as_deref() == Some(uri::NAME_ID_EMAIL));
+    let email = first(&|one| one.name == EMAIL_OID || one.friendly_name.as_deref() == Some("email"))
+        .or_else(|| named_email.map(|name_id| name_id.value.clone()));
+    let statements = Statements { name_id: name_id.cloned(), attributes: assertion.attributes.clone() };
+    Ok(BrokeredIdentity {
+        username: if settings.keeps_username_case() { subject.clone() } else { text::lower(&subject) },
+        subject,
+        email: email.filter(|email| !email.trim().is_empty()),
+        session_id: session_id.filter(|index| !index.is_empty()),
+        claims: Claims { saml: Some(statements), ..Claims::default() },
+        ..BrokeredIdentity::default()
+    })
+}
+
+/// Returns the tokens that hold the value of a `SAMLResponse` parameter.
+pub fn tokens_of(response: &str) -> Tokens {
+    let mut packed = Vec::new();
+    let mut tokens = Tokens::default();
+    if DeflateEncoder::new(response.as_bytes(), Compression::default()).read_to_end(&mut packed).is_ok() {
+        tokens.0.insert(RESPONSE.to_owned(), encoding::base64(&packed).into());
+    }
+    tokens
+}
+
+/// Returns the response that [`tokens_of`] has put into tokens.
+pub fn response_in(tokens: &Tokens) -> Option<String> {
+    let packed = encoding::from_base64(tokens.get(RESPONSE)?)?;
+    std::io::read_to_string(DeflateDecoder::new(packed.as_slice())).ok()
+}

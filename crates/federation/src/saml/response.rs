@@ -1,0 +1,219 @@
+//! Validates a provider's `Response` whose signatures have been verified (SAML Profiles, section 4.1.4.3).
+
+use std::ops::Range;
+
+use keyraft_crypto::keys::KeyMaterial;
+use keyraft_model::{DurationMs, UnixMs};
+use keyraft_wire::saml::{
+    assertion::{Assertion, Confirmation},
+    message::{ResponseKind, StatusResponse},
+    open::Opened,
+    uri,
+};
+
+use super::{
+    Check, Refusal, Settings,
+    checks::{check_destination, check_issuer, is_same_url},
+    refusal::quoted,
+};
+
+/// The longest time after its `IssueInstant` at which an assertion is accepted. It bounds the life of a replay marker.
+const MAX_AGE: DurationMs = DurationMs::from_secs(3600);
+/// The longest time by which `IssueInstant` may lie in the future, beyond the allowed clock skew.
+const MAX_LEAD: DurationMs = DurationMs::from_secs(300);
+
+/// The contents of a response, and the signatures that cover them.
+#[derive(Clone, Debug, Default)]
+pub struct Response {
+    /// The response without its assertion.
+    pub envelope: StatusResponse,
+    /// The assertion.
+    pub assertion: Option<Assertion>,
+    /// Whether it arrived with a visible signature, verified or not. Keycloak then requires a `Destination`.
+    pub shows_signature: bool,
+    /// Whether a verified signature covers the assertion but not the envelope, which a third party could have replaced.
+    pub has_loose_envelope: bool,
+}
+
+/// The values that a response is checked against.
+#[derive(Clone, Copy, Debug)]
+pub struct Expected<'a> {
+    /// This server's entity id.
+    pub entity_id: &'a str,
+    /// The URL at which the response arrived.
+    pub endpoint: &'a str,
+    /// The `ID` of this browser's request; `None` for an IdP-initiated login.
+    pub request_id: Option<&'a str>,
+    /// The current time.
+    pub now: UnixMs,
+}
+
+impl Response {
+    /// Reads an opened response. `keys` decrypt its name identifier and attributes.
+    ///
+    /// # Errors
+    /// [`Check::Document`] or [`Check::Encryption`].
+    pub fn read(opened: &Opened, keys: &[&KeyMaterial], shows_signature: bool) -> Result<Self, Refusal> {
+        let assertion = opened.assertion.as_ref();
+        Ok(Self {
+            envelope: StatusResponse::read(&opened.response, ResponseKind::Authentication)?,
+            assertion: assertion.map(|assertion| Assertion::read(assertion, keys)).transpose()?,
+            shows_signature,
+            has_loose_envelope: !opened.response.is_signed()
+                && assertion.is_some_and(keyraft_wire::saml::Trusted::is_signed),
+        })
+    }
+
+    /// Returns every check that fails, in Keycloak's order. Without any, there is an assertion.
+    pub fn refusals(&self, settings: Settings<'_>, expected: Expected<'_>) -> Vec<Refusal> {
+        let (header, skew) = (&self.envelope.header, settings.clock_skew());
+        let destination =
+            check_destination(header.destination.as_deref(), self.shows_signature, expected.endpoint);
+        let answered = self.envelope.in_response_to.as_deref();
+        let results = match self.assertion.as_ref().filter(|_| self.envelope.status.is_success()) {
+            // A provider that could not read the request cannot name it.
+            None => vec![
+                destination,
+                answered.map_or(Ok(()), |_| check_request(answered, expected, "response")),
+                Err(self.failure()),
+            ],
+            Some(assertion) => vec![
+                destination,
+                check_issuer(settings, header.issuer.as_deref(), "response"),
+                check_request(answered, expected, "response"),
+                self.check_confirmations(assertion, expected, skew),
+                check_issuer(settings, Some(&assertion.issuer), "assertion"),
+                check_period(assertion, expected.now, skew),
+                check_conditions(assertion, expected),
+            ],
+        };
+        results.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn failure(&self) -> Refusal {
+        let status = &self.envelope.status;
+        if status.is_success() {
+            return Check::Status.failed("the response has no assertion");
+        }
+        let parts = [Some(&status.code), status.detail.as_ref(), status.message.as_ref()];
+        let parts: Vec<_> = parts.into_iter().flatten().map(|part| quoted(part)).collect();
+        Check::Status.failed(format!("the status is {}", parts.join(", ")))
+    }
+
+    /// One bearer confirmation must hold as a whole. The error is that of the first.
+    fn check_confirmations(
+        &self,
+        assertion: &Assertion,
+        expected: Expected<'_>,
+        skew: DurationMs,
+    ) -> Result<(), Refusal> {
+        let results: Vec<_> = bearers(assertion).map(|one| self.check_bearer(one, expected, skew)).collect();
+        if results.iter().any(Result::is_ok) {
+            return Ok(());
+        }
+        let first = results.into_iter().next();
+        first.unwrap_or_else(|| Err(Check::Confirmation.failed("the assertion has no bearer confirmation")))
+    }
+
+    fn check_bearer(
+        &self,
+        bearer: &Confirmation,
+        expected: Expected<'_>,
+        skew: DurationMs,
+    ) -> Result<(), Refusal> {
+        let refuse = |reason: String| Check::Confirmation.failed(reason);
+        let recipient = bearer.recipient.as_deref();
+        if !recipient.is_some_and(|recipient| is_same_url(recipient, expected.endpoint)) {
+            let found = recipient.map_or_else(|| "missing".to_owned(), quoted);
+            return Err(refuse(format!("the Recipient is {found}, not {:?}", expected.endpoint)));
+        }
+        if bearer.not_on_or_after.is_none() {
+            return Err(refuse("the bearer confirmation has no NotOnOrAfter".to_owned()));
+        }
+        check_times((bearer.not_before, bearer.not_on_or_after), expected.now, skew)
+            .map_err(|why| refuse(format!("the bearer confirmation {why}")))?;
+        // Prevents injection into another login: an unsigned envelope cannot say which request the assertion answers.
+        if bearer.in_response_to.is_some() || self.has_loose_envelope {
+            check_request(bearer.in_response_to.as_deref(), expected, "bearer confirmation")?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the period for which an accepted assertion must be remembered. It is refused from the end on.
+pub fn validity(settings: Settings<'_>, assertion: &Assertion) -> Range<UnixMs> {
+    let ends = [
+        assertion.conditions.as_ref().and_then(|conditions| conditions.not_on_or_after),
+        bearers(assertion).filter_map(|bearer| bearer.not_on_or_after).max(),
+    ];
+    let end = ends.into_iter().flatten().fold(assertion.issue_instant.plus(MAX_AGE), Ord::min);
+    assertion.issue_instant..end.plus(settings.clock_skew())
+}
+
+fn bearers(assertion: &Assertion) -> impl Iterator<Item = &Confirmation> {
+    assertion.confirmations.iter().filter(|confirmation| confirmation.method == uri::CONFIRMATION_BEARER)
+}
+
+fn check_request(answered: Option<&str>, expected: Expected<'_>, of: &str) -> Result<(), Refusal> {
+    let reason = match (answered.filter(|id| !id.is_empty()), expected.request_id) {
+        (answered, asked) if answered == asked => return Ok(()),
+        (None, _) => format!("the {of} has no InResponseTo"),
+        (Some(_), None) => format!("the {of} has an InResponseTo, but the login is IdP-initiated"),
+        (Some(id), Some(_)) => {
+            format!("the InResponseTo of the {of}, {}, is not this login's request", quoted(id))
+        }
+    };
+    Err(Check::Confirmation.failed(reason))
+}
+
+/// The error completes a sentence about the element that has these times.
+fn check_times(
+    (not_before, not_on_or_after): (Option<UnixMs>, Option<UnixMs>),
+    now: UnixMs,
+    skew: DurationMs,
+) -> Result<(), String> {
+    match (not_before, not_on_or_after) {
+        (Some(start), Some(end)) if start >= end => Err("ends before it starts".to_owned()),
+        (Some(start), _) if now.plus(skew) < start => {
+            Err(format!("is not valid for another {} ms; see allowedClockSkew", start.since(now).0))
+        }
+        (_, Some(end)) if now >= end.plus(skew) => Err(format!("expired {} s ago", now.since(end).secs())),
+        _ => Ok(()),
+    }
+}
+
+fn check_period(assertion: &Assertion, now: UnixMs, skew: DurationMs) -> Result<(), Refusal> {
+    let stated = assertion.conditions.as_ref().map(|stated| (stated.not_before, stated.not_on_or_after));
+    check_times(stated.unwrap_or_default(), now, skew)
+        .map_err(|why| Check::Conditions.failed(format!("the assertion {why}")))?;
+    let issued = assertion.issue_instant;
+    if now >= issued.plus(MAX_AGE).plus(skew) {
+        return Err(Check::Conditions.failed("the assertion was issued more than an hour ago"));
+    }
+    if issued > now.plus(MAX_LEAD).plus(skew) {
+        return Err(Check::Conditions.failed("the IssueInstant of the assertion is in the future"));
+    }
+    Ok(())
+}
+
+/// As in Keycloak, the endpoint is an audience too. `OneTimeUse` always holds.
+fn check_conditions(assertion: &Assertion, expected: Expected<'_>) -> Result<(), Refusal> {
+    let refuse = |reason: String| Err(Check::Conditions.failed(reason));
+    let conditions = assertion.conditions.as_ref();
+    let Some(conditions) = conditions.filter(|conditions| !conditions.audience_restrictions.is_empty())
+    else {
+        return refuse("the assertion has no AudienceRestriction".to_owned());
+    };
+    let is_ours =
+        |audience: &String| audience == expected.entity_id || is_same_url(audience, expected.endpoint);
+    if let Some(unmet) =
+        conditions.audience_restrictions.iter().find(|audiences| !audiences.iter().any(is_ours))
+    {
+        return refuse(format!("the Audience is {}, not {:?}", quoted(&unmet.join(" ")), expected.entity_id));
+    }
+    // Keycloak accepts `ProxyRestriction`, which limits only what is issued on the basis of the assertion.
+    match conditions.others.iter().find(|name| *name != "ProxyRestriction") {
+        Some(name) => refuse(format!("the condition {} is not understood", quoted(name))),
+        None => Ok(()),
+    }
+}

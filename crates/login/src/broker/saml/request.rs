@@ -1,0 +1,55 @@
+//! Sends the browser to a SAML provider with an `AuthnRequest`.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_core::broker::saml::{key_hint, signer};
+use keyraft_federation::saml::{Login, Refusal, Settings, authn_request, check_settings};
+use keyraft_model::IdentityProvider;
+use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
+use keyraft_wire::saml::{
+    binding::{Binding, Outgoing, Parameter},
+    message::Header,
+};
+
+use crate::{auth_context::AuthContext, broker::pending::Pending, view};
+
+/// Returns the redirect or the form that carries the request. `state` is its `RelayState`, which has 55 bytes of the
+/// 80 that SAML allows.
+pub(in crate::broker) fn to_provider(
+    cx: &AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+    state: &str,
+) -> Result<Response, Refusal> {
+    let (realm, settings) = (&cx.browser.realm, Settings(provider));
+    check_settings(settings)?;
+    let (url, binding) = (settings.sign_on_url().unwrap_or_default(), settings.request_binding());
+    let signer = signer(realm, settings)?;
+    let header = Header {
+        id: pending.saml_request_id(),
+        issue_instant: cx.now,
+        issuer: Some(settings.entity_id(&cx.browser.origin.issuer(&realm.settings))),
+        destination: Some(url.to_owned()),
+        key_hint: key_hint(settings, binding, signer.as_ref()),
+    };
+    let login = Login {
+        endpoint: &cx.broker_endpoint(&provider.alias),
+        is_forced: cx.request.force_login,
+        hint: pending.login_hint.as_deref().or(cx.request.login_hint.as_deref()),
+    };
+    let outgoing = Outgoing {
+        parameter: Parameter::Request,
+        message: authn_request(settings, header, login).to_element(),
+        relay_state: Some(state),
+        signer: signer.as_ref(),
+    };
+    if binding == Binding::Redirect {
+        return Ok(redirect(StatusCode::FOUND, &outgoing.into_url(url)?));
+    }
+    let fields = outgoing.into_fields()?;
+    let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let t = view::texts(cx);
+    let name = t.resolve(keyraft_core::broker::links::display_name(provider));
+    let frame = Frame::new(&t, realm.title(), &cx.browser.origin.root).to(Some(&name));
+    Ok(Page::new(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t).into_response())
+}

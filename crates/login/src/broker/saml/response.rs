@@ -1,0 +1,154 @@
+//! Continues a login with a SAML provider's response, or starts one that the provider initiates.
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{
+    Error,
+    broker::{
+        links::display_name,
+        saml::{Answer, Verdict},
+    },
+};
+use keyraft_federation::saml::{Expected, Refusal, Settings};
+use keyraft_model::{EventType, IdentityProvider};
+
+use crate::{
+    auth_context::AuthContext,
+    broker::{
+        callback::{self, Declined},
+        failure,
+        pending::Pending,
+        providers,
+    },
+    browser_request::BrowserRequest,
+    login::Login,
+    protocol::{AbortReason, Unsolicited},
+    view,
+};
+
+/// The status message of a Keycloak or Keyraft whose own login has timed out.
+const TIMED_OUT: &str = "authentication_expired";
+
+/// Receives the answer to a request of this browser, which `relay_state` names.
+pub(super) async fn solicited(
+    login: &Login,
+    req: BrowserRequest,
+    provider: &IdentityProvider,
+    answer: Answer<'_>,
+    relay_state: Option<&str>,
+) -> Response {
+    let Some(state) = relay_state.filter(|state| !state.is_empty()) else {
+        let details =
+            [("identity_provider", provider.alias.as_str()), ("reason", "the response has no RelayState")];
+        failure::emit_stray(login, &req, EventType::LoginError, "invalid_saml_response", &details);
+        return view::error_at(&req, StatusCode::BAD_REQUEST, failure::UNEXPECTED);
+    };
+    let (pending, query) = match callback::recall(login, &req, provider, state) {
+        Ok(recalled) => recalled,
+        Err(key) => return failure::stray_answer(login, &req, &provider.alias, key),
+    };
+    let mut cx = match callback::resume(login, req, query).await {
+        Ok(cx) => cx,
+        Err(response) => return *response,
+    };
+    let result = Box::pin(accept(&mut cx, provider, &pending, answer)).await;
+    cx.respond(result.map(Some)).await
+}
+
+async fn accept(
+    cx: &mut AuthContext,
+    provider: &IdentityProvider,
+    pending: &Pending,
+    answer: Answer<'_>,
+) -> Result<Response, Error> {
+    if let Some(response) = Box::pin(callback::refuse_closed(cx, provider, pending)).await? {
+        return Ok(response);
+    }
+    let (endpoint, request_id) = (cx.broker_endpoint(&provider.alias), pending.saml_request_id());
+    let outcome = match judge(cx, provider, answer, &endpoint, Some(&request_id)).await? {
+        Verdict::Accepted(identity) => Ok(*identity),
+        Verdict::Declined(status, _) if status.message.as_deref() == Some(TIMED_OUT) && !pending.is_retry => {
+            return Ok(callback::retry(cx, provider, pending).await);
+        }
+        Verdict::Declined(_, refusal) => Err(declined(refusal)),
+        Verdict::Refused(refusal) => return Ok(refuse(cx, provider, &refusal).await),
+    };
+    crate::broker::pending::retire(cx);
+    Box::pin(callback::conclude(cx, provider, pending, outcome)).await
+}
+
+/// Receives an IdP-initiated login to the SAML client with this URL name.
+pub(super) async fn unsolicited(
+    login: &Login,
+    req: BrowserRequest,
+    provider: &IdentityProvider,
+    answer: Answer<'_>,
+    url_name: &str,
+) -> Response {
+    let found = match login.services().protocols.named("saml") {
+        Some(protocol) => protocol.unsolicited_request(&req.realm, &req.origin, url_name).await,
+        None => Ok(Unsolicited::Refused { message_key: "clientNotFoundMessage", error: "client_not_found" }),
+    };
+    let (client, request) = match found {
+        Ok(Unsolicited::Request(client, request)) => (client, *request),
+        Ok(Unsolicited::Refused { message_key, error }) => {
+            let details = [("identity_provider", provider.alias.as_str())];
+            failure::emit_stray(login, &req, EventType::LoginError, error, &details);
+            return view::error_at(&req, StatusCode::BAD_REQUEST, message_key);
+        }
+        Err(error) => return view::unavailable_without_realm(&req.headers, req.origin.at, &error),
+    };
+    let mut cx = match Box::pin(AuthContext::in_new_tab(login.clone(), req.browser(client), request)).await {
+        Ok(cx) => cx,
+        Err(response) => return *response,
+    };
+    let endpoint = super::endpoint(&req, &provider.alias, Some(url_name));
+    let result = Box::pin(accept_unsolicited(&mut cx, provider, answer, &endpoint)).await;
+    cx.respond(result.map(Some)).await
+}
+
+async fn accept_unsolicited(
+    cx: &mut AuthContext,
+    provider: &IdentityProvider,
+    answer: Answer<'_>,
+    endpoint: &str,
+) -> Result<Response, Error> {
+    if providers::is_link_only(provider) {
+        return Ok(failure::only_for_linking(cx, &provider.alias));
+    }
+    match judge(cx, provider, answer, endpoint, None).await? {
+        Verdict::Accepted(identity) => Box::pin(cx.sign_in_brokered(provider, *identity)).await,
+        Verdict::Declined(_, refusal) => Box::pin(failure::declined(cx, provider, &declined(refusal))).await,
+        Verdict::Refused(refusal) => Ok(refuse(cx, provider, &refusal).await),
+    }
+}
+
+async fn judge(
+    cx: &AuthContext,
+    provider: &IdentityProvider,
+    answer: Answer<'_>,
+    endpoint: &str,
+    request_id: Option<&str>,
+) -> Result<Verdict, Error> {
+    let realm = &cx.browser.realm;
+    let entity_id = &Settings(provider).entity_id(&cx.browser.origin.issuer(&realm.settings));
+    let expected = Expected { entity_id, endpoint, request_id, now: cx.now };
+    Box::pin(cx.core().accept_saml_answer(realm, provider, answer, expected)).await
+}
+
+/// Unlike Keycloak's, the page never shows the provider's status message.
+fn declined(refusal: Refusal) -> Declined {
+    Declined { code: String::new(), reason: refusal.reason }
+}
+
+/// Emits the event and renders the page of a refused response.
+async fn refuse(cx: &AuthContext, provider: &IdentityProvider, refusal: &Refusal) -> Response {
+    super::log(&cx.browser.realm, provider, refusal);
+    let details = super::details(&provider.alias, refusal);
+    cx.event(EventType::IdentityProviderResponseError, Some(refusal.check.event_error()), &details);
+    if cx.request.silent {
+        return cx.abort(AbortReason::LoginRequired).await;
+    }
+    let key = refusal.check.message_key();
+    cx.with_cookies(view::error_naming(cx, super::status(refusal), key, display_name(provider)))
+}
