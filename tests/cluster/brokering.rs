@@ -1,7 +1,7 @@
 //! A brokered login moves between nodes, and the provider's answer is accepted by one of them.
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Agent, Nodes, Setup, provider::Provider};
+use keyraft_harness::{Agent, Nodes, Setup, provider::Provider, saml};
 use serde_json::json;
 use url::{Position, Url};
 
@@ -43,5 +43,20 @@ async fn brokered_login_starts_on_one_node_ends_on_another_and_is_not_replayed()
     ensure!(refused.query().is_some_and(|query| query.contains("authentication_expired")), "{refused}");
     let (_, code) = back.query_pairs().find(|(name, _)| name == "code").with_context(|| back.to_string())?;
     ensure!(shop.redeem(0, &code).await?.claims()?["sub"] == alice.id);
+
+    // An IdP-initiated SAML login belongs to no browser, so only the assertion's marker can stop its replay.
+    let mut corp = saml::IdentityProvider::create(&realm, "corp", json!({}), json!({})).await?;
+    let attributes = json!({ "saml_idp_initiated_sso_url_name": "wiki" });
+    saml::ServiceProvider::create(&realm, "wiki", attributes, json!({})).await?;
+    let link = json!({ "identityProvider": "corp", "userId": "bob", "userName": "bob" });
+    realm.person_with("bob", json!({ "federatedIdentities": [link] })).await?;
+    corp.endpoint.push_str("/clients/wiki");
+    let response = corp.keys.sign(&corp.response(None, &corp.assertion(None, "bob", &[])))?;
+    let mut form = saml::post_form(&corp.endpoint, &response, None)?;
+    for (place, status) in [(1, 200), (2, 400)] {
+        form.action = at(place, &form.action)?;
+        let answer = Agent::new(&server).send(&form).await?;
+        ensure!(answer.status == status, "{place}: {} {}", answer.status, answer.body);
+    }
     Ok(())
 }

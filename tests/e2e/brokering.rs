@@ -100,15 +100,24 @@ impl<'a> Broker<'a> {
 
     /// Like [`Broker::event`], for an event that satisfies a condition.
     pub(crate) async fn event_where(&self, kind: &str, is_wanted: impl Fn(&Value) -> bool) -> Result<Value> {
-        let (path, mut events) = (self.realm.path(&format!("/events?type={kind}")), Value::Null);
-        // Events are written after the response.
-        for _ in 0..200 {
-            events = self.realm.keyraft().read(&path).await?;
-            if let Some(event) = events.as_array().into_iter().flatten().find(|event| is_wanted(event)) {
-                return Ok(event.clone());
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-        }
-        bail!("no such {kind} event among {events}")
+        event_where(self.realm, kind, is_wanted).await
     }
+}
+
+/// Waits for a stored event of this type that satisfies a condition, and returns the newest.
+pub(crate) async fn event_where(
+    realm: &Realm<'_>,
+    kind: &str,
+    is_wanted: impl Fn(&Value) -> bool,
+) -> Result<Value> {
+    let (path, mut events) = (realm.path(&format!("/events?type={kind}")), Value::Null);
+    // Events are written after the response.
+    for _ in 0..200 {
+        events = realm.keyraft().read(&path).await?;
+        if let Some(event) = events.as_array().into_iter().flatten().find(|event| is_wanted(event)) {
+            return Ok(event.clone());
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
+    }
+    bail!("no such {kind} event among {events}")
 }

@@ -1,1 +1,5 @@
 //! SAML 2.0, as identity provider and as broker.
+
+mod broker;
+mod broker_mappers;
+mod broker_refusals;

@@ -62,9 +62,10 @@ async fn broker_button_signs_a_linked_user_in_with_session_notes_and_event_detai
 async fn broker_buttons_are_ordered_filtered_and_limited_to_linked_providers_on_reauthentication()
 -> Result<()> {
     let keyraft = keyraft().await?;
-    let saml = json!([{ "alias": "saml", "providerId": "saml", "enabled": true, "config": {} }]);
-    let realm =
-        keyraft.realm("buttons", json!({ "registrationAllowed": true, "identityProviders": saml })).await?;
+    let twitter = json!([{ "alias": "twitter", "providerId": "twitter", "enabled": true, "config": {} }]);
+    let realm = keyraft
+        .realm("buttons", json!({ "registrationAllowed": true, "identityProviders": twitter }))
+        .await?;
     let broker =
         Broker::open(&realm, json!({ "displayName": "<Corp>", "config": { "guiOrder": "2" } })).await?;
     for (alias, more) in [
@@ -93,7 +94,7 @@ async fn broker_buttons_are_ordered_filtered_and_limited_to_linked_providers_on_
     assert_eq!(broker.provider.last("/auth")?.get("prompt"), Some("login"));
 
     for (hint, status) in
-        [("hidden", 0), ("linking", 502), ("off", 200), ("saml", 200), ("none", 200), ("", 200)]
+        [("hidden", 0), ("linking", 502), ("off", 200), ("twitter", 200), ("none", 200), ("", 200)]
     {
         let answer = Agent::new(&keyraft).open(&broker.shop.authorize(&[("kc_idp_hint", hint)])?).await?;
         assert_eq!(answer.status, status, "{hint}: {}", answer.body);

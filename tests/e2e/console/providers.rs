@@ -35,7 +35,7 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     let mut console = Console::of(&realm).await?;
     let empty = console.open("identity-providers").await?;
     assert!(empty.text().contains("has no identity provider"));
-    assert!(console.open("identity-providers/new/saml").await?.text().contains("sign nobody in"));
+    assert!(console.open("identity-providers/new/twitter").await?.text().contains("sign nobody in"));
     let types = console.follow(&empty, "Add an identity provider").await?;
     let github = console.follow(&types, "GitHub").await?;
     assert!(github.has("[name='config/apiUrl']") && github.has("[name='config/keyraft.trustUsername']"));

@@ -120,7 +120,7 @@ async fn realm_import_ends_on_its_report_and_needs_the_privilege() -> Result<()>
     }
     let file = json!({
         "realm": "imported", "enabled": true, "loginTheme": MARKUP, "users": [{"username": "alice"}],
-        "identityProviders": [{"alias": "corporate", "providerId": "saml", "enabled": true}],
+        "identityProviders": [{"alias": "corporate", "providerId": "twitter", "enabled": true}],
     });
     // Larger than the limit of other forms.
     let report =

@@ -98,7 +98,7 @@ async fn try_another_way_switches_only_to_an_offered_step() -> Result<()> {
 async fn unsupported_default_identity_provider_is_not_replaced_by_the_password_form() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "A cookie, A redirector(defaultProvider=corp), A { R up }";
-    let providers = json!([{ "alias": "corp", "providerId": "saml", "enabled": true, "config": {} }]);
+    let providers = json!([{ "alias": "corp", "providerId": "twitter", "enabled": true, "config": {} }]);
     let realm =
         realm_with(&keyraft, &[("browserFlow", tree)], json!({ "identityProviders": providers })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);

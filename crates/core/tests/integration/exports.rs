@@ -107,10 +107,11 @@ async fn imported_realm_is_exported_unchanged() {
 async fn import_reports_the_identity_providers_that_sign_nobody_in() {
     let providers = json!([
         {"alias": "a", "providerId": "github", "config": {"clientId": "c"}},
-        {"alias": "b", "providerId": "saml"},
+        {"alias": "b", "providerId": "twitter"},
         {"alias": "c", "providerId": "github", "config": {"clientId": "c", "clientAuthMethod": "other"}},
         {"alias": "d", "providerId": "google", "config": {"clientId": "c", "jwtAuthorizationGrantEnabled": "true"}},
         {"alias": "e", "providerId": "github", "config": {"clientId": "c", "doNotStoreUsers": "true", "storeTokenInSession": "true"}},
+        {"alias": "f", "providerId": "saml"},
     ]);
     let mappers =
         json!([{"name": "m", "identityProviderAlias": "e", "identityProviderMapper": "acme", "config": {}}]);
@@ -121,13 +122,18 @@ async fn import_reports_the_identity_providers_that_sign_nobody_in() {
     assert_eq!(
         report.unbuilt,
         [
-            r#"identity provider "b" (saml) is not built; it signs nobody in"#,
+            r#"identity provider "b" (twitter) is not built; it signs nobody in"#,
             r#"identity provider "c" (github) signs nobody in: clientAuthMethod "other" is not supported"#,
             r#"identity provider "d" (google): jwtAuthorizationGrantEnabled is not built; its assertions are refused"#,
             r#"identity provider "e" (github) signs nobody in: mapper "m" cannot run: the type "acme" is not available in this release"#,
             r#"identity provider "e" (github): doNotStoreUsers is not built; its users are stored"#,
             r#"identity provider "e" (github): storeTokenInSession is not built; its tokens can be read only with storeToken"#,
+            r#"identity provider "f" (saml) signs nobody in: singleSignOnServiceUrl is not an HTTP URL"#,
         ]
+    );
+    assert!(
+        report.ignored.iter().any(|line| line.contains(r#""f" (saml): validateSignature is off"#)),
+        "{report}"
     );
 }
 
