@@ -64,7 +64,7 @@ pub(crate) async fn get(
     let response = match result {
         Ok(tokens) => match saml::response_in(&tokens) {
             Some(response) => {
-                ([(header::CONTENT_TYPE, "text/plain;charset=UTF-8")], response).into_response()
+                ([(header::CONTENT_TYPE, "text/plain")], response).into_response()
             }
             None => json(StatusCode::OK, Value::Object(tokens.0).to_string()),
         },
