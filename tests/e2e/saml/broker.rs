@@ -242,6 +242,7 @@ async fn saml_artifact_is_resolved_and_its_answer_must_name_the_request() -> Res
 #[tokio::test]
 async fn realm_brokers_another_realm_with_signatures_and_encryption_in_every_binding() -> Result<()> {
     let keyraft = keyraft().await?;
+    // The metadata URL supplies the certificate; the configured one is the mock's, which the upstream realm lacks.
     let (up, down) =
         (keyraft.realm("saml-up", json!({})).await?, keyraft.realm("saml-down", json!({})).await?);
     let sso = format!("{}/protocol/saml", up.issuer());

@@ -72,6 +72,7 @@ async fn saml_response_needs_the_signatures_and_encryption_that_the_provider_req
 
     for response in [
         unsigned.clone(),
+        idp.response(Some(&id), ""),
         Keys::shared(0)?.sign(&unsigned)?,
         idp.response(Some(&id), &of_mallory.replace("mallory", "alice")),
     ] {

@@ -91,7 +91,8 @@ impl Core {
         };
         let cached = self.published_certificates(realm, settings, url, Freshness::Cached(None)).await?;
         match verify(Some(&cached)) {
-            Err(SamlError::Signature(_) | SamlError::Key(_)) => {}
+            // A wrong signature inside a CBC ciphertext is reported as a failure to decrypt.
+            Err(SamlError::Signature(_) | SamlError::Key(_) | SamlError::Decryption) => {}
             result => return Ok(result?),
         }
         let fresh = self.published_certificates(realm, settings, url, Freshness::AfterFailure).await?;

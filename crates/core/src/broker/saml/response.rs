@@ -193,7 +193,11 @@ fn open(
         needs_encrypted_assertion: settings.wants_encrypted_assertions(),
         keys: &decryption_keys(realm, settings),
     };
-    open::response(document, signed, protection)
+    let opened = open::response(document, signed, protection)?;
+    if certificates.is_some() && opened.assertion.is_none() && !opened.response.is_signed() {
+        return Err(SamlError::Unsigned("response"));
+    }
+    Ok(opened)
 }
 
 /// Whether a response or its plain assertion has a signature.
