@@ -14,5 +14,6 @@ mod realms;
 mod resource_servers;
 mod revisions;
 mod rows;
+mod saml_providers;
 mod settings;
 mod support;

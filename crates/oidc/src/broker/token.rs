@@ -63,9 +63,7 @@ pub(crate) async fn get(
     let (client, user) = (&bearer.client.client.client_id, &bearer.user.user.id);
     let response = match result {
         Ok(tokens) => match saml::response_in(&tokens) {
-            Some(response) => {
-                ([(header::CONTENT_TYPE, "text/plain")], response).into_response()
-            }
+            Some(response) => ([(header::CONTENT_TYPE, "text/plain")], response).into_response(),
             None => json(StatusCode::OK, Value::Object(tokens.0).to_string()),
         },
         Err(TokenError::NoRole) => message(
