@@ -127,7 +127,7 @@ async fn saml_request_follows_the_settings_and_its_response_signs_a_linked_user_
     assert_eq!((full.is_redirect, full.signed()), (false, vec!["AuthnRequest".to_owned()]));
     assert_eq!([full.texts("NameID"), full.texts("AuthnContextClassRef")], [["a<n"], ["urn:gold"]]);
     let named = ["ForceAuthn", "AttributeConsumingServiceIndex", "Comparison", "AllowCreate"];
-    assert_eq!(named.map(|name| full.attributes("*", name).concat()), ["true", "3", "minimum", ""]);
+    assert_eq!(named.map(|name| full.attributes("*", name).concat()), ["true", "3", "minimum", "false"]);
     let response = broker.response(&full, "alice");
     let url = redirect_url(&idp.endpoint, &response, full.relay_state.as_deref(), Some(&idp.keys))?;
     assert_eq!(broker.id_claims(&agent.open(&url).await?).await?["sub"], alice.id);

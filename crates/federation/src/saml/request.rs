@@ -41,7 +41,7 @@ pub fn authn_request(settings: Settings<'_>, header: Header, login: Login<'_>) -
         }),
         name_id_policy: Some(NameIdPolicy {
             format,
-            allow_create: settings.allows_create().then_some(true),
+            allow_create: Some(settings.allows_create()),
             sp_name_qualifier: None,
         }),
         context: has_context.then_some(context),
