@@ -3,6 +3,7 @@
 pub mod cache;
 pub(crate) mod change_log;
 pub mod changes;
+mod client_attributes;
 pub mod database_backing;
 pub mod disk_cache;
 pub(crate) mod images;

@@ -17,6 +17,7 @@ mod ceremony;
 mod conditions;
 mod consent;
 mod engine;
+pub mod error_pages;
 mod extractors;
 pub mod flow;
 pub mod identity;

@@ -120,7 +120,7 @@ pub struct Grant {
     pub client: NewClientSession,
     /// The authorization code, if one is issued.
     pub code: Option<NewCode>,
-    /// The code's secret part, which only the response to the browser may contain. It is opaque to the login.
+    /// The protocol's input to its response, such as the code's secret part. It is opaque to the login and not stored.
     pub secret: String,
     /// Notes of the user session.
     pub notes: Notes,
@@ -178,6 +178,17 @@ pub trait Protocol: Send + Sync {
         finished: &Finished,
         sid: &str,
     ) -> Result<Grant, AbortReason>;
+
+    /// Adds the parts of a grant that must be read or stored, before the session is started.
+    fn complete_grant<'a>(
+        &'a self,
+        _: &'a Browser,
+        _: &'a LoginRequest,
+        _: &'a Finished,
+        _: &'a mut Grant,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 
     /// The alias of the browser flow that a client policy selected for this request. It takes precedence over the
     /// client's override and the realm's binding.
@@ -318,7 +329,7 @@ impl std::fmt::Debug for Protocols {
 pub struct Granted<'a> {
     /// The current session.
     pub session: &'a UserSession,
-    /// The code's secret part, from [`Grant::secret`].
+    /// The value of [`Grant::secret`].
     pub secret: &'a str,
     /// The current time by the cluster's clock.
     pub now: UnixMs,

@@ -6,8 +6,10 @@ use axum::extract::{FromRequestParts, RawPathParams};
 use axum::response::Response;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
-use keyraft_core::{Core, RealmView};
-use keyraft_web::{RequestId, RequestOrigin, failure};
+use keyraft_core::{ClientView, Core, RealmView, auth::conditional_otp::HeaderLines};
+use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure};
+
+use crate::{authenticators::spnego, protocol::Browser};
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone, Debug)]
@@ -43,6 +45,30 @@ impl RealmRequest {
     /// Whether the request satisfies the realm's `sslRequired`.
     pub fn is_secure_enough(&self) -> bool {
         self.origin.is_secure_enough(&self.realm.settings)
+    }
+
+    /// Returns the login's [`Browser`] for this request and a client.
+    pub fn into_browser(self, query: &Fields, client: Arc<ClientView>) -> Browser {
+        Browser {
+            cookies: CookieJar::read(&self.headers, &self.origin, &self.realm.settings),
+            locales: Locales::read(&self.headers, query),
+            headers: HeaderLines::read(&self.realm, &self.headers),
+            authorization: spnego::authorization(&self.headers),
+            realm: self.realm,
+            client,
+            origin: self.origin,
+        }
+    }
+
+    /// Returns the request of a login's browser, without its headers.
+    pub fn of(browser: &Browser) -> Self {
+        Self {
+            realm: Arc::clone(&browser.realm),
+            issuer: browser.origin.issuer(&browser.realm.settings),
+            origin: browser.origin.clone(),
+            headers: HeaderMap::new(),
+            id: None,
+        }
     }
 
     /// Returns a header that may occur at most once.

@@ -18,14 +18,13 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use http::HeaderMap;
 use keyraft_cluster::session::Kind;
 use keyraft_core::realm::token_protection::Protected;
 use keyraft_core::{ClientView, admin::mappers::pairwise};
 use keyraft_login::FlowBinding;
 use keyraft_login::protocol::{Browser, LoginRequest};
 use keyraft_model::{Client, Realm, client_attribute};
-use keyraft_web::{CookieJar, Fields, Form, Locales, Query};
+use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::oauth::{AuthorizationRequest, Params, redirect_uri};
 
 use crate::client_policies::PolicyCheck;
@@ -146,27 +145,15 @@ pub(crate) fn browser(
     client: Arc<ClientView>,
     ui_locales: Option<&str>,
 ) -> Browser {
-    Browser {
-        cookies: CookieJar::read(&req.headers, &req.origin, &req.realm.settings),
-        locales: locales(&req.headers, query, ui_locales),
-        headers: keyraft_core::auth::conditional_otp::HeaderLines::read(&req.realm, &req.headers),
-        authorization: keyraft_login::authenticators::spnego::authorization(&req.headers),
-        realm: req.realm,
-        client,
-        origin: req.origin,
-    }
+    let mut browser = req.into_browser(query, client);
+    browser.locales.client = browser.locales.client.or_else(|| ui_locales.map(str::to_owned));
+    browser
 }
 
 /// Returns the client that a request names.
 async fn find_client(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Option<Arc<ClientView>> {
     let client_id = AuthorizationRequest::client_id(params).ok()?;
     oidc.core.client(&req.realm, client_id).await.ok()?
-}
-
-fn locales(headers: &HeaderMap, query: &Fields, ui_locales: Option<&str>) -> Locales {
-    let mut locales = Locales::read(headers, query);
-    locales.client = locales.client.or_else(|| ui_locales.map(str::to_owned));
-    locales
 }
 
 /// Rejects a flow that the realm has disabled.

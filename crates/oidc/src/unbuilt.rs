@@ -47,7 +47,7 @@ pub(crate) async fn unknown(
                 .find(below)
                 .map_or((&[Method::GET], None), |(_, known, allowed)| (*known, *allowed))
         }
-        "protocol" if !protocol.is_empty() => {
+        "protocol" if !matches!(protocol, "" | "saml") => {
             return failure::no_page(&headers, req.id, "Protocol not found");
         }
         "login-actions" => (&[Method::GET, Method::HEAD, Method::POST], Some("HEAD, POST, GET, OPTIONS")),

@@ -1,19 +1,49 @@
 //! The SAML settings of a client.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
-use keyraft_core::{Core, RealmView};
-use keyraft_model::Client;
+use keyraft_core::{Core, RealmView, saml::Freshness};
+use keyraft_model::{Client, saml_attribute};
 use keyraft_wire::saml::{
-    Error,
-    signature::{Certificate, Signer},
+    Error, Trusted,
+    binding::Received,
+    metadata::Entity,
+    signature::{Certificate, KeyName, SignatureMethod, Signer},
+    xml::Element,
 };
+
+/// The purpose of a client's certificate.
+#[derive(Clone, Copy)]
+struct Usage {
+    /// The `use` of a `KeyDescriptor`.
+    name: &'static str,
+    /// The client attribute that holds the certificate.
+    attribute: &'static str,
+}
+
+const SIGNING: Usage = Usage { name: "signing", attribute: saml_attribute::SIGNING_CERTIFICATE };
+const ENCRYPTION: Usage = Usage { name: "encryption", attribute: saml_attribute::ENCRYPTION_CERTIFICATE };
 
 /// Returns the signer for a client's documents and assertions, whether or not the client wants them signed.
 ///
 /// # Errors
 /// The client names an unsupported algorithm, or the realm has no RSA key.
 pub fn signer(realm: &RealmView, client: &Client) -> Result<Signer, Error> {
-    todo!()
+    let method = SignatureMethod::for_signing(client.attribute(saml_attribute::SIGNATURE_ALGORITHM))?;
+    let key_name = KeyName::from_setting(client.attribute(saml_attribute::KEY_NAME_TRANSFORMER));
+    keyraft_core::saml::signer(realm, method, key_name)?
+        .with_canonicalization(client.attribute(saml_attribute::CANONICALIZATION_METHOD))
+}
+
+/// Returns the signer if the client wants documents signed.
+pub(crate) fn document_signer(realm: &RealmView, client: &Client) -> Result<Option<Signer>, Error> {
+    client.is_attribute(saml_attribute::SERVER_SIGNATURE).then(|| signer(realm, client)).transpose()
+}
+
+/// Adds an enveloped signature to a message if the client wants documents signed.
+pub(crate) fn sign_document(realm: &RealmView, client: &Client, message: Element) -> Result<Element, Error> {
+    match document_signer(realm, client)? {
+        Some(signer) => signer.sign(message),
+        None => Ok(message),
+    }
 }
 
 /// Returns the certificate to which a client's assertions are encrypted, from its settings or its metadata URL.
@@ -25,5 +55,64 @@ pub async fn encryption_certificate(
     realm: &RealmView,
     client: &Client,
 ) -> Result<Certificate, Error> {
-    todo!()
+    let found = certificates(core, realm, client, ENCRYPTION, Freshness::Cached(None)).await?;
+    found.into_iter().next().ok_or_else(|| missing(ENCRYPTION))
+}
+
+/// Verifies the signature of a client's message. After a failure the client's metadata is fetched again, because it
+/// may have a new key.
+pub(crate) async fn verify(
+    core: &Core,
+    realm: &RealmView,
+    client: &Client,
+    received: &Received,
+) -> Result<Trusted, Error> {
+    let cached = certificates(core, realm, client, SIGNING, Freshness::Cached(None)).await;
+    match cached.and_then(|cached| received.verify(&cached)) {
+        Err(Error::Signature(_) | Error::Key(_)) if metadata_url(client).is_some() => {
+            received.verify(&certificates(core, realm, client, SIGNING, Freshness::AfterFailure).await?)
+        }
+        verified => verified,
+    }
+}
+
+/// Returns at least one certificate.
+async fn certificates(
+    core: &Core,
+    realm: &RealmView,
+    client: &Client,
+    usage: Usage,
+    freshness: Freshness,
+) -> Result<Vec<Certificate>, Error> {
+    let Some(url) = metadata_url(client) else {
+        let text = client.attribute(usage.attribute).ok_or_else(|| missing(usage))?;
+        return Ok(vec![Certificate::parse(text)?]);
+    };
+    let entities = Box::pin(core.saml_metadata(&realm.id, url, freshness)).await;
+    let entities =
+        entities.map_err(|error| Error::Key(format!("the client's metadata cannot be read: {error}")))?;
+    let role = own_entity(&entities, &client.client_id).and_then(|entity| entity.service_provider.as_ref());
+    let texts = role.into_iter().flat_map(|role| role.certificates(usage.name));
+    let found: Vec<Certificate> = texts.filter_map(|text| Certificate::parse(text).ok()).collect();
+    if found.is_empty() {
+        return Err(Error::Key(format!("the client's metadata has no usable {} certificate", usage.name)));
+    }
+    Ok(found)
+}
+
+fn metadata_url(client: &Client) -> Option<&str> {
+    let url = client.attribute(saml_attribute::METADATA_URL)?.trim();
+    (client.is_attribute(saml_attribute::USE_METADATA_URL) && !url.is_empty()).then_some(url)
+}
+
+/// Returns the client's entity. In a federation's metadata, the keys of other members must not sign for it.
+fn own_entity<'a>(entities: &'a [Entity], client_id: &str) -> Option<&'a Entity> {
+    match entities {
+        [only] => Some(only),
+        several => several.iter().find(|entity| entity.entity_id == client_id),
+    }
+}
+
+fn missing(usage: Usage) -> Error {
+    Error::Key(format!("the client has no {} certificate", usage.name))
 }

@@ -1,16 +1,39 @@
 //! The checks that every message from a client passes: its client, signature, destination and age.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
+
+mod refusal;
 
 use std::sync::Arc;
 
-use axum::response::Response;
-use keyraft_core::{ClientView, Core, RealmView};
-use keyraft_login::realm_request::RealmRequest;
-use keyraft_model::{EventType, UnixMs};
-use keyraft_wire::saml::{
-    Trusted,
-    binding::{Binding, Received},
+use keyraft_core::{
+    ClientView, Core, RealmView,
+    realm::client_policies::{Context, Effects, Event},
 };
+use keyraft_login::realm_request::RealmRequest;
+use keyraft_model::{Client, EventType, UnixMs, saml_attribute};
+use keyraft_wire::saml::{
+    Document, Error, Trusted,
+    binding::{Binding, Received},
+    message::{ArtifactResolve, AuthnRequest, Header, LogoutRequest, ResponseKind, StatusResponse},
+    xml::SAMLP,
+};
+use url::Url;
+
+pub(crate) use self::refusal::quoted;
+pub use self::refusal::{Failure, Refusal};
+use crate::{
+    client, descriptor,
+    sign_on::{self, Plan},
+};
+
+/// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
+const MAX_AGE_HOURS: i64 = 24;
+/// The maximum length of `RelayState`, in bytes. SAML allows 80, but service providers put URLs into it.
+const MAX_RELAY_STATE: usize = 8_192;
+/// The maximum length of a message's `ID`, in bytes.
+const MAX_ID: usize = 1_024;
+
+/// The reason for refusing an `AuthnRequest` by SOAP.
+pub(crate) const NO_ECP: &str = "the ECP profile is not part of this release";
 
 /// A message from an enabled SAML client that has passed the common checks.
 #[derive(Clone, Debug)]
@@ -19,7 +42,7 @@ pub(crate) struct Accepted {
     pub(crate) client: Arc<ClientView>,
     /// The message.
     pub(crate) message: Trusted,
-    /// The binding by which it came.
+    /// The binding by which it came, or by which the browser brought its artifact.
     pub(crate) binding: Binding,
     /// `RelayState`.
     pub(crate) relay_state: Option<String>,
@@ -27,51 +50,185 @@ pub(crate) struct Accepted {
     pub(crate) now: UnixMs,
 }
 
-/// The reason for refusing a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
-    /// The key of the message on the error page.
-    pub message_key: &'static str,
-    /// The `error` of the event.
-    pub error: &'static str,
-    /// The explanation for administrators, which is the event's `reason`.
-    pub reason: String,
-    /// The client, if the message names one.
-    pub client_id: Option<String>,
+/// The kinds of messages that `/protocol/saml` takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    AuthnRequest,
+    LogoutRequest,
+    LogoutResponse,
 }
 
-impl Refusal {
-    /// Emits an error event and renders the error page with status 400.
-    pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
-        todo!()
+impl Kind {
+    pub(crate) fn of(document: &Document) -> Result<Self, Refusal> {
+        let kinds = [
+            ("AuthnRequest", Self::AuthnRequest),
+            ("LogoutRequest", Self::LogoutRequest),
+            ("LogoutResponse", Self::LogoutResponse),
+        ];
+        let found = kinds.into_iter().find(|(name, _)| document.is(SAMLP, name));
+        found.map(|(_, kind)| kind).ok_or_else(|| {
+            Refusal::invalid(
+                "invalid_token",
+                format!("Unhandled SAML document type: {}", quoted(document.name())),
+            )
+        })
+    }
+
+    /// The type of the events about a message.
+    pub(crate) const fn event(self) -> EventType {
+        match self {
+            Self::AuthnRequest => EventType::Login,
+            Self::LogoutRequest | Self::LogoutResponse => EventType::Logout,
+        }
+    }
+
+    /// The `error` of the event for a message with a wrong header.
+    const fn error(self) -> &'static str {
+        match self {
+            Self::AuthnRequest => "invalid_authn_request",
+            Self::LogoutRequest => "invalid_logout_request",
+            Self::LogoutResponse => "invalid_logout_response",
+        }
     }
 }
 
-/// A refusal or a failure of this server.
+/// The next step for an accepted message.
 #[derive(Debug)]
-pub enum Failure {
-    /// The message is at fault.
-    Refused(Refusal),
-    /// The server is.
-    Server(keyraft_core::Error),
+pub(crate) enum Step {
+    SignOn(Plan),
+    LogoutRequest,
+    LogoutResponse,
 }
 
-impl Failure {
-    /// Renders the error page, and emits an error event for a refusal.
-    pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
-        todo!()
+/// The SAML endpoint of a realm. Its checks write nothing and emit no event.
+#[derive(Clone, Copy)]
+pub(crate) struct Endpoint<'a> {
+    pub(crate) core: &'a Core,
+    pub(crate) realm: &'a RealmView,
+    pub(crate) issuer: &'a str,
+}
+
+impl<'a> Endpoint<'a> {
+    /// Returns the endpoint that a request is for, if the realm is enabled and its `sslRequired` is met.
+    pub(crate) fn open(core: &'a Core, req: &'a RealmRequest) -> Result<Self, Refusal> {
+        if !req.is_secure_enough() {
+            return Err(Refusal::new("httpsRequiredMessage", "ssl_required", "the realm requires HTTPS"));
+        }
+        let endpoint = Self { core, realm: &req.realm, issuer: &req.issuer };
+        endpoint.check_realm().map(|()| endpoint)
     }
-}
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal)
+    pub(crate) fn check_realm(self) -> Result<(), Refusal> {
+        if self.realm.enabled {
+            return Ok(());
+        }
+        Err(Refusal::new("realmNotEnabledMessage", "realm_disabled", "the realm is disabled"))
     }
-}
 
-impl From<keyraft_core::Error> for Failure {
-    fn from(error: keyraft_core::Error) -> Self {
-        Self::Server(error)
+    /// Runs all checks on a message.
+    pub(crate) async fn accept(self, received: &Received) -> Result<(Accepted, Step), Failure> {
+        let kind = Kind::of(&received.document)?;
+        let client = self.sender(&received.document).await?;
+        let message = self.trust(&client.client, received).await?;
+        let (binding, relay_state) = (received.binding, received.relay_state.clone());
+        let accepted = Accepted { client, message, binding, relay_state, now: self.now().await? };
+        // A signature without `Destination` could be forwarded to another recipient (SAML Bindings, section 3.4.5.2).
+        let step = self.check(kind, &accepted, has_signature(received) && binding != Binding::Soap)?;
+        Ok((accepted, step))
+    }
+
+    pub(crate) async fn now(self) -> Result<UnixMs, keyraft_core::Error> {
+        Ok(self.core.sessions.view().await?.now())
+    }
+
+    /// Returns the client that a message names as its issuer, if it may use this endpoint.
+    pub(crate) async fn sender(self, document: &Document) -> Result<Arc<ClientView>, Failure> {
+        let unknown = |reason: String| Refusal::invalid("client_not_found", reason);
+        let issuer = document.claimed_issuer().ok_or_else(|| unknown("the message has no Issuer".into()))?;
+        let view = self.core.client(self.realm, &issuer).await?;
+        let view = view.ok_or_else(|| unknown(format!("no client has the id {}", quoted(&issuer))))?;
+        check_client(&view.client)?;
+        Ok(view)
+    }
+
+    /// Makes a message readable, after verifying its signature if the client must sign.
+    pub(crate) async fn trust(self, client: &Client, received: &Received) -> Result<Trusted, Refusal> {
+        // Service providers that sign their requests have a separate setting for this response, which grants nothing.
+        let is_exempt = received.document.is(SAMLP, "LogoutResponse") && !has_signature(received);
+        if is_exempt || !client.is_attribute(saml_attribute::CLIENT_SIGNATURE) {
+            return Ok(received.document.accept_unsigned());
+        }
+        client::verify(self.core, self.realm, client, received).await.map_err(|error| {
+            Refusal::new("invalidRequesterMessage", "invalid_signature", error.to_string()).of(client)
+        })
+    }
+
+    /// Checks the content of a message whose sender is known.
+    pub(crate) fn check(
+        self,
+        kind: Kind,
+        accepted: &Accepted,
+        needs_destination: bool,
+    ) -> Result<Step, Refusal> {
+        let (client, message) = (&accepted.client.client, &accepted.message);
+        let check_header = |header: &Header| {
+            check_relay_state(accepted.relay_state.as_deref())?;
+            self.check_destination(kind, header, needs_destination)?;
+            check_origin(kind, header, accepted)
+        };
+        let step = || match kind {
+            Kind::AuthnRequest if accepted.binding == Binding::Soap => {
+                Err(Refusal::invalid("not_allowed", NO_ECP))
+            }
+            Kind::AuthnRequest => {
+                let request = AuthnRequest::read(message).map_err(|error| unreadable(&error))?;
+                check_header(&request.header)?;
+                sign_on::plan(self, accepted, &request).map(Step::SignOn)
+            }
+            Kind::LogoutRequest => {
+                let keys = keyraft_core::saml::decryption_keys(self.realm, None);
+                check_header(
+                    &LogoutRequest::read(message, &keys).map_err(|error| unreadable(&error))?.header,
+                )?;
+                let by_redirect = accepted.binding == Binding::Redirect;
+                self.run_policies(client, Event::SamlLogoutRequest { by_redirect })?;
+                Ok(Step::LogoutRequest)
+            }
+            Kind::LogoutResponse => {
+                let response = StatusResponse::read(message, ResponseKind::Logout)
+                    .map_err(|error| Refusal::invalid("invalid_saml_response", error.to_string()))?;
+                check_header(&response.header).map(|()| Step::LogoutResponse)
+            }
+        };
+        step().map_err(|refusal| refusal.of(client))
+    }
+
+    /// Runs the realm's client policies.
+    pub(crate) fn run_policies(self, client: &Client, event: Event<'_>) -> Result<(), Refusal> {
+        let cx = Context { issuer: self.issuer, ..Context::new(self.realm, event, Some(client)) };
+        self.realm.client_policies().run(&cx, &mut Effects::default()).map_err(|violation| {
+            Refusal::invalid(violation.error, format!("client_policy_error: {}", violation.description))
+        })
+    }
+
+    fn check_destination(self, kind: Kind, header: &Header, is_needed: bool) -> Result<(), Refusal> {
+        let own = descriptor::endpoint(self.issuer);
+        // Parsing removes a default port and the case of the host.
+        let is_own = |url: &str| url == own || Url::parse(url).is_ok_and(|url| Url::parse(&own) == Ok(url));
+        match header.destination.as_deref() {
+            None if is_needed => {
+                let error = if kind == Kind::LogoutResponse { kind.error() } else { "invalid_request" };
+                Err(Refusal::invalid(
+                    error,
+                    "missing_required_destination: a signed message needs a Destination",
+                ))
+            }
+            Some(url) if !is_own(url) => {
+                let reason = format!("invalid_destination: the Destination is {}, not {own}", quoted(url));
+                Err(Refusal::invalid(kind.error(), reason))
+            }
+            _ => Ok(()),
+        }
     }
 }
 
@@ -84,5 +241,70 @@ pub async fn examine(
     (realm, issuer): (&RealmView, &str),
     received: &Received,
 ) -> Result<String, Failure> {
-    todo!()
+    let endpoint = Endpoint { core, realm, issuer };
+    endpoint.check_realm()?;
+    if received.document.is(SAMLP, "ArtifactResolve") {
+        let view = endpoint.sender(&received.document).await?;
+        let message = endpoint.trust(&view.client, received).await?;
+        ArtifactResolve::read(&message).map_err(|error| unreadable(&error).of(&view.client))?;
+        return Ok(view.client.client_id.clone());
+    }
+    match endpoint.accept(received).await? {
+        (_, Step::SignOn(Plan::NoContext(_, refusal))) => Err(refusal.into()),
+        (accepted, _) => Ok(accepted.client.client.client_id.clone()),
+    }
+}
+
+/// Checks that a client may use SAML, in Keycloak's order.
+pub(crate) fn check_client(client: &Client) -> Result<(), Refusal> {
+    let (message_key, error, reason) = if !client.enabled {
+        ("loginRequesterNotEnabledMessage", "client_disabled", "the client is disabled")
+    } else if client.bearer_only {
+        ("bearerOnlyMessage", "not_allowed", "the client is bearer-only")
+    } else if !client.standard_flow_enabled {
+        ("standardFlowDisabledMessage", "not_allowed", "the client's standard flow is disabled")
+    } else if !client.is_saml() {
+        ("wrongClientProtocolMessage", "invalid_client", "the client's protocol is not SAML")
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::new(message_key, error, reason).of(client))
+}
+
+pub(crate) fn check_relay_state(relay_state: Option<&str>) -> Result<(), Refusal> {
+    if relay_state.is_none_or(|text| text.len() <= MAX_RELAY_STATE) {
+        return Ok(());
+    }
+    let reason = format!("RelayState is longer than {MAX_RELAY_STATE} bytes");
+    Err(Refusal::new("requestTooLargeMessage", "invalid_request", reason))
+}
+
+/// Returns the refusal of a message that cannot be decoded or read.
+pub(crate) fn unreadable(error: &Error) -> Refusal {
+    Refusal::invalid("invalid_token", error.to_string())
+}
+
+/// Checks the `Issuer`, `ID` and `IssueInstant`.
+fn check_origin(kind: Kind, header: &Header, accepted: &Accepted) -> Result<(), Refusal> {
+    // The age of an unsigned `AuthnRequest` proves nothing, and bookmarks of the login page contain one.
+    let has_age = kind != Kind::AuthnRequest || accepted.message.is_signed();
+    let age_secs = accepted.now.secs().saturating_sub(header.issue_instant.secs());
+    let reason = if header.issuer.as_deref().map(str::trim) != Some(&accepted.client.client.client_id) {
+        "the Issuer is not the client that sent the message".to_owned()
+    } else if header.id.len() > MAX_ID {
+        format!("the ID is longer than {MAX_ID} bytes")
+    } else if has_age && age_secs.saturating_abs() > MAX_AGE_HOURS * 3_600 {
+        let direction = if age_secs > 0 { "past" } else { "future" };
+        format!("the IssueInstant is more than {MAX_AGE_HOURS} hours in the {direction}")
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::invalid(kind.error(), reason))
+}
+
+fn has_signature(received: &Received) -> bool {
+    match received.binding {
+        Binding::Redirect => received.has_query_signature(),
+        Binding::Post | Binding::Artifact | Binding::Soap => received.document.has_signature(),
+    }
 }

@@ -2,16 +2,23 @@
 //!
 //! `wire` parses and verifies messages, and `login` authenticates the user. This crate decides whether a message is
 //! acceptable, and builds the answer.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
+mod artifacts;
 pub mod assertions;
+mod browser;
 pub mod client;
+mod consumer;
+mod continuation;
 mod delivery;
+pub mod descriptor;
 pub mod example;
 pub mod incoming;
+mod levels;
 mod logout;
 mod protocol;
 mod router;
+mod sign_on;
+mod soap;
 
 use keyraft_core::Core;
 use keyraft_login::Login;

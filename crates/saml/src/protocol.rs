@@ -1,15 +1,38 @@
-//! SAML as a protocol of the login.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
+//! SAML as a protocol of the login: turns a finished or aborted login into a `Response`.
 
 use axum::response::Response;
 use futures::future::BoxFuture;
-use keyraft_cluster::command::LogoutNotification;
-use keyraft_core::{ClientView, Core, Error, RealmView};
-use keyraft_login::protocol::{
-    AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted, LoginRequest,
-    Protocol,
+use http::StatusCode;
+use keyraft_cluster::{
+    command::{LogoutNotification, NewClientSession},
+    session::{Kind, Notes},
 };
-use keyraft_model::UnixMs;
+use keyraft_core::{ClientView, Core, Error, RealmView, realm::limits};
+use keyraft_crypto::keys::Algorithm;
+use keyraft_login::{
+    error_pages::{self, ErrorMessage},
+    protocol::{
+        AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted, LoginRequest, Protocol, Unsolicited,
+    },
+    realm_request::RealmRequest,
+};
+use keyraft_model::{EventType, UnixMs, saml_attribute};
+use keyraft_web::{RequestOrigin, page::redirect};
+use keyraft_wire::saml::{
+    assertion::NameId,
+    binding::Parameter,
+    message::{Header, ResponseKind, Status, StatusResponse},
+    uri,
+};
+
+use crate::{
+    assertions::{self, Authentication},
+    continuation::{Continuation, SignOn},
+    delivery::Delivery,
+    incoming::{self, Endpoint, Failure, Refusal},
+    levels::Levels,
+    sign_on,
+};
 
 /// The protocol of SAML clients.
 #[derive(Clone)]
@@ -22,36 +45,147 @@ impl SamlProtocol {
     pub fn new(core: Core) -> Self {
         Self { core }
     }
+
+    /// Returns the redirect or the form with the assertion.
+    async fn send_assertion(
+        &self,
+        (browser, request, sign_on): (&Browser, &LoginRequest, &SignOn),
+        finished: &Finished,
+        granted: Granted<'_>,
+    ) -> Result<Response, Error> {
+        let Ok(name_id) = serde_json::from_str::<NameId>(granted.secret) else {
+            let status = Status::responder(uri::STATUS_INVALID_NAME_ID_POLICY);
+            return Ok(send_status(&self.core, browser, sign_on, status, granted.now));
+        };
+        let realm = self.core.with_signing_key(&browser.realm, Algorithm::RS256).await?;
+        // A flow without levels ends at level 1, and single sign-on through it at level 0.
+        let reached = finished.level.unwrap_or_else(|| i64::from(finished.is_fresh));
+        let authentication = Authentication {
+            realm: &realm,
+            issuer: &browser.origin.issuer(&realm.settings),
+            client: &browser.client,
+            user: &finished.user,
+            session: granted.session,
+            scopes: &request.scopes,
+            name_id: &name_id,
+            recipient: &sign_on.consumer.url,
+            in_response_to: sign_on.in_response_to(),
+            class_ref: sign_on.class_ref.as_deref().filter(|_| Some(reached) >= request.level),
+            level: finished.level,
+            auth_time: finished.auth_time,
+            now: granted.now,
+        };
+        let response = assertions::response(&self.core, authentication).await?;
+        let delivery = Delivery { realm: &realm, ..delivery(browser, sign_on) };
+        if sign_on.consumer.by_artifact {
+            let sid = Some(granted.session.sid.as_str());
+            return delivery.send_artifact(&self.core, &browser.locales, &response, sid).await;
+        }
+        delivery.send_directly(&browser.locales, Parameter::Response, response)
+    }
 }
 
 impl Protocol for SamlProtocol {
     fn id(&self) -> &'static str {
         "saml"
     }
+
     fn grant(
         &self,
         browser: &Browser,
         request: &LoginRequest,
-        finished: &Finished,
-        sid: &str,
+        _: &Finished,
+        _: &str,
     ) -> Result<Grant, AbortReason> {
-        todo!()
+        let (realm, client) = (&browser.realm, &browser.client.client);
+        let redirect_uri = match Continuation::of(request).ok_or(AbortReason::NotAllowed)? {
+            Continuation::Page(_) => None,
+            Continuation::SignOn(sign_on) => {
+                incoming::check_client(client).map_err(|_| AbortReason::NotAllowed)?;
+                if !is_registered(browser, &sign_on) || misses_new_requirements(browser, request, &sign_on) {
+                    return Err(AbortReason::Expired);
+                }
+                Some(sign_on.consumer.url)
+            }
+        };
+        let scopes: Vec<&str> = realm.scopes_of(&request.scopes).map(|scope| scope.name.as_str()).collect();
+        let client = NewClientSession {
+            client: client.id.clone(),
+            limits: limits::of_client_session(&realm.settings, client, Kind::Online),
+            scope: scopes.join(" "),
+            redirect_uri,
+            notes: Notes::new(),
+        };
+        Ok(Grant { client, code: None, secret: String::new(), notes: Notes::new(), device: None })
     }
-    fn browser_flow(&self, request: &LoginRequest) -> Option<String> {
-        todo!()
+
+    /// Adds the user's name for this client. As in Keycloak, a user without one is signed in to the realm all the same.
+    fn complete_grant<'a>(
+        &'a self,
+        browser: &'a Browser,
+        request: &'a LoginRequest,
+        finished: &'a Finished,
+        grant: &'a mut Grant,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let Some(Continuation::SignOn(sign_on)) = Continuation::of(request) else { return Ok(()) };
+            let format = sign_on.request.and_then(|request| request.name_id_format);
+            let (realm, client) = (&browser.realm, &browser.client);
+            let name_id =
+                assertions::name_id(&self.core, realm, client, &finished.user, format.as_deref()).await?;
+            if let Some(name_id) = name_id {
+                grant.client.notes.extend(assertions::name_id_notes(&name_id));
+                grant.secret =
+                    serde_json::to_string(&name_id).map_err(|error| Error::Internal(error.to_string()))?;
+            }
+            Ok(())
+        })
     }
+
+    fn browser_flow(&self, _: &LoginRequest) -> Option<String> {
+        None
+    }
+
     fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest {
-        todo!()
+        let account = || format!("{}/account/", browser.origin.issuer(&browser.realm.settings));
+        Continuation::Page(page.map_or_else(account, str::to_owned))
+            .to_request(&browser.realm, &browser.client.client)
     }
+
+    fn unsolicited_request<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        origin: &'a RequestOrigin,
+        url_name: &'a str,
+    ) -> BoxFuture<'a, Result<Unsolicited, Error>> {
+        Box::pin(async move {
+            let endpoint = Endpoint { core: &self.core, realm, issuer: &origin.issuer(&realm.settings) };
+            match sign_on::unsolicited(endpoint, url_name, None).await {
+                Ok((client, request)) => Ok(Unsolicited::Request(client, Box::new(request))),
+                Err(Failure::Refused(Refusal { message_key, error, .. })) => {
+                    Ok(Unsolicited::Refused { message_key, error })
+                }
+                Err(Failure::Server(error)) => Err(error),
+            }
+        })
+    }
+
     fn minimum_level(&self, browser: &Browser) -> Option<i64> {
-        todo!()
+        minimum_level(browser)
     }
-    fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String> {
-        todo!()
+
+    fn organizations(&self, _: &Browser, _: &LoginRequest) -> Vec<String> {
+        Vec::new()
     }
+
     fn event_details(&self, request: &LoginRequest) -> EventDetails {
-        todo!()
+        let url = Continuation::of(request).map(|continuation| match continuation {
+            Continuation::SignOn(sign_on) => ("redirect_uri", sign_on.consumer.url),
+            Continuation::Page(url) => ("redirect_uri", url),
+        });
+        [("auth_method", "saml".to_owned())].into_iter().chain(url).collect()
     }
+
     fn respond<'a>(
         &'a self,
         browser: &'a Browser,
@@ -59,15 +193,37 @@ impl Protocol for SamlProtocol {
         finished: &'a Finished,
         granted: Granted<'a>,
     ) -> BoxFuture<'a, (Response, EventDetails)> {
-        todo!()
+        Box::pin(async move {
+            let response = match Continuation::of(request) {
+                Some(Continuation::SignOn(sign_on)) => {
+                    let sent = self.send_assertion((browser, request, &sign_on), finished, granted).await;
+                    sent.unwrap_or_else(|error| unsent(&self.core, browser, &error))
+                }
+                Some(Continuation::Page(url)) => redirect(StatusCode::FOUND, &url),
+                None => error_page(browser, "invalidRequestMessage"),
+            };
+            (response, EventDetails::new())
+        })
     }
+
     fn refuse<'a>(
         &'a self,
         browser: &'a Browser,
         request: &'a LoginRequest,
         why: AbortReason,
     ) -> BoxFuture<'a, Response> {
-        todo!()
+        Box::pin(async move {
+            let sign_on = match Continuation::of(request) {
+                Some(Continuation::SignOn(sign_on)) if sign_on.request.is_some() => sign_on,
+                // No service provider waits for an answer.
+                Some(_) => return error_page(browser, message_key(why)),
+                None => return error_page(browser, "invalidRequestMessage"),
+            };
+            if !is_registered(browser, &sign_on) {
+                return error_page(browser, "invalidRedirectUriMessage");
+            }
+            send_status(&self.core, browser, &sign_on, status(why), browser.origin.at)
+        })
     }
 
     fn exchange_assertion<'a>(
@@ -86,4 +242,98 @@ impl Protocol for SamlProtocol {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(crate::logout::notify(&self.core, realm, client, notification, now))
     }
+}
+
+/// Sends a `Response` without an assertion. It never becomes an artifact, which an unauthenticated caller could store.
+pub(crate) fn send_status(
+    core: &Core,
+    browser: &Browser,
+    sign_on: &SignOn,
+    status: Status,
+    now: UnixMs,
+) -> Response {
+    let issuer = browser.origin.issuer(&browser.realm.settings);
+    let header = Header::new(&issuer, Some(&sign_on.consumer.url), now);
+    let response =
+        StatusResponse { header, in_response_to: sign_on.in_response_to().map(str::to_owned), status };
+    delivery(browser, sign_on)
+        .send_directly(
+            &browser.locales,
+            Parameter::Response,
+            response.to_element(ResponseKind::Authentication),
+        )
+        .unwrap_or_else(|error| unsent(core, browser, &error))
+}
+
+fn delivery<'a>(browser: &'a Browser, sign_on: &'a SignOn) -> Delivery<'a> {
+    Delivery {
+        realm: &browser.realm,
+        origin: &browser.origin,
+        client: &browser.client.client,
+        binding: sign_on.consumer.browser_binding(),
+        url: &sign_on.consumer.url,
+        relay_state: sign_on.relay_state.as_deref(),
+    }
+}
+
+/// Whether the consumer URL is still the client's. A removed one may now belong to another party.
+fn is_registered(browser: &Browser, sign_on: &SignOn) -> bool {
+    sign_on.consumer.is_registered(&browser.client.client, &browser.origin.issuer(&browser.realm.settings))
+}
+
+/// Whether the client now requires a level, a signature or client policies that the request did not meet.
+///
+/// A sealed request does not expire, so a saved login URL would otherwise evade them.
+fn misses_new_requirements(browser: &Browser, request: &LoginRequest, sign_on: &SignOn) -> bool {
+    let must_sign = browser.client.client.is_attribute(saml_attribute::CLIENT_SIGNATURE);
+    let policies = browser.realm.client_policies().fingerprint();
+    request.level < minimum_level(browser)
+        || sign_on.request.as_ref().is_some_and(|request| {
+            (must_sign && !request.is_signed) || (policies.is_some() && policies != request.policies)
+        })
+}
+
+fn minimum_level(browser: &Browser) -> Option<i64> {
+    Levels::of(&browser.realm.settings, &browser.client.client).minimum.level
+}
+
+fn status(why: AbortReason) -> Status {
+    match why {
+        AbortReason::LoginRequired | AbortReason::InteractionRequired => {
+            Status::responder(uri::STATUS_NO_PASSIVE)
+        }
+        AbortReason::AccessDenied | AbortReason::TermsDeclined | AbortReason::NotAllowed => {
+            Status::responder(uri::STATUS_REQUEST_DENIED)
+        }
+        AbortReason::Expired => Status {
+            message: Some("authentication_expired".to_owned()),
+            ..Status::responder(uri::STATUS_AUTHN_FAILED)
+        },
+    }
+}
+
+const fn message_key(why: AbortReason) -> &'static str {
+    match why {
+        AbortReason::AccessDenied => "consentDenied",
+        AbortReason::TermsDeclined => "termsAcceptanceRequired",
+        AbortReason::Expired => "expiredCodeMessage",
+        AbortReason::NotAllowed | AbortReason::LoginRequired | AbortReason::InteractionRequired => {
+            "accessDenied"
+        }
+    }
+}
+
+fn error_page(browser: &Browser, key: &'static str) -> Response {
+    error_pages::error_in_login(browser, ErrorMessage::bad_request(key))
+}
+
+/// Renders the page for a response that cannot be sent: an outage, or a fault in the client's settings.
+fn unsent(core: &Core, browser: &Browser, error: &Error) -> Response {
+    let req = RealmRequest::of(browser);
+    if matches!(error, Error::Busy | Error::Unavailable(_)) {
+        return error_pages::unavailable(&req, error);
+    }
+    let refusal = Refusal::new("failedToProcessResponseMessage", "invalid_saml_response", error.to_string());
+    refusal.of(&browser.client.client).emit(core, &req, EventType::Login);
+    error_page(browser, "failedToProcessResponseMessage")
 }

@@ -1,11 +1,40 @@
 //! The routes below `/realms/{realm}/protocol/saml`.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
 
-use axum::Router;
+use axum::{
+    Router,
+    response::{IntoResponse as _, Response},
+    routing::{MethodRouter, get, post},
+};
+use http::{Method, header};
 use keyraft_core::Core;
-use keyraft_login::Login;
+use keyraft_login::{Login, realm_request::RealmRequest};
+use keyraft_web::failure;
+
+use crate::{Saml, artifacts, browser, descriptor};
 
 /// Returns the routes of the identity provider. `login` must know [`crate::SamlProtocol`].
 pub fn router(core: Core, login: Login) -> Router {
-    todo!()
+    let routes: [(&str, MethodRouter<Saml>); _] = [
+        ("", get(browser::get).post(browser::post)),
+        ("/descriptor", get(descriptor::get)),
+        ("/clients/{url_name}", get(browser::initiate)),
+        ("/resolve", post(artifacts::resolve::post)),
+    ];
+    let router = routes.into_iter().fold(Router::new(), |router, (path, methods)| {
+        let path = format!("/realms/{{realm}}/protocol/saml{path}");
+        // Keycloak also accepts a trailing slash.
+        router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
+    });
+    router.method_not_allowed_fallback(other_method).with_state(Saml { core, login })
+}
+
+/// Responds as Keycloak does, which matches the method against all of these endpoints together.
+async fn other_method(req: RealmRequest, method: Method) -> Response {
+    match method {
+        Method::OPTIONS => [(header::ALLOW, "HEAD, POST, GET, OPTIONS")].into_response(),
+        Method::GET | Method::HEAD | Method::POST => {
+            failure::no_page(&req.headers, req.id, "HTTP 404 Not Found")
+        }
+        _ => failure::wrong_method().await,
+    }
 }

@@ -282,6 +282,7 @@ fn is_public(path: &str, root: &str) -> bool {
             | ["realms", _, ".well-known", _]
             | [".well-known", _, "realms", _]
             | ["realms", _, "protocol", "openid-connect", "certs"]
+            | ["realms", _, "protocol", "saml", "descriptor"]
     )
 }
 

@@ -104,13 +104,20 @@ pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, 
         }
         ("requestTooLargeMessage", _) => "askForLess",
         ("clientNotFoundMessage", _) => "applicationUnknown",
-        ("clientDisabledMessage" | "wrongClientProtocolMessage" | "bearerOnlyMessage", _) => {
-            "applicationCannot"
-        }
+        (
+            "clientDisabledMessage"
+            | "wrongClientProtocolMessage"
+            | "bearerOnlyMessage"
+            | "loginRequesterNotEnabledMessage"
+            | "standardFlowDisabledMessage"
+            | "unsupportedNameIdFormatMessage",
+            _,
+        ) => "applicationCannot",
         (
             "realmNotEnabledMessage"
             | "accessDenied"
             | "credentialNotSupported"
+            | "failedToProcessResponseMessage"
             | "orgDisabledMessage"
             | "staleInviteOrgLink",
             _,
@@ -165,6 +172,14 @@ pub struct FormPostPage<'a> {
     pub action: &'a str,
     /// The fields in order.
     pub fields: &'a [(&'a str, &'a str)],
+}
+
+impl FormPostPage<'_> {
+    /// Returns Keycloak's name for the form of a SAML message, by which scripts find it.
+    fn name_attribute(&self) -> &'static str {
+        let is_saml = self.fields.iter().any(|(name, _)| name.starts_with("SAML"));
+        if is_saml { r#"name="saml-post-binding" "# } else { "" }
+    }
 }
 
 /// Creates a JSON response.

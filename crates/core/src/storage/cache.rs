@@ -47,6 +47,8 @@ pub struct Caches {
     names: Cache<RealmId, String>,
     clients: Cache<(RealmId, String), Cached<ClientView>>,
     clients_by_id: Cache<(RealmId, ClientUuid), Cached<ClientView>>,
+    /// The client that last had an attribute with a value. It is a hint, which each use checks.
+    pub(super) clients_by_attribute: Cache<(RealmId, &'static str, String), ClientUuid>,
     pub(crate) user_cache: UserCache,
     hash_kinds: Cache<RealmId, (Instant, Arc<[HashParameters]>)>,
 }
@@ -94,6 +96,7 @@ impl Caches {
             names: Cache::new(REALMS),
             clients: Cache::new(CLIENTS),
             clients_by_id: Cache::new(CLIENTS),
+            clients_by_attribute: Cache::new(CLIENTS),
             user_cache: UserCache::new(USERS),
             hash_kinds: Cache::new(REALMS),
         }

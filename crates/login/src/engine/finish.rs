@@ -48,10 +48,11 @@ impl AuthContext {
             || handle::new_sid(&realm.id, &user.user.id),
             |identity| identity.session.sid.clone(),
         );
-        let grant = match self.protocol().grant(&self.browser, &self.request, &finished, &sid) {
+        let mut grant = match self.protocol().grant(&self.browser, &self.request, &finished, &sid) {
             Ok(grant) => grant,
             Err(why) => return Ok(self.abort(why).await),
         };
+        self.protocol().complete_grant(&self.browser, &self.request, &finished, &mut grant).await?;
         let (secret, device) = (grant.secret.clone(), grant.device);
         let step = if joined.is_some() {
             self.join(&sid, &user, grant, &finished)

@@ -124,7 +124,8 @@ pub(crate) fn unavailable_without_realm(headers: &HeaderMap, at: UnixMs, error: 
     fail(&t, &Frame::new(&t, "", ""), at, error)
 }
 
-fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response {
+/// Renders the page for an internal error or an outage.
+pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response {
     let id = RequestId::current();
     let (status, key) = match error {
         Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, "tooManyTries"),

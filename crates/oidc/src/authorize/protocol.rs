@@ -1,12 +1,11 @@
 //! Implements the login's `Protocol`: turns a finished login into the authorization response.
 
 use std::future::ready;
-use std::sync::Arc;
 
 use axum::response::Response;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use http::{HeaderMap, StatusCode};
+use http::StatusCode;
 use keyraft_cluster::command::{LogoutNotification, NewClientSession, NewCode};
 use keyraft_cluster::session::{ClientSession, Kind, Notes};
 use keyraft_core::realm::client_policies::{Context, Effects, Event};
@@ -222,7 +221,7 @@ impl Protocol for OpenIdConnect {
         }
         if continuation.is_redirect_uri_revoked(&self.core, browser) {
             let sentence = ErrorMessage::about("invalidParameterMessage", "redirect_uri");
-            return ready(pages::error(&realm_request_of(browser), &Fields::default(), sentence)).boxed();
+            return ready(pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)).boxed();
         }
         let (code, description) = match why {
             AbortReason::LoginRequired => (ErrorCode::LoginRequired, None),
@@ -290,7 +289,7 @@ impl OpenIdConnect {
     /// Shows the error for an unreadable continuation of an older version; the user must start again.
     fn broken(browser: &Browser) -> Response {
         let sentence = ErrorMessage::bad_request("invalidRequestMessage");
-        pages::error(&realm_request_of(browser), &Fields::default(), sentence)
+        pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)
     }
 }
 
@@ -303,7 +302,7 @@ fn to_page(browser: &Browser, page: Result<String, Error>) -> Response {
 }
 
 fn failure(browser: &Browser, error: &Error) -> Response {
-    pages::failure(&realm_request_of(browser), &Fields::default(), error)
+    pages::failure(&RealmRequest::of(browser), &Fields::default(), error)
 }
 
 /// Adds the requested tokens to the response, in Keycloak's order.
@@ -321,16 +320,6 @@ fn with_tokens(
         .with("token_type", Some(tokens.token_type))
         .with("expires_in", Some(&tokens.expires_in.to_string()))
         .with("scope", scope)
-}
-
-fn realm_request_of(browser: &Browser) -> RealmRequest {
-    RealmRequest {
-        realm: Arc::clone(&browser.realm),
-        issuer: browser.origin.issuer(&browser.realm.settings),
-        origin: browser.origin.clone(),
-        headers: HeaderMap::new(),
-        id: None,
-    }
 }
 
 /// Whether a scope value is an organization scope without an alias. A default scope was not asked for.

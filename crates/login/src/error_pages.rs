@@ -1,0 +1,108 @@
+//! The error pages of a protocol's endpoints, for requests that must not be redirected.
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_web::pages::{ErrorPage, advice, log_error_page};
+use keyraft_web::{Fields, Frame, Locales, Messages, RequestId};
+
+use crate::{protocol::Browser, realm_request::RealmRequest, view};
+
+/// The message of an error page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ErrorMessage {
+    /// The HTTP status.
+    pub status: StatusCode,
+    /// The message key.
+    pub key: &'static str,
+    /// The message's argument.
+    pub argument: &'static str,
+}
+
+impl ErrorMessage {
+    /// Creates a 400 with a message.
+    pub const fn bad_request(key: &'static str) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, key, argument: "" }
+    }
+
+    /// Creates a 400 with a message and its argument.
+    pub const fn about(key: &'static str, argument: &'static str) -> Self {
+        Self { status: StatusCode::BAD_REQUEST, key, argument }
+    }
+}
+
+/// Returns the messages in the caller's language; `query` may name locales.
+pub fn texts(req: &RealmRequest, query: &Fields) -> Messages {
+    Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, query))
+}
+
+/// Like [`texts`], with the theme and branding of the client that the page is about.
+pub fn texts_of_client(
+    req: &RealmRequest,
+    query: &Fields,
+    client: Option<&keyraft_core::ClientView>,
+) -> Messages {
+    client.iter().fold(texts(req, query), |t, client| t.for_client(&client.client))
+}
+
+/// Renders the error page, or JSON if the caller prefers it.
+pub fn error(req: &RealmRequest, query: &Fields, sentence: ErrorMessage) -> Response {
+    error_with_back_link(req, query, sentence, None)
+}
+
+/// Renders the error page with a link to the client. `back` comes from the client's settings, never from the request.
+pub fn error_with_back_link(
+    req: &RealmRequest,
+    query: &Fields,
+    sentence: ErrorMessage,
+    back: Option<&str>,
+) -> Response {
+    render(req, &texts(req, query), sentence, back)
+}
+
+/// Renders the error page that ends a login, in the browser's language and with a link to its client.
+pub fn error_in_login(browser: &Browser, sentence: ErrorMessage) -> Response {
+    let back = view::home(&browser.client, &browser.realm, &browser.origin);
+    render(&RealmRequest::of(browser), &view::messages(browser, None), sentence, back.as_deref())
+}
+
+fn render(req: &RealmRequest, t: &Messages, sentence: ErrorMessage, back: Option<&str>) -> Response {
+    let frame = Frame::new(t, req.realm.title(), &req.origin.root);
+    let text = t.with(sentence.key, &[sentence.argument]);
+    let advice = advice(t, sentence.key, sentence.argument);
+    log_error_page(sentence.status, sentence.key, sentence.argument);
+    let page = ErrorPage {
+        t,
+        frame: &frame,
+        sentence: &text,
+        advice: advice.as_deref(),
+        id: req.id.unwrap_or_else(RequestId::current),
+        at: req.origin.at,
+        back,
+        restart: None,
+    };
+    page.respond(&req.headers, sentence.status)
+}
+
+/// A 400 page with an error description that has no message key.
+pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
+    let t = texts(req, query);
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    log_error_page(StatusCode::BAD_REQUEST, text, "");
+    let page = ErrorPage {
+        t: &t,
+        frame: &frame,
+        sentence: text,
+        advice: None,
+        id: req.id.unwrap_or_else(RequestId::current),
+        at: req.origin.at,
+        back: None,
+        restart: None,
+    };
+    page.respond(&req.headers, StatusCode::BAD_REQUEST)
+}
+
+/// Renders the page for an internal error as the login does, and logs the cause.
+pub fn unavailable(req: &RealmRequest, error: &keyraft_core::Error) -> Response {
+    let t = texts(req, &Fields::default());
+    view::fail(&t, &Frame::new(&t, req.realm.title(), &req.origin.root), req.origin.at, error)
+}

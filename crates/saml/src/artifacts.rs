@@ -1,0 +1,119 @@
+//! The artifact binding (SAML Bindings, section 3.6): holds a message until its client resolves the artifact.
+//!
+//! The message is compressed, sealed and stored among the pushed requests, so any node can return it. A single-use
+//! marker makes sure that only one does.
+
+pub(crate) mod fetch;
+pub(crate) mod resolve;
+
+use std::io::{Read as _, Write as _};
+
+use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use keyraft_cluster::{
+    command::{Hash, OnceKey, OnceKind},
+    session::Kind,
+};
+use keyraft_core::{Core, Error, RealmView};
+use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_model::{Client, DurationMs};
+use keyraft_wire::saml::{Document, artifact::Artifact, xml::Element};
+use serde::{Deserialize, Serialize};
+
+use crate::delivery::unwritable;
+
+/// The maximum size of a stored message, in bytes, which is that of a pushed request.
+const MAX_STORED: usize = 32 << 10;
+
+/// A message that waits for its client.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    /// The message's XML, compressed with DEFLATE.
+    deflated: Vec<u8>,
+    /// The session that the message announces.
+    sid: Option<String>,
+    /// The lifespan with which it was stored. The realm's setting may change before its marker is written.
+    lifespan_secs: i64,
+}
+
+/// The stored messages of one client.
+#[derive(Clone, Copy)]
+pub(crate) struct Mailbox<'a> {
+    pub(crate) core: &'a Core,
+    pub(crate) realm: &'a RealmView,
+    pub(crate) client: &'a Client,
+}
+
+impl Mailbox<'_> {
+    /// Stores a message for the lifespan of an authorization code, and returns its artifact.
+    pub(crate) async fn put(
+        self,
+        issuer: &str,
+        message: &Element,
+        sid: Option<&str>,
+    ) -> Result<Artifact, Error> {
+        let artifact = Artifact::new(issuer, random::bytes());
+        let lifespan_secs = self.realm.access_code_lifespan.max(1);
+        let deflated = deflate(&message.to_xml()).map_err(internal)?;
+        let stored = Stored { deflated, sid: sid.map(str::to_owned), lifespan_secs };
+        let plain = postcard::to_extend(&stored, Vec::new()).map_err(internal)?;
+        let sealed = self.keys().seal_bytes(&artifact.handle, &plain);
+        if sealed.len() > MAX_STORED {
+            return Err(internal(format!(
+                "a message for an artifact exceeds {MAX_STORED} bytes when compressed"
+            )));
+        }
+        let (handle, lifespan) = (handle(&hash(&artifact)), DurationMs::from_secs(lifespan_secs));
+        self.core.sessions.push_request(&self.realm.id, &self.client.id, handle, sealed, lifespan).await?;
+        Ok(artifact)
+    }
+
+    /// Returns the message of an artifact once. An unknown, expired or used artifact costs no write.
+    pub(crate) async fn take(self, artifact: &Artifact) -> Result<Option<Element>, Error> {
+        let (sessions, realm, id) = (&self.core.sessions, &self.realm.id, hash(artifact));
+        let marker =
+            OnceKey { kind: OnceKind::Login, realm: realm.clone(), owner: self.client.id.to_string(), id };
+        let sealed = {
+            let view = sessions.view().await?;
+            view.pushed_request(realm, &handle(&id), &self.client.id).filter(|_| !view.is_taken(&marker))
+        };
+        let Some(sealed) = sealed else { return Ok(None) };
+        let plain = self.keys().open_bytes(&artifact.handle, &sealed).map_err(internal)?;
+        let stored: Stored = postcard::from_bytes(&plain).map_err(internal)?;
+        if let Some(sid) = &stored.sid {
+            let session = sessions.find(self.realm, sid, Kind::Online).await?;
+            if session.is_none_or(|session| session.clients.get(&self.client.id).is_none()) {
+                return Ok(None);
+            }
+        }
+        let mut xml = Vec::new();
+        DeflateDecoder::new(stored.deflated.as_slice()).read_to_end(&mut xml).map_err(internal)?;
+        let message = Document::parse(&xml).map_err(unwritable)?.accept_unsigned().element().clone();
+        // The marker outlives the message, and any request that has already read it.
+        let lifespan = DurationMs::from_secs(stored.lifespan_secs.saturating_add(60));
+        Ok(sessions.take_once(marker, lifespan).await?.then_some(message))
+    }
+
+    fn keys(self) -> DataKeys {
+        self.core.keys.derive("saml artifact", self.client.id.as_str())
+    }
+}
+
+/// Returns the name of an artifact in the Raft log, which never holds the artifact itself.
+fn hash(artifact: &Artifact) -> Hash {
+    digest::sha256(artifact.encode().as_bytes())
+}
+
+/// Returns the handle of the stored message. That of a `request_uri` ends in zeros, so it never names a message.
+fn handle(hash: &Hash) -> String {
+    encoding::base64url(&[&hash[..17], &[0xff]].concat())
+}
+
+fn deflate(xml: &str) -> std::io::Result<Vec<u8>> {
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(xml.as_bytes())?;
+    encoder.finish()
+}
+
+fn internal(error: impl std::fmt::Display) -> Error {
+    Error::Internal(error.to_string())
+}

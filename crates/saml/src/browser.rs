@@ -1,0 +1,173 @@
+//! The endpoints that a browser reaches: `/protocol/saml`, and `/protocol/saml/clients/{url_name}`.
+
+use axum::{
+    extract::{FromRequest as _, Path, RawQuery, Request, State},
+    response::Response,
+};
+use keyraft_login::{
+    protocol::{Browser, LoginRequest},
+    realm_request::RealmRequest,
+};
+use keyraft_model::EventType;
+use keyraft_web::{Fields, Form, Query};
+use keyraft_wire::saml::{
+    Error,
+    binding::{Binding, Received},
+    message::Status,
+    uri,
+};
+use serde::Deserialize;
+
+use crate::{
+    Saml,
+    artifacts::fetch,
+    incoming::{Accepted, Endpoint, Failure, Kind, Refusal, Step, unreadable},
+    logout, protocol,
+    sign_on::{self, Plan},
+    soap,
+};
+
+/// The parameters with which a browser brought a message or an artifact.
+struct Arrival<'a> {
+    binding: Binding,
+    /// The query or the form.
+    fields: &'a Fields,
+    decoded: Result<Option<Received>, Error>,
+}
+
+/// Handles the redirect binding.
+pub(crate) async fn get(
+    State(saml): State<Saml>,
+    req: RealmRequest,
+    Query(query): Query,
+    RawQuery(raw): RawQuery,
+) -> Response {
+    let decoded = Received::from_query(raw.as_deref().unwrap_or_default());
+    let arrival = Arrival { binding: Binding::Redirect, fields: &query, decoded };
+    Box::pin(receive(&saml, req, &query, arrival)).await
+}
+
+/// Handles the POST and SOAP bindings.
+pub(crate) async fn post(
+    State(saml): State<Saml>,
+    req: RealmRequest,
+    Query(query): Query,
+    request: Request,
+) -> Response {
+    if soap::is_soap(&req.headers) {
+        return Box::pin(soap::dispatch(&saml, &req, request)).await;
+    }
+    let form = match Form::from_request(request, &saml).await {
+        Ok(Form(form)) => form,
+        Err(rejection) => return rejection,
+    };
+    let decoded = Received::from_form(form.iter());
+    Box::pin(receive(&saml, req, &query, Arrival { binding: Binding::Post, fields: &form, decoded })).await
+}
+
+/// The client's URL name in the path.
+#[derive(Debug, Deserialize)]
+pub(crate) struct ClientPath {
+    url_name: String,
+}
+
+/// Starts an IdP-initiated login.
+pub(crate) async fn initiate(
+    State(saml): State<Saml>,
+    req: RealmRequest,
+    Path(path): Path<ClientPath>,
+    Query(query): Query,
+) -> Response {
+    let prepared = match Endpoint::open(&saml.core, &req) {
+        Ok(endpoint) => {
+            Box::pin(sign_on::unsolicited(endpoint, &path.url_name, query.get("RelayState"))).await
+        }
+        Err(refusal) => Err(refusal.into()),
+    };
+    match prepared {
+        Ok((client, request)) => begin(&saml, req.into_browser(&query, client), &query, request, false).await,
+        Err(failure) => failure.into_page(&saml.core, &req, EventType::Login),
+    }
+}
+
+async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arrival<'_>) -> Response {
+    let core = &saml.core;
+    let event = arrival.event();
+    let (accepted, step) = match arrival.accept(saml, &req).await {
+        Ok(accepted) => accepted,
+        Err(failure) => return failure.into_page(core, &req, event),
+    };
+    let answered = match step {
+        Step::LogoutRequest => Box::pin(logout::request(saml, &req, accepted)).await,
+        Step::LogoutResponse => Box::pin(logout::response(saml, &req, accepted)).await,
+        Step::SignOn(Plan::Login(request)) => {
+            // A posted request cannot be reloaded, and comes without the cookies that are not `SameSite=None`.
+            let redirects =
+                (accepted.binding == Binding::Post || arrival.fields.has("SAMLart")) && !request.silent;
+            return begin(saml, req.into_browser(query, accepted.client), query, *request, redirects).await;
+        }
+        Step::SignOn(Plan::NoContext(sign_on, refusal)) => {
+            refusal.emit(core, &req, EventType::Login);
+            let browser = req.into_browser(query, accepted.client);
+            let status = Status::responder(uri::STATUS_NO_AUTHN_CONTEXT);
+            return protocol::send_status(core, &browser, &sign_on, status, accepted.now);
+        }
+    };
+    answered.unwrap_or_else(|failure| failure.into_page(core, &req, EventType::Logout))
+}
+
+/// Starts the login, with the hints in the query. `redirects` moves it to a URL that the browser can reload.
+async fn begin(
+    saml: &Saml,
+    browser: Browser,
+    query: &Fields,
+    request: LoginRequest,
+    redirects: bool,
+) -> Response {
+    let request = LoginRequest {
+        idp_hint: query.get("kc_idp_hint").map(str::to_owned),
+        ui_locales: browser.locales.chosen.clone(),
+        ..request
+    };
+    if redirects {
+        return saml.login.begin_once(browser, request).await;
+    }
+    saml.login.begin(browser, request).await
+}
+
+impl Arrival<'_> {
+    /// The type of the event for a refusal.
+    fn event(&self) -> EventType {
+        match &self.decoded {
+            _ if self.is_response() => EventType::Logout,
+            Ok(Some(received)) => Kind::of(&received.document).map_or(EventType::Login, Kind::event),
+            _ => EventType::Login,
+        }
+    }
+
+    fn is_response(&self) -> bool {
+        self.fields.has("SAMLResponse")
+    }
+
+    async fn accept(&self, saml: &Saml, req: &RealmRequest) -> Result<(Accepted, Step), Failure> {
+        let endpoint = Endpoint::open(&saml.core, req)?;
+        if let Some(artifact) = self.fields.get("SAMLart") {
+            let relay_state = self.fields.get("RelayState");
+            return Box::pin(fetch::accept(endpoint, artifact, self.binding, relay_state)).await;
+        }
+        let refusal = match &self.decoded {
+            Ok(Some(received)) if self.is_response() == (received.document.name().ends_with("Response")) => {
+                return endpoint.accept(received).await;
+            }
+            Ok(Some(_)) => {
+                Refusal::invalid("invalid_token", "a request needs SAMLRequest, and a response SAMLResponse")
+            }
+            Ok(None) => {
+                Refusal::invalid("saml_token_not_found", "there is no SAMLRequest, SAMLResponse or SAMLart")
+            }
+            Err(error) => unreadable(error),
+        };
+        let error = if self.is_response() { "invalid_saml_response" } else { refusal.error };
+        Err(Refusal { error, ..refusal }.into())
+    }
+}

@@ -1,0 +1,171 @@
+//! Chooses the assertion consumer URL and the binding of a response.
+
+use keyraft_model::{Client, saml_attribute};
+use keyraft_wire::{
+    oauth::redirect_uri::{RedirectUris, resolve_root_url},
+    saml::{binding::Binding, message::AuthnRequest},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::incoming::{Refusal, quoted};
+
+/// The maximum length of a consumer URL in a request, in bytes.
+const MAX_URL: usize = 4_096;
+
+/// The receiver of a `Response`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Consumer {
+    pub(crate) url: String,
+    /// Whether the browser posts a form, rather than follows a redirect.
+    pub(crate) by_post: bool,
+    /// Whether the browser carries an artifact in place of a successful response.
+    pub(crate) by_artifact: bool,
+}
+
+impl Consumer {
+    /// Returns the receiver of the response to a request that came by `binding`.
+    pub(crate) fn requested(
+        client: &Client,
+        issuer: &str,
+        request: &AuthnRequest,
+        binding: Binding,
+    ) -> Result<Self, Refusal> {
+        let asked = request.protocol_binding.as_deref().map(Binding::from_uri);
+        let by_post = client.is_attribute(saml_attribute::FORCE_POST_BINDING)
+            || match asked {
+                None | Some(Some(Binding::Artifact)) => binding == Binding::Post,
+                Some(asked) => asked == Some(Binding::Post),
+            };
+        let by_artifact =
+            asked == Some(Some(Binding::Artifact)) || client.is_attribute(saml_attribute::ARTIFACT_BINDING);
+        let urls = Urls::of(client, issuer);
+        let url = if let Some(url) = &request.consumer_url {
+            urls.check_requested(url)?
+        } else {
+            let attribute = match (by_artifact, by_post) {
+                (true, _) => saml_attribute::CONSUMER_URL_ARTIFACT,
+                (false, true) => saml_attribute::CONSUMER_URL_POST,
+                (false, false) => saml_attribute::CONSUMER_URL_REDIRECT,
+            };
+            urls.attribute(attribute).or_else(|| urls.master()).ok_or_else(|| {
+                refusal(format!(
+                    "the request has no AssertionConsumerServiceURL, and the client has neither a usable {attribute} \
+                     nor a Master SAML Processing URL"
+                ))
+            })?
+        };
+        Ok(Self { url, by_post, by_artifact })
+    }
+
+    /// Returns the receiver of an IdP-initiated login. POST is preferred.
+    pub(crate) fn unsolicited(client: &Client, issuer: &str) -> Result<Self, Refusal> {
+        let urls = Urls::of(client, issuer);
+        let posted = urls.attribute(saml_attribute::CONSUMER_URL_POST).or_else(|| urls.master());
+        let by_post = posted.is_some() || client.is_attribute(saml_attribute::FORCE_POST_BINDING);
+        let url =
+            posted.or_else(|| urls.attribute(saml_attribute::CONSUMER_URL_REDIRECT)).ok_or_else(|| {
+                refusal(
+                    "the client has neither a usable consumer URL nor a Master SAML Processing URL".into(),
+                )
+            })?;
+        Ok(Self { url, by_post, by_artifact: false })
+    }
+
+    /// Whether the URL still belongs to the client.
+    pub(crate) fn is_registered(&self, client: &Client, issuer: &str) -> bool {
+        let urls = Urls::of(client, issuer);
+        let attributes = [
+            saml_attribute::CONSUMER_URL_POST,
+            saml_attribute::CONSUMER_URL_REDIRECT,
+            saml_attribute::CONSUMER_URL_ARTIFACT,
+        ];
+        let mut configured =
+            attributes.into_iter().filter_map(|name| urls.attribute(name)).chain(urls.master());
+        urls.is_redirect_uri(&self.url) || configured.any(|url| url == self.url)
+    }
+
+    /// The binding of a response that the browser carries itself.
+    pub(crate) const fn browser_binding(&self) -> Binding {
+        if self.by_post { Binding::Post } else { Binding::Redirect }
+    }
+}
+
+/// Whether a browser may be sent to a URL: it is absolute and unambiguous, and its scheme runs no script.
+pub(crate) fn is_safe(url: &str) -> bool {
+    let resource = url.split('#').next().unwrap_or_default();
+    RedirectUris { patterns: &[resource.to_owned()], root_url: "" }.allow(resource)
+}
+
+/// The URLs in a client's settings.
+struct Urls<'a> {
+    client: &'a Client,
+    root: String,
+}
+
+impl<'a> Urls<'a> {
+    fn of(client: &'a Client, issuer: &str) -> Self {
+        let server = issuer.rsplit_once("/realms/").map_or(issuer, |(server, _)| server);
+        Self { client, root: resolve_root_url(client.root_url.as_deref(), server) }
+    }
+
+    fn attribute(&self, name: &str) -> Option<String> {
+        self.usable(self.client.attribute(name)?)
+    }
+
+    /// The Master SAML Processing URL.
+    fn master(&self) -> Option<String> {
+        self.usable(self.client.admin_url.as_deref()?)
+    }
+
+    fn usable(&self, url: &str) -> Option<String> {
+        Some(self.absolute(url.trim())).filter(|url| is_safe(url))
+    }
+
+    fn absolute(&self, url: &str) -> String {
+        if url.starts_with('/') { format!("{}{url}", self.root) } else { url.to_owned() }
+    }
+
+    fn is_redirect_uri(&self, url: &str) -> bool {
+        RedirectUris { patterns: &self.client.redirect_uris, root_url: &self.root }.allow_redirect(url)
+    }
+
+    fn check_requested(&self, url: &str) -> Result<String, Refusal> {
+        let url = self.absolute(url);
+        let fault = if url.len() > MAX_URL {
+            format!("is longer than {MAX_URL} bytes")
+        } else if has_response_parameter(&url) {
+            "has a parameter of the response".to_owned()
+        } else if !self.is_redirect_uri(&url) {
+            "matches none of the client's valid redirect URIs".to_owned()
+        } else {
+            return Ok(url);
+        };
+        Err(refusal(format!("the AssertionConsumerServiceURL {} {fault}", quoted(&url))))
+    }
+}
+
+/// Prevents parameter pollution: the author of a request must not supply the response.
+fn has_response_parameter(url: &str) -> bool {
+    let query = url.split_once('?').map_or("", |(_, query)| query);
+    url::form_urlencoded::parse(query.as_bytes())
+        .any(|(name, _)| ["SAMLResponse", "SAMLart"].iter().any(|known| name.eq_ignore_ascii_case(known)))
+}
+
+fn refusal(reason: String) -> Refusal {
+    Refusal::new("invalidRedirectUriMessage", "invalid_redirect_uri", reason)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn consumer_url_is_absolute_and_runs_no_script() {
+        for url in ["https://sp.example/acs?state=1#top", "com.example.app:/acs"] {
+            assert!(is_safe(url), "{url}");
+        }
+        for url in ["", "acs", "/acs", "JavaScript:alert(1)", "data:text/html,x", "https://a@sp.example/"] {
+            assert!(!is_safe(url), "{url}");
+        }
+    }
+}

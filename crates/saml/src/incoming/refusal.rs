@@ -1,0 +1,105 @@
+//! The reasons for refusing a message, with their pages and events.
+
+use axum::response::Response;
+use keyraft_core::Core;
+use keyraft_login::{
+    error_pages::{self, ErrorMessage},
+    realm_request::RealmRequest,
+};
+use keyraft_model::{Client, Event, EventType};
+use keyraft_web::Fields;
+
+/// The number of characters of a sender's text that a reason quotes.
+const MAX_QUOTED: usize = 200;
+
+/// The reason for refusing a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The key of the message on the error page.
+    pub message_key: &'static str,
+    /// The `error` of the event.
+    pub error: &'static str,
+    /// The explanation for administrators, which is the event's `reason`.
+    pub reason: String,
+    /// The client, if the message names one.
+    pub client_id: Option<String>,
+}
+
+impl Refusal {
+    pub(crate) fn new(message_key: &'static str, error: &'static str, reason: impl Into<String>) -> Self {
+        Self { message_key, error, reason: reason.into(), client_id: None }
+    }
+
+    /// Creates a refusal whose page says "Invalid Request".
+    pub(crate) fn invalid(error: &'static str, reason: impl Into<String>) -> Self {
+        Self::new("invalidRequestMessage", error, reason)
+    }
+
+    /// Names the client.
+    pub(crate) fn of(self, client: &Client) -> Self {
+        Self { client_id: Some(client.client_id.clone()), ..self }
+    }
+
+    /// Logs the reason and emits the error event that belongs to `event`.
+    pub(crate) fn emit(&self, core: &Core, req: &RealmRequest, event: EventType) {
+        tracing::warn!(
+            client = self.client_id,
+            error = self.error,
+            reason = self.reason,
+            "SAML request refused"
+        );
+        core.events.emit(&Event {
+            kind: event.error().to_string(),
+            realm_id: req.realm.id.clone(),
+            client_id: self.client_id.clone(),
+            ip_address: Some(req.ip()),
+            error: Some(self.error.to_owned()),
+            details: [("reason".to_owned(), self.reason.clone())].into_iter().collect(),
+            ..Event::default()
+        });
+    }
+
+    /// Emits an error event and renders the error page with status 400.
+    pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
+        self.emit(core, req, event);
+        error_pages::error(req, &Fields::default(), ErrorMessage::bad_request(self.message_key))
+    }
+}
+
+/// A refusal or a failure of this server.
+#[derive(Debug)]
+pub enum Failure {
+    /// The message is at fault.
+    Refused(Refusal),
+    /// The server is.
+    Server(keyraft_core::Error),
+}
+
+impl Failure {
+    /// Renders the error page, and emits an error event for a refusal.
+    pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
+        match self {
+            Self::Refused(refusal) => refusal.into_page(core, req, event),
+            Self::Server(error) => error_pages::unavailable(req, &error),
+        }
+    }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<keyraft_core::Error> for Failure {
+    fn from(error: keyraft_core::Error) -> Self {
+        Self::Server(error)
+    }
+}
+
+/// Quotes the start of a sender's text, with control characters escaped.
+pub(crate) fn quoted(text: &str) -> String {
+    let start: String = text.chars().take(MAX_QUOTED).collect();
+    let rest = if start.len() < text.len() { "…" } else { "" };
+    format!("\"{}{rest}\"", start.escape_debug())
+}

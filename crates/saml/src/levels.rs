@@ -1,0 +1,118 @@
+//! Maps authentication context classes to levels of authentication (SAML Core, section 3.3.2.2.1).
+
+use keyraft_model::{Client, JsonObject, Realm, client_attribute, realm_attribute};
+use keyraft_wire::saml::message::RequestedContext;
+
+/// The realm attribute that maps the names in `acr.loa.map` to classes.
+const URI_MAP: &str = "acr.uri.map";
+
+/// The level that a login must reach.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Demand {
+    pub(crate) level: Option<i64>,
+    /// The class that the assertion states once the level is reached.
+    pub(crate) class_ref: Option<String>,
+}
+
+/// The classes that a client can ask for, and its minimum.
+#[derive(Debug)]
+pub(crate) struct Levels {
+    classes: Vec<(String, i64)>,
+    /// The client's `minimum.acr.value`, which also applies to requests without a context.
+    pub(crate) minimum: Demand,
+}
+
+impl Levels {
+    /// Returns the classes of the client's `acr.loa.map`, or else the realm's levels that have a URI.
+    pub(crate) fn of(realm: &Realm, client: &Client) -> Self {
+        let mut classes = levels(client.attribute(client_attribute::ACR_LOA_MAP));
+        let names = levels(realm.attribute(realm_attribute::ACR_LOA_MAP));
+        if classes.is_empty() {
+            let uris = object(realm.attribute(URI_MAP));
+            let with_uri =
+                |(name, level): &(String, i64)| Some((uris.get(name)?.as_str()?.to_owned(), *level));
+            classes = names.iter().filter_map(with_uri).collect();
+        }
+        let minimum = client.attribute(client_attribute::MINIMUM_ACR_VALUE).map(|name| {
+            let of_class = level_of(&classes, name);
+            Demand {
+                level: of_class.or_else(|| level_of(&names, name)).or_else(|| name.parse().ok()),
+                class_ref: of_class.map(|_| name.to_owned()),
+            }
+        });
+        Self { classes, minimum: minimum.unwrap_or_default() }
+    }
+
+    /// Returns the demand of the first requested class that can be met; `None` if there is no such class.
+    ///
+    /// Without configured classes the context is ignored, because many service providers send one by default.
+    pub(crate) fn select(&self, context: Option<&RequestedContext>) -> Option<Demand> {
+        let context = context.filter(|context| !context.class_refs.is_empty() && !self.classes.is_empty());
+        let Some(context) = context else { return Some(self.minimum.clone()) };
+        let comparison = context.comparison.as_deref().unwrap_or("exact");
+        context.class_refs.iter().find_map(|class| self.meet(class, comparison))
+    }
+
+    fn meet(&self, class: &str, comparison: &str) -> Option<Demand> {
+        let level = level_of(&self.classes, class)?;
+        let demand = |class: &str, level| Demand { level: Some(level), class_ref: Some(class.to_owned()) };
+        match (comparison, Some(level) < self.minimum.level) {
+            ("minimum" | "better", true) => Some(self.minimum.clone()),
+            ("exact" | "minimum" | "maximum", false) => Some(demand(class, level)),
+            ("better", false) => {
+                let higher = self.classes.iter().filter(|(_, other)| *other > level);
+                higher.min_by_key(|(_, other)| *other).map(|(class, level)| demand(class, *level))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn object(json: Option<&str>) -> JsonObject {
+    json.and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
+}
+
+fn levels(json: Option<&str>) -> Vec<(String, i64)> {
+    let level = |value: &serde_json::Value| value.as_i64().or_else(|| value.as_str()?.parse().ok());
+    object(json).into_iter().filter_map(|(name, value)| Some((name, level(&value)?))).collect()
+}
+
+/// Returns the highest level with this name.
+fn level_of(levels: &[(String, i64)], name: &str) -> Option<i64> {
+    levels.iter().filter(|(known, _)| known == name).map(|(_, level)| *level).max()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requested_context_selects_a_level_by_its_comparison_and_the_minimum() {
+        let mut realm = Realm::default();
+        realm.attributes.insert("acr.loa.map".into(), r#"{"low":1,"mid":"2","high":3}"#.into());
+        realm.attributes.insert(URI_MAP.into(), r#"{"low":"urn:1","mid":"urn:2","high":"urn:3"}"#.into());
+        for (minimum, comparison, classes, expected) in [
+            ("", "exact", "urn:unknown urn:2", Some(2)),
+            ("", "exact", "urn:unknown", None),
+            ("", "better", "urn:1", Some(2)),
+            ("", "better", "urn:3", None),
+            ("urn:2", "exact", "urn:1", None),
+            ("urn:2", "maximum", "urn:1 urn:3", Some(3)),
+            ("urn:2", "minimum", "urn:1", Some(2)),
+            ("urn:3", "better", "urn:1", Some(3)),
+            ("mid", "exact", "", Some(2)),
+        ] {
+            let mut client = Client::default();
+            client.attributes.insert("minimum.acr.value".into(), minimum.into());
+            let context = RequestedContext {
+                comparison: Some(comparison.into()),
+                class_refs: classes.split_whitespace().map(str::to_owned).collect(),
+                decl_refs: Vec::new(),
+            };
+
+            let selected = Levels::of(&realm, &client).select(Some(&context));
+
+            assert_eq!(selected.map(|demand| demand.level), expected.map(Some), "{comparison} {classes}");
+        }
+    }
+}

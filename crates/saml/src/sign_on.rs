@@ -1,0 +1,126 @@
+//! Turns an `AuthnRequest`, or the URL name of an IdP-initiated login, into a login request.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    ClientView,
+    realm::client_policies::{Event, SamlAuthnRequest},
+};
+use keyraft_login::protocol::LoginRequest;
+use keyraft_model::{Client, saml_attribute};
+use keyraft_wire::saml::{binding::Binding, message::AuthnRequest, uri};
+
+use crate::{
+    consumer::Consumer,
+    continuation::{Continuation, SignOn, Solicited},
+    incoming::{self, Accepted, Endpoint, Failure, Refusal, quoted},
+    levels::{Demand, Levels},
+};
+
+/// The formats that a `NameIDPolicy` may ask for, in the order of the descriptor.
+pub(crate) const NAME_ID_FORMATS: [&str; 4] =
+    [uri::NAME_ID_PERSISTENT, uri::NAME_ID_TRANSIENT, uri::NAME_ID_UNSPECIFIED, uri::NAME_ID_EMAIL];
+
+/// The maximum length of a `Subject` that prefills the username, in bytes. A longer one is ignored.
+const MAX_LOGIN_HINT: usize = 255;
+
+/// The next step for a valid `AuthnRequest`.
+#[derive(Debug)]
+pub(crate) enum Plan {
+    /// A login.
+    Login(Box<LoginRequest>),
+    /// The status `NoAuthnContext`, for this reason.
+    NoContext(Box<SignOn>, Refusal),
+}
+
+/// Checks the content of an `AuthnRequest`.
+pub(crate) fn plan(
+    endpoint: Endpoint<'_>,
+    accepted: &Accepted,
+    request: &AuthnRequest,
+) -> Result<Plan, Refusal> {
+    let (realm, client) = (endpoint.realm, &accepted.client.client);
+    let event = SamlAuthnRequest {
+        by_redirect: accepted.binding == Binding::Redirect,
+        protocol_binding: request.protocol_binding.as_deref(),
+        consumer_url: request.consumer_url.as_deref(),
+    };
+    endpoint.run_policies(client, Event::SamlAuthnRequest(event))?;
+    let consumer = Consumer::requested(client, endpoint.issuer, request, accepted.binding)?;
+    let solicited = Solicited {
+        id: request.header.id.clone(),
+        name_id_format: name_id_format(client, request)?,
+        is_signed: accepted.message.is_signed(),
+        policies: realm.client_policies().fingerprint(),
+    };
+    let relay_state = accepted.relay_state.clone();
+    let sign_on = SignOn { consumer, relay_state, class_ref: None, request: Some(solicited) };
+    let Some(demand) = Levels::of(&realm.settings, client).select(request.context.as_ref()) else {
+        let reason =
+            "Invalid RequestedAuthnContext: none of its classes maps to a level that the client accepts";
+        return Ok(Plan::NoContext(
+            Box::new(sign_on),
+            Refusal::invalid("invalid_request", reason).of(client),
+        ));
+    };
+    let subject = request.subject.as_ref().map(|name| name.value.clone());
+    Ok(Plan::Login(Box::new(LoginRequest {
+        silent: request.is_passive == Some(true),
+        force_login: request.force_authn == Some(true),
+        login_hint: subject.filter(|name| name.len() <= MAX_LOGIN_HINT),
+        ..login_request(endpoint, client, sign_on, demand)
+    })))
+}
+
+/// Returns the client with a URL name, and its IdP-initiated login.
+pub(crate) async fn unsolicited(
+    endpoint: Endpoint<'_>,
+    url_name: &str,
+    relay_state: Option<&str>,
+) -> Result<(Arc<ClientView>, LoginRequest), Failure> {
+    let Endpoint { core, realm, issuer } = endpoint;
+    endpoint.check_realm()?;
+    let view = core.saml_client_with(realm, saml_attribute::IDP_INITIATED_URL_NAME, url_name).await?;
+    let view = view.ok_or_else(|| {
+        let reason = format!("no client has the URL name {}", quoted(url_name));
+        Refusal::new("clientNotFoundMessage", "client_not_found", reason)
+    })?;
+    let client = &view.client;
+    if !client.enabled {
+        let refusal = Refusal::new("clientDisabledMessage", "client_disabled", "the client is disabled");
+        return Err(refusal.of(client).into());
+    }
+    incoming::check_client(client)?;
+    let relay_state = relay_state.or_else(|| client.attribute(saml_attribute::IDP_INITIATED_RELAY_STATE));
+    incoming::check_relay_state(relay_state).map_err(|refusal| refusal.of(client))?;
+    let sign_on = SignOn {
+        consumer: Consumer::unsolicited(client, issuer).map_err(|refusal| refusal.of(client))?,
+        relay_state: relay_state.filter(|text| !text.trim().is_empty()).map(str::to_owned),
+        class_ref: None,
+        request: None,
+    };
+    // The minimum applies here too, or this endpoint would be a way around the step-up.
+    let request = login_request(endpoint, client, sign_on, Levels::of(&realm.settings, client).minimum);
+    Ok((view, request))
+}
+
+fn login_request(endpoint: Endpoint<'_>, client: &Client, sign_on: SignOn, demand: Demand) -> LoginRequest {
+    let continuation = Continuation::SignOn(SignOn { class_ref: demand.class_ref, ..sign_on });
+    LoginRequest {
+        level: demand.level,
+        demands_level: demand.level.is_some(),
+        ..continuation.to_request(endpoint.realm, client)
+    }
+}
+
+/// Returns the format in the request's `NameIDPolicy`, unless the client's own is forced.
+fn name_id_format(client: &Client, request: &AuthnRequest) -> Result<Option<String>, Refusal> {
+    let format = request.name_id_policy.as_ref().and_then(|policy| policy.format.as_deref());
+    match format.filter(|_| !client.is_attribute(saml_attribute::FORCE_NAME_ID_FORMAT)) {
+        Some(format) if !NAME_ID_FORMATS.contains(&format) => {
+            let reason = format!("unsupported_nameid_format: the NameIDPolicy asks for {}", quoted(format));
+            Err(Refusal::new("unsupportedNameIdFormatMessage", "invalid_authn_request", reason))
+        }
+        format => Ok(format.map(str::to_owned)),
+    }
+}
