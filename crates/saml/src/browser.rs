@@ -156,12 +156,7 @@ impl Arrival<'_> {
             return Box::pin(fetch::accept(endpoint, artifact, self.binding, relay_state)).await;
         }
         let refusal = match &self.decoded {
-            Ok(Some(received)) if self.is_response() == (received.document.name().ends_with("Response")) => {
-                return endpoint.accept(received).await;
-            }
-            Ok(Some(_)) => {
-                Refusal::invalid("invalid_token", "a request needs SAMLRequest, and a response SAMLResponse")
-            }
+            Ok(Some(received)) => return endpoint.accept(received).await,
             Ok(None) => {
                 Refusal::invalid("saml_token_not_found", "there is no SAMLRequest, SAMLResponse or SAMLart")
             }

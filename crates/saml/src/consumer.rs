@@ -84,6 +84,15 @@ impl Consumer {
         urls.is_redirect_uri(&self.url) || configured.any(|url| url == self.url)
     }
 
+    /// Keycloak's name for the binding of a successful response.
+    pub(crate) const fn binding_name(&self) -> &'static str {
+        match (self.by_artifact, self.by_post) {
+            (true, _) => "artifact",
+            (false, true) => "post",
+            (false, false) => "get",
+        }
+    }
+
     /// The binding of a response that the browser carries itself.
     pub(crate) const fn browser_binding(&self) -> Binding {
         if self.by_post { Binding::Post } else { Binding::Redirect }

@@ -34,7 +34,7 @@ pub fn endpoint(issuer: &str) -> String {
 /// # Errors
 /// The realm wants it signed with an unsupported algorithm, or has no RSA key.
 pub fn xml(realm: &RealmView, issuer: &str) -> Result<String, Error> {
-    let algorithm = realm.settings.attribute(SIGNATURE_ALGORITHM).filter(|name| !name.is_empty());
+    let algorithm = realm.settings.attribute(SIGNATURE_ALGORITHM);
     let seconds = realm.settings.attribute(CACHE_SECONDS).and_then(|text| text.trim().parse().ok());
     let entity = Element::new(MD, "EntityDescriptor")
         .with("entityID", issuer)

@@ -12,7 +12,7 @@ use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{Client, EventType, UnixMs, saml_attribute};
 use keyraft_wire::saml::{
     Document, Error, Trusted,
-    binding::{Binding, Received},
+    binding::{Binding, MAX_RELAY_STATE, Received},
     message::{ArtifactResolve, AuthnRequest, Header, LogoutRequest, ResponseKind, StatusResponse},
     xml::SAMLP,
 };
@@ -27,8 +27,6 @@ use crate::{
 
 /// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
 const MAX_AGE_HOURS: i64 = 24;
-/// The maximum length of `RelayState`, in bytes. SAML allows 80, but service providers put URLs into it.
-const MAX_RELAY_STATE: usize = 8_192;
 /// The maximum length of a message's `ID`, in bytes.
 const MAX_ID: usize = 1_024;
 
@@ -276,7 +274,7 @@ pub(crate) fn check_relay_state(relay_state: Option<&str>) -> Result<(), Refusal
         return Ok(());
     }
     let reason = format!("RelayState is longer than {MAX_RELAY_STATE} bytes");
-    Err(Refusal::new("requestTooLargeMessage", "invalid_request", reason))
+    Err(Refusal::invalid("invalid_token", reason))
 }
 
 /// Returns the refusal of a message that cannot be decoded or read.

@@ -34,6 +34,9 @@ use crate::{
     sign_on,
 };
 
+/// The note of a client session with the binding of its login, which logout prefers.
+pub(crate) const BINDING_NOTE: &str = "saml_binding";
+
 /// The protocol of SAML clients.
 #[derive(Clone)]
 pub struct SamlProtocol {
@@ -58,8 +61,6 @@ impl SamlProtocol {
             return Ok(send_status(&self.core, browser, sign_on, status, granted.now));
         };
         let realm = self.core.with_signing_key(&browser.realm, Algorithm::RS256).await?;
-        // A flow without levels ends at level 1, and single sign-on through it at level 0.
-        let reached = finished.level.unwrap_or_else(|| i64::from(finished.is_fresh));
         let authentication = Authentication {
             realm: &realm,
             issuer: &browser.origin.issuer(&realm.settings),
@@ -69,8 +70,9 @@ impl SamlProtocol {
             scopes: &request.scopes,
             name_id: &name_id,
             recipient: &sign_on.consumer.url,
+            by_redirect: !sign_on.consumer.by_post && !sign_on.consumer.by_artifact,
             in_response_to: sign_on.in_response_to(),
-            class_ref: sign_on.class_ref.as_deref().filter(|_| Some(reached) >= request.level),
+            class_ref: sign_on.class_ref.as_deref().filter(|_| finished.level >= request.level),
             level: finished.level,
             auth_time: finished.auth_time,
             now: granted.now,
@@ -129,6 +131,7 @@ impl Protocol for SamlProtocol {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let Some(Continuation::SignOn(sign_on)) = Continuation::of(request) else { return Ok(()) };
+            grant.client.notes.insert(BINDING_NOTE.to_owned(), sign_on.consumer.binding_name().to_owned());
             let format = sign_on.request.and_then(|request| request.name_id_format);
             let (realm, client) = (&browser.realm, &browser.client);
             let name_id =

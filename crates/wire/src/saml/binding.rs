@@ -17,7 +17,7 @@ use super::{
 /// The maximum size of a redirect's message after inflation.
 const MAX_INFLATED: usize = 128 * 1024;
 /// The maximum size of `RelayState`. The standard allows 80 bytes, but service providers put URLs there.
-const MAX_RELAY_STATE: usize = 4096;
+pub const MAX_RELAY_STATE: usize = 4096;
 /// The characters that are escaped in a query. Some receivers verify a signature over values that they encode anew, and
 /// all common encoders agree on these.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
