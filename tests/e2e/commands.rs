@@ -44,7 +44,12 @@ impl Counted {
     }
 
     /// Runs a step and checks that it writes exactly that many commands.
-    async fn writes<T>(&self, commands: u64, what: &str, step: impl Future<Output = Result<T>>) -> Result<T> {
+    pub(crate) async fn writes<T>(
+        &self,
+        commands: u64,
+        what: &str,
+        step: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
         let before = self.commands().await?;
         let came = step.await?;
         assert_eq!(self.commands().await? - before, commands, "{what}");

@@ -1,5 +1,8 @@
 //! SAML 2.0, as identity provider and as broker.
 
+mod artifacts;
 mod broker;
 mod broker_mappers;
 mod broker_refusals;
+mod refusals;
+mod sso;

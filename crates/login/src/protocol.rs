@@ -185,6 +185,7 @@ pub trait Protocol: Send + Sync {
         _: &'a Browser,
         _: &'a LoginRequest,
         _: &'a Finished,
+        _sid: &'a str,
         _: &'a mut Grant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(std::future::ready(Ok(())))

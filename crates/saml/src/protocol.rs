@@ -12,7 +12,8 @@ use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{
     error_pages::{self, ErrorMessage},
     protocol::{
-        AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted, LoginRequest, Protocol, Unsolicited,
+        AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted,
+        LoginRequest, Protocol, Unsolicited,
     },
     realm_request::RealmRequest,
 };
@@ -127,19 +128,30 @@ impl Protocol for SamlProtocol {
         browser: &'a Browser,
         request: &'a LoginRequest,
         finished: &'a Finished,
+        sid: &'a str,
         grant: &'a mut Grant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let Some(Continuation::SignOn(sign_on)) = Continuation::of(request) else { return Ok(()) };
-            grant.client.notes.insert(BINDING_NOTE.to_owned(), sign_on.consumer.binding_name().to_owned());
-            let format = sign_on.request.and_then(|request| request.name_id_format);
-            let (realm, client) = (&browser.realm, &browser.client);
-            let name_id =
-                assertions::name_id(&self.core, realm, client, &finished.user, format.as_deref()).await?;
-            if let Some(name_id) = name_id {
-                grant.client.notes.extend(assertions::name_id_notes(&name_id));
-                grant.secret =
-                    serde_json::to_string(&name_id).map_err(|error| Error::Internal(error.to_string()))?;
+            let (core, realm, client) = (&self.core, &browser.realm, &browser.client);
+            if let Some(Continuation::SignOn(sign_on)) = Continuation::of(request) {
+                let format = sign_on.request.as_ref().and_then(|request| request.name_id_format.as_deref());
+                if let Some(name_id) =
+                    assertions::name_id(core, realm, client, &finished.user, format).await?
+                {
+                    grant.client.notes = assertions::name_id_notes(&name_id);
+                    grant
+                        .client
+                        .notes
+                        .insert(BINDING_NOTE.to_owned(), sign_on.consumer.binding_name().to_owned());
+                    grant.secret = serde_json::json!(name_id).to_string();
+                    return Ok(());
+                }
+            }
+            // The client keeps any name from an earlier login, which its logout needs.
+            let session = core.sessions.find(realm, sid, Kind::Online).await?;
+            if let Some(earlier) = session.as_ref().and_then(|session| session.clients.get(&client.client.id))
+            {
+                grant.client.notes.clone_from(&earlier.notes);
             }
             Ok(())
         })

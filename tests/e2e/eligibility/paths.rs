@@ -2,13 +2,15 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::{Agent, Answer, Mailbox, Person, Realm};
+use keyraft_harness::{
+    Agent, Answer, Mailbox, Person, Realm,
+    saml::{Message, ServiceProvider},
+};
 use serde_json::{Value, json};
 
 use super::{
-    DIRECTORY, add_provider, admin, begin_action, call,
-    client_access::{REALM_ROLES, restrict},
-    enable_organization, password_grant, person, put, realm, request_reset, submit,
+    DIRECTORY, add_provider, admin, begin_action, call, client_access::REALM_ROLES, enable_organization,
+    password_grant, person, put, realm, request_reset, submit,
 };
 use crate::{
     authorization::uma_grant::{GRANT, ask},
@@ -58,9 +60,14 @@ impl Cause {
         }
     }
 
-    async fn apply(self, shop: &Shop<'_>) -> Result<()> {
-        let (realm, off, provider) =
-            (shop.realm, json!({ "enabled": false }), format!("/components/{DIRECTORY}"));
+    async fn apply(self, realm: &Realm<'_>, clients: [&str; 2]) -> Result<()> {
+        let (off, provider) = (json!({ "enabled": false }), format!("/components/{DIRECTORY}"));
+        let change_clients = async |change: Value| {
+            for uuid in clients {
+                put(realm, &format!("/clients/{uuid}"), change.clone()).await?;
+            }
+            anyhow::Ok(())
+        };
         match self {
             Self::Nothing => Ok(()),
             Self::UserDisabled => put(realm, "/users/id-alice", off).await,
@@ -72,8 +79,8 @@ impl Cause {
                 put(realm, &provider, component).await
             }
             Self::ProviderDeleted => admin(realm, Method::DELETE, &provider, Value::Null).await.map(drop),
-            Self::ClientDisabled => put(realm, &format!("/clients/{}", shop.uuid), off).await,
-            Self::NotAdmitted => restrict(shop, REALM_ROLES, "buyer").await,
+            Self::ClientDisabled => change_clients(off).await,
+            Self::NotAdmitted => change_clients(json!({ "attributes": { REALM_ROLES: "buyer" } })).await,
             Self::RealmDisabled => realm.change(off).await,
         }
     }
@@ -231,10 +238,17 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         let (api, shop) = (service(&realm, "api", &[]).await?, shop(&realm).await?);
         let mut held = Held::obtain(&shop, &alice, &mailbox, cause).await?;
 
-        cause.apply(&shop).await?;
+        let provider = ServiceProvider::create(&realm, "wiki", json!({}), json!({})).await?;
+        let mut saml_browser = Agent::new(&keyraft);
+        shop.code(&mut saml_browser, &alice).await?;
+
+        cause.apply(&realm, [&shop.uuid, &provider.id]).await?;
 
         let mut outcomes = held.use_tokens(&shop, &api, &alice).await?;
         outcomes.extend(held.use_browsers(&shop, &alice).await?);
+        let answer = saml_browser.open(&provider.redirect(&provider.authn_request("", ""), None)?).await?;
+        let has_assertion = Message::of(&answer).is_ok_and(|response| response.text("NameID").is_some());
+        outcomes.push(("SAML single sign-on", Needs::UserAndClient, has_assertion));
         let unexpected = outcomes.into_iter().filter(|(_, needs, worked)| *worked == cause.closes(*needs));
         wrong.extend(unexpected.map(|(path, _, worked)| format!("{cause:?}, {path}: worked = {worked}")));
         if cause == Cause::RealmDisabled {

@@ -52,7 +52,7 @@ impl AuthContext {
             Ok(grant) => grant,
             Err(why) => return Ok(self.abort(why).await),
         };
-        self.protocol().complete_grant(&self.browser, &self.request, &finished, &mut grant).await?;
+        self.protocol().complete_grant(&self.browser, &self.request, &finished, &sid, &mut grant).await?;
         let (secret, device) = (grant.secret.clone(), grant.device);
         let step = if joined.is_some() {
             self.join(&sid, &user, grant, &finished)
