@@ -1,7 +1,6 @@
 //! Builds the assertion about a signed-in user.
 
 mod attributes;
-mod class_refs;
 pub(crate) mod exchange;
 mod mappers;
 mod names;

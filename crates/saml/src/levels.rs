@@ -53,6 +53,11 @@ impl Levels {
         context.class_refs.iter().find_map(|class| self.meet(class, comparison))
     }
 
+    /// Returns the first of a level's classes in alphabetical order.
+    pub(crate) fn class_of(self, level: i64) -> Option<String> {
+        self.classes.into_iter().filter(|(_, known)| *known == level).map(|(class, _)| class).min()
+    }
+
     fn meet(&self, class: &str, comparison: &str) -> Option<Demand> {
         let level = level_of(&self.classes, class)?;
         let demand = |class: &str, level| Demand { level: Some(level), class_ref: Some(class.to_owned()) };

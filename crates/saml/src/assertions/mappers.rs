@@ -11,7 +11,8 @@ use keyraft_core::{
 use keyraft_model::{Client, ClientScope, Organization, ProtocolMapper, Role, ScopeId};
 use keyraft_wire::oidc::claim_order;
 
-use super::{Authentication, class_refs, refusal};
+use super::{Authentication, refusal};
+use crate::levels::Levels;
 
 pub(super) const ORGANIZATION_GROUPS: &str = "saml-organization-group-membership-mapper";
 
@@ -102,7 +103,7 @@ impl<'a> Mappers<'a> {
         let class_ref = authentication
             .class_ref
             .map(str::to_owned)
-            .or_else(|| class_refs::of_level(authentication.realm, &authentication.client.client, level));
+            .or_else(|| Levels::of(authentication.realm, &authentication.client.client).class_of(level));
         class_ref.filter(|class_ref| is_uri(class_ref))
     }
 }
