@@ -118,14 +118,15 @@ pub(crate) async fn mappers(cx: Context) -> Result<Reply, Error> {
             "protocolMapper": mapper.protocol_mapper,
         })
     };
+    let applies = |mapper: &&ProtocolMapper| (mapper.protocol == "saml") == client.client.is_saml();
     let mut shown: Vec<Value> = Vec::new();
     for scope in scopes(&cx, &client) {
         let of = (scope.id.as_str(), scope.name.as_str(), "client-scope");
-        shown.extend(scope.protocol_mappers.iter().map(|mapper| row(mapper, of)));
+        shown.extend(scope.protocol_mappers.iter().filter(applies).map(|mapper| row(mapper, of)));
     }
     let own = &client.client;
     let of = (own.id.as_str(), own.name.as_deref().unwrap_or_default(), "client");
-    shown.extend(own.protocol_mappers.iter().map(|mapper| row(mapper, of)));
+    shown.extend(own.protocol_mappers.iter().filter(applies).map(|mapper| row(mapper, of)));
     Ok(Reply::Json(shown.into()))
 }
 

@@ -134,16 +134,22 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::NoContent)
 }
 
-/// `GET instances/{alias}/export`: only SAML providers have an export, and SAML is not implemented.
+/// `GET instances/{alias}/export`: the service provider metadata for a SAML provider. Other types have no export.
 pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
-    if find_provider(&cx)?.provider_id == "saml" {
-        let what = "SAML is not part of this release".to_owned();
-        return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
+    let idp = find_provider(&cx)?;
+    if idp.provider_id != "saml" {
+        return Ok(Reply::NoContent);
     }
-    Ok(Reply::NoContent)
+    let xml = keyraft_saml::broker_descriptor::xml(&cx.realm, &cx.origin.issuer(&cx.realm.settings), &idp);
+    let xml = xml.map_err(|error| {
+        tracing::warn!(alias = idp.alias, %error, "failed to sign the SAML service provider metadata");
+        let sentence = "Could not export public broker configuration for identity provider [saml].";
+        Error::Message(StatusCode::NOT_FOUND, sentence.to_owned())
+    })?;
+    Ok(Reply::Typed("application/xml", xml.into_bytes()))
 }
 
-/// `GET instances/{alias}/reload-keys`: fetches the provider's JWK Set again, on this node.
+/// `GET instances/{alias}/reload-keys`: fetches the provider's JWK Set or SAML metadata again, on this node.
 pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
     let idp = find_provider(&cx)?;
     match idp.provider_id.as_str() {

@@ -2,28 +2,31 @@
 
 use http::StatusCode;
 use keyraft_oidc::installation::{FORMATS, settings};
+use keyraft_saml::installation::{self as saml, Installation};
 
 use crate::{context::Context, error::Error, reply::Reply};
 
-/// The formats of other protocols, which are not implemented.
-const OTHERS: [&str; 8] = [
-    "keycloak-saml",
-    "keycloak-saml-subsystem",
-    "keycloak-saml-subsystem-cli",
-    "saml-sp-descriptor",
-    "mod-auth-mellon",
+/// The formats of Docker registries, which are not implemented.
+const OTHERS: [&str; 3] = [
     "docker-v2-variable-override",
     "docker-v2-registry-config-file",
     "docker-v2-compose-yaml",
 ];
 
-/// `GET …`. The secret is masked if it grants permissions that the caller lacks.
+/// `GET …`. The secret and private keys are withheld if they grant permissions that the caller lacks.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let visible = cx.core.visible_client(&cx.actor, &cx.realm, &client.client).await?;
     let settings = settings(&cx.realm, &cx.origin, &visible.client);
     if let Some(format) = FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
         return Ok(Reply::PlainText((format.write)(&settings)));
+    }
+    if let Some(format) = saml::FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
+        let issuer = cx.origin.issuer(&cx.realm.settings);
+        let file = (format.write)(Installation { realm: &cx.realm, issuer: &issuer, client: &visible.client });
+        let file = file.map_err(|error| Error::message(format!("The file cannot be written: {error}")))?;
+        // As in Keycloak, XML is sent as plain text.
+        return Ok(Reply::Typed(if format.is_binary { format.media_type } else { "text/plain" }, file));
     }
     match cx.parameter("providerId") {
         name if OTHERS.contains(&name) => {

@@ -1,5 +1,5 @@
 //! `/realms/{realm}/clients-registrations`: dynamic client registration (RFC 7591, RFC 7592, OpenID Connect Dynamic
-//! Client Registration 1.0), in OpenID Connect's or Keycloak's format.
+//! Client Registration 1.0), in OpenID Connect's or Keycloak's format, or from SAML metadata.
 //!
 //! The caller is anonymous, holds an initial access token or is an administrator, and the realm's registration policies
 //! for that kind of caller apply. The response contains a registration access token for this one client, which is
@@ -43,6 +43,8 @@ const MAX_BODY: usize = 256 * 1024;
 enum MetadataFormat {
     OpenIdConnect,
     Keycloak,
+    /// The response is in Keycloak's format.
+    Saml,
 }
 
 /// The context of a registration request.
@@ -96,10 +98,7 @@ async fn route(
         Some("openid-connect") => MetadataFormat::OpenIdConnect,
         Some("default") => MetadataFormat::Keycloak,
         Some("install") => return install(&oidc, &realm_request, &method, id).await,
-        Some("saml2-entity-descriptor") if id.is_none() && method == Method::POST => {
-            let what = "SAML is not part of this release".to_owned();
-            return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
-        }
+        Some("saml2-entity-descriptor") if id.is_none() && method == Method::POST => MetadataFormat::Saml,
         None | Some("saml2-entity-descriptor") => return Err(Error::wrong_method()),
         Some(_) => return Err(Error::not_found("Client registration provider not found")),
     };
@@ -158,8 +157,9 @@ impl RegistrationContext {
     /// Reads the request body and converts it to a `ClientRepresentation` if necessary.
     async fn read(&self, request: Request) -> Result<Proposal, Error> {
         let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-        let kind = kind.unwrap_or("application/json").split(';').next().unwrap_or_default().trim();
-        if !kind.is_empty() && !kind.eq_ignore_ascii_case("application/json") {
+        let expected = if self.format == MetadataFormat::Saml { "application/xml" } else { "application/json" };
+        let kind = kind.unwrap_or(expected).split(';').next().unwrap_or_default().trim();
+        if !kind.is_empty() && !kind.eq_ignore_ascii_case(expected) {
             return Err(Error::wrong_media_type());
         }
         let bytes = keyraft_web::body::read(request, MAX_BODY).await.map_err(|_| {
@@ -169,13 +169,19 @@ impl RegistrationContext {
             // Unknown metadata must be ignored (RFC 7591 section 2).
             MetadataFormat::OpenIdConnect => body::lenient_object(&bytes, "OIDCClientRepresentation"),
             MetadataFormat::Keycloak => body::object(&bytes, "ClientRepresentation"),
+            MetadataFormat::Saml => {
+                let mut client = keyraft_saml::client_description::convert(&bytes)?;
+                // The caller did not ask for full scope, so the registration policies decide.
+                client.shift_remove("fullScopeAllowed");
+                Ok(client)
+            }
         };
         let read = match read {
             Err(Fault::Empty) if !bytes.is_empty() => return Err(Error::malformed()),
             Err(Fault::Empty) => JsonObject::new(),
             read => read?,
         };
-        if self.format == MetadataFormat::Keycloak {
+        if self.format != MetadataFormat::OpenIdConnect {
             let registration = Registration { client: ClientInput::from_object(read)?, metadata: None };
             return Ok(Proposal { registration, openid: false });
         }
@@ -232,7 +238,10 @@ impl RegistrationContext {
     }
 
     fn url_of(&self, registered: &RegisteredClient) -> String {
-        format!("{}/{}", self.base_url, encoded(&registered.client.client_id))
+        let id = encoded(&registered.client.client_id);
+        // An entity id is usually a URL, which Keycloak appends as a path.
+        let id = if self.format == MetadataFormat::Saml { id.replace("%3A", ":").replace("%2F", "/") } else { id };
+        format!("{}/{id}", self.base_url)
     }
 
     fn represent(&self, registered: &RegisteredClient, extras: ResponseExtras<'_>) -> Value {

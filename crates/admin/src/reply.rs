@@ -17,6 +17,8 @@ pub(crate) enum Reply {
     Text(String),
     /// 200 with text and no `charset`.
     PlainText(String),
+    /// 200 with a body of this media type.
+    Typed(&'static str, Vec<u8>),
     /// 200 with a file.
     File(Vec<u8>),
     /// 200 with JSON and additional headers.
@@ -44,6 +46,7 @@ impl Reply {
             Self::PlainJson(value) => readable(value.to_string(), "application/json"),
             Self::Text(text) => readable(text, "text/plain;charset=UTF-8"),
             Self::PlainText(text) => readable(text, "text/plain"),
+            Self::Typed(kind, bytes) => readable(bytes, kind),
             Self::File(bytes) => {
                 let mut response = status(StatusCode::OK, bytes.into());
                 set(&mut response, header::CONTENT_TYPE, "application/octet-stream");

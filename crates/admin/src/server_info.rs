@@ -2,6 +2,7 @@
 
 mod features;
 mod providers;
+mod saml;
 
 use keyraft_core::{
     admin::{actor::Permission, mappers::TYPES},
@@ -45,7 +46,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     shown.insert("identityProviders".to_owned(), providers::identity());
     shown.insert("providers".to_owned(), providers::by_spi());
     shown.insert("protocolMapperTypes".to_owned(), mapper_types());
-    shown.insert("builtinProtocolMappers".to_owned(), json!({}));
+    shown.insert("builtinProtocolMappers".to_owned(), json!({"saml": saml::built_in_mappers()}));
     shown.insert("clientInstallations".to_owned(), installations());
     shown.insert("componentTypes".to_owned(), providers::component_types());
     shown.insert("passwordPolicies".to_owned(), policies());
@@ -128,7 +129,7 @@ fn installations() -> Value {
             "mediaType": format.media_type,
         })
     });
-    json!({"openid-connect": formats.collect::<Value>()})
+    json!({"openid-connect": formats.collect::<Value>(), "saml": saml::installations()})
 }
 
 /// Returns the ids of the protocol mapper types.

@@ -42,11 +42,8 @@ pub const ATTRIBUTES: [(&str, &str); 7] = [
 #[derive(Debug, thiserror::Error)]
 pub enum DescriptionError {
     /// It has no known format.
-    #[error("it is neither a ClientRepresentation nor OpenID Connect client metadata")]
+    #[error("it is not a ClientRepresentation, OpenID Connect client metadata or SAML metadata")]
     Unsupported,
-    /// It is XML, which is taken for a SAML entity descriptor.
-    #[error("SAML entity descriptors are not supported")]
-    Saml,
     /// Its JSON does not fit its format.
     #[error(transparent)]
     Json(#[from] Fault),
@@ -58,9 +55,6 @@ pub enum DescriptionError {
 /// See [`DescriptionError`].
 pub fn convert(file: &[u8]) -> Result<Value, DescriptionError> {
     let text = std::str::from_utf8(file).map(str::trim).map_err(|_| DescriptionError::Unsupported)?;
-    if text.starts_with('<') {
-        return Err(DescriptionError::Saml);
-    }
     if !(text.starts_with('{') && text.ends_with('}')) {
         return Err(DescriptionError::Unsupported);
     }

@@ -1,4 +1,4 @@
-//! Derives an identity provider's configuration from a discovery document or a certificate.
+//! Derives an identity provider's configuration from a discovery document, SAML metadata or a certificate.
 
 use http::StatusCode;
 use keyraft_core::{
@@ -8,14 +8,15 @@ use keyraft_core::{
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};
 
-/// `POST import-config`: reads a discovery document from a URL or a file.
+/// `POST import-config`: reads a discovery document or SAML metadata from a URL or a file.
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     if let Some(form) = Form::of(&cx) {
         let (Some(kind), Some(file)) = (form.text("providerId"), form.get("file")) else {
             return Err(Error::plain("HTTP 400 Bad Request"));
         };
         known(kind)?;
-        return Ok(Reply::Json(discovery::parse(kind, file).map_err(import_error)?.into()));
+        let now = cx.core.sessions.view().await?.now();
+        return Ok(Reply::Json(discovery::parse(kind, file, now).map_err(import_error)?.into()));
     }
     let representation = cx.object("{*}")?;
     let text = |name: &str| body::text(&representation, name).filter(|text| !text.is_empty());
@@ -28,10 +29,6 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
 }
 
 fn known(kind: &str) -> Result<(), Error> {
-    if kind == "saml" {
-        let what = "SAML is not part of this release".to_owned();
-        return Err(Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what));
-    }
     identity_providers::provider(kind).map(|_| ()).ok_or_else(Error::malformed)
 }
 
@@ -40,6 +37,9 @@ fn import_error(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { field, rule } if field == "metadata" => {
             Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "invalid_request", rule)
+        }
+        CoreError::Invalid { field, rule } if field == "samlMetadata" => {
+            Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule)
         }
         CoreError::Invalid { .. } => Error::malformed(),
         other => other.into(),

@@ -21,7 +21,8 @@ pub(super) fn by_spi() -> Value {
         all.insert(name.to_owned(), shown.clone());
         let next = match name {
             "client-authenticator" => {
-                ("client-installation", spi(installation::FORMATS.iter().map(|format| format.id)))
+                let saml = keyraft_saml::installation::FORMATS.iter().map(|format| format.id);
+                ("client-installation", spi(installation::FORMATS.iter().map(|format| format.id).chain(saml)))
             }
             // Earlier releases used this name.
             "userProfile" => ("user-profile", shown),

@@ -14,6 +14,7 @@ mod patch;
 mod protocol_defaults;
 mod read;
 mod rules;
+pub(crate) mod saml;
 mod session_limits;
 
 use keyraft_crypto::random;

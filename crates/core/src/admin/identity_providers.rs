@@ -9,6 +9,7 @@ pub mod discovery;
 mod input;
 mod mappers;
 mod providers;
+mod saml;
 
 use keyraft_crypto::random;
 use keyraft_model::{

@@ -164,6 +164,7 @@ pub(super) fn changed_client(
     if representation.redirect_uris.is_some() {
         derive_web_origins(&mut client, representation);
     }
+    super::saml::set_artifact_identifier(&mut client);
     // An update cannot change whether this is a realm management client.
     let is_of_realm = current.attributes.get(client_attribute::REALM_CLIENT).map_or("false", String::as_str);
     client.attributes.insert(client_attribute::REALM_CLIENT.to_owned(), is_of_realm.to_owned());

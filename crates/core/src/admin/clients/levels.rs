@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use keyraft_model::{Client, Flow, client_attribute, realm_attribute};
 use serde_json::Value;
 
-use super::rules::{RuleResult, refuse};
+use super::rules::{RuleResult, is_uri, refuse};
 use crate::{RealmView, admin::flows::walk};
 
 /// The attribute that maps ACR values to levels. A client without it uses the realm's map.
 const MAP: &str = client_attribute::ACR_LOA_MAP;
 /// The authenticator that sets a level, and the configuration key with that level.
+const URI_MAP: &str = "acr.uri.map";
 const STEP: &str = "conditional-level-of-authentication";
 const LEVEL: &str = "loa-condition-level";
 
@@ -20,6 +21,9 @@ pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
     let Some(own) = read(own) else {
         return vec![refuse(MAP, "Invalid client configuration (ACR-LOA map) for client")];
     };
+    if client.is_saml() {
+        return validate_saml(realm, client, &own);
+    }
     let of_realm =
         || realm.attributes.get(realm_attribute::ACR_LOA_MAP).and_then(|map| read(map)).unwrap_or_default();
     let names = if own.is_empty() { of_realm() } else { own };
@@ -40,6 +44,27 @@ pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
     if !is_known(client.attribute(client_attribute::MINIMUM_ACR_VALUE).unwrap_or_default()) {
         let rule = "Minimum ACR value needs to be value specified in the ACR-To-Loa mapping or number level from set \
                     realm browser flow";
+        results.push(refuse("minimum.acr.value", rule));
+    }
+    results
+}
+
+/// Validates the levels of a SAML client, which names them by URI: in its own map, or through the realm's two maps.
+fn validate_saml(realm: &RealmView, client: &Client, own: &BTreeMap<String, Value>) -> Vec<RuleResult> {
+    let stray = own.keys().find(|name| !is_uri(name));
+    let mut results: Vec<_> =
+        stray.map(|name| refuse(MAP, &format!("Invalid URI for ACR-LOA map: {name}"))).into_iter().collect();
+    let Some(minimum) = client.attribute(client_attribute::MINIMUM_ACR_VALUE) else { return results };
+    let of_realm = |name: &str| realm.attributes.get(name).map_or("", String::as_str);
+    let is_known = if own.is_empty() {
+        let levels = read(of_realm(realm_attribute::ACR_LOA_MAP)).unwrap_or_default();
+        let uris: BTreeMap<String, String> = serde_json::from_str(of_realm(URI_MAP)).unwrap_or_default();
+        uris.iter().any(|(name, uri)| uri == minimum && levels.contains_key(name))
+    } else {
+        own.contains_key(minimum)
+    };
+    if !is_known {
+        let rule = "Minimum ACR value needs to be a URI specified in the ACR-To-Loa mapping";
         results.push(refuse("minimum.acr.value", rule));
     }
     results

@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use keyraft_crypto::{
-    digest, encoding,
+    encoding,
     keys::{KeyMaterial, RsaBits},
 };
-use keyraft_model::{Client, UnixMs, client_attribute};
+use keyraft_model::{Client, UnixMs, client_attribute, saml_attribute};
 
 use super::ClientInput;
 use crate::Error;
@@ -76,12 +76,11 @@ async fn saml(client: &mut Client, representation: &ClientInput, now: UnixMs) ->
     for (name, value) in SAML {
         client.attributes.entry(name.to_owned()).or_insert_with(|| value.to_owned());
     }
-    let identifier = encoding::base64(&digest::sha1(client.client_id.as_bytes()));
-    client.attributes.insert("saml.artifact.binding.identifier".to_owned(), identifier);
-    let certificate = "saml.signing.certificate";
-    if client.is_attribute("saml.client.signature") && client.attribute(certificate).is_none() {
+    super::saml::set_artifact_identifier(client);
+    let certificate = saml_attribute::SIGNING_CERTIFICATE;
+    if client.is_attribute(saml_attribute::CLIENT_SIGNATURE) && client.attribute(certificate).is_none() {
         let made = new_key(&client.client_id, RsaBits::B4096, KEY_LIFETIME, now).await?;
-        let parts = [("saml.signing.private.key", made.private_der()), (certificate, made.certificate())];
+        let parts = [(saml_attribute::SIGNING_PRIVATE_KEY, made.private_der()), (certificate, made.certificate())];
         for (name, der) in parts {
             client.attributes.extend(der.map(|der| (name.to_owned(), encoding::base64(der))));
         }

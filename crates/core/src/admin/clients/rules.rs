@@ -6,6 +6,7 @@
 use keyraft_model::{Client, client_attribute};
 use url::Url;
 
+use super::saml;
 use crate::{
     Error,
     admin::merge::{fits, invalid},
@@ -116,7 +117,8 @@ fn validate(client: &Client) -> Vec<RuleResult> {
 /// [`Error::Invalid`].
 pub(crate) fn check_imported_urls(client: &Client) -> RuleResult {
     let fields = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
-    let attributes = client.attributes.iter().filter(|(name, _)| URL_ATTRIBUTES.contains(&name.as_str()));
+    let is_url = |name: &str| URL_ATTRIBUTES.contains(&name) || saml::URLS.iter().any(|(url, _)| *url == name);
+    let attributes = client.attributes.iter().filter(|(name, _)| is_url(name));
     let mut all = fields.chain(&client.redirect_uris).chain(attributes.map(|(_, value)| value));
     let schemes_only = super::is_built_in(&client.client_id) || all.any(|url| url.contains("${"));
     combine(urls(client).into_iter().chain(redirects(client)).filter(|results| {
@@ -125,7 +127,7 @@ pub(crate) fn check_imported_urls(client: &Client) -> RuleResult {
     }))
 }
 
-/// The attributes that [`urls`] and [`redirects`] check.
+/// The attributes that [`urls`] and [`redirects`] check for every protocol.
 const URL_ATTRIBUTES: [&str; 8] = [
     client_attribute::BACKCHANNEL_LOGOUT_URL,
     client_attribute::FRONTCHANNEL_LOGOUT_URL,
@@ -149,8 +151,7 @@ fn redirects(client: &Client) -> Vec<RuleResult> {
 fn urls(client: &Client) -> Vec<RuleResult> {
     let text = |url: &Option<String>| url.clone().unwrap_or_default();
     let root = text(&client.root_url);
-    let is_saml = client.protocol.as_deref() == Some("saml");
-    let admin_url = if is_saml { "Master SAML Processing URL" } else { "Admin URL" };
+    let admin_url = if client.is_saml() { "Master SAML Processing URL" } else { "Admin URL" };
     let mut results = vec![
         match url(&root, "Root URL", false) {
             Ok(()) if root.contains('#') => refuse("rootUrl", "Root URL must not contain an URL fragment"),
@@ -173,6 +174,9 @@ fn urls(client: &Client) -> Vec<RuleResult> {
     let named =
         named.map(|(attribute, name)| url(client.attribute(attribute).unwrap_or_default(), name, false));
     results.extend(named);
+    for (attribute, name) in saml::URLS.into_iter().filter(|_| client.is_saml()) {
+        results.push(url(client.attribute(attribute).unwrap_or_default(), name, false));
+    }
     let logo = client.attribute(client_attribute::LOGO_URI).unwrap_or_default();
     if is_illegal(logo) {
         results.push(refuse("logoUri", "Logo URL uses an illegal scheme"));
@@ -259,7 +263,7 @@ fn has_stray_bracket(uri: &str) -> bool {
 }
 
 /// Whether the text is a URI or a relative reference as Keycloak parses them (RFC 2396).
-fn is_uri(text: &str) -> bool {
+pub(super) fn is_uri(text: &str) -> bool {
     !text.contains(needs_escaping)
         && text.matches('#').count() < 2
         && !has_bad_escape(text)

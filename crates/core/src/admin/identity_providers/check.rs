@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use keyraft_federation::upstream::is_apple_key;
 use keyraft_model::{IdentityProvider, secrets::MASKED};
+use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 use url::{Host, Url};
 
 use super::{IdentityProviderInput, provider};
@@ -72,6 +73,9 @@ pub(super) fn all(
         return Err(invalid("userInfoUrl", "User Info URL not provided"));
     }
     protocol(kind, input, idp)?;
+    if kind == "saml" {
+        saml(view, idp)?;
+    }
     if kind == "jwt-authorization-grant" && idp.config("issuer").is_none() {
         return Err(invalid("issuer", "Issuer is required"));
     }
@@ -113,6 +117,26 @@ fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -
             IdentityProvider::CLIENT_SECRET,
             "The private key is not the contents of a .p8 file",
         ));
+    }
+    Ok(())
+}
+
+/// Validates the settings that only SAML providers have.
+fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
+    let filled = |key: &str| idp.config(key).filter(|text| !text.trim().is_empty());
+    for key in ["metadataDescriptorUrl", "artifactResolutionServiceUrl"] {
+        filled(key).map_or(Ok(()), |address| url(view, address, key))?;
+    }
+    let uses_metadata = filled("useMetadataDescriptorUrl").is_some_and(|text| text.eq_ignore_ascii_case("true"));
+    if uses_metadata && filled("metadataDescriptorUrl").is_none() {
+        let rule = "useMetadataDescriptorUrl needs a non-empty URL for metadataDescriptorUrl";
+        return Err(invalid("metadataDescriptorUrl", rule));
+    }
+    // A transient name would create another user at every login.
+    let by_attribute = matches!(idp.config("principalType"), Some("ATTRIBUTE" | "FRIENDLY_ATTRIBUTE"));
+    if idp.config("nameIDPolicyFormat") == Some(NAME_ID_TRANSIENT) && !by_attribute {
+        let rule = "Can not have Transient NameID Policy Format together with SUBJECT Principal Type";
+        return Err(invalid("principalType", rule));
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use crate::{
         merge::invalid,
     },
     broker::upstream::Connection,
+    saml::Freshness,
 };
 
 impl Core {
@@ -36,7 +37,7 @@ impl Core {
         Ok(client.diagnose(redirect_uri).await)
     }
 
-    /// Replaces this node's copy of a provider's JWK Set. Returns whether one was fetched.
+    /// Replaces this node's copy of a provider's JWK Set or SAML metadata. Returns whether one was fetched.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
@@ -48,6 +49,12 @@ impl Core {
     ) -> Result<bool, Error> {
         actor.require(view, Permission::ViewIdentityProviders, Resource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
+        if provider.provider_id == "saml" {
+            let is_used = provider.is_enabled()
+                && provider.config("useMetadataDescriptorUrl").is_some_and(|text| text.eq_ignore_ascii_case("true"));
+            let Some(url) = provider.config("metadataDescriptorUrl").filter(|_| is_used) else { return Ok(false) };
+            return Ok(self.saml_metadata(&view.id, url, Freshness::Reloaded).await.is_ok());
+        }
         match Connection::new(self, view, &provider).client() {
             Ok(client) if provider.is_enabled() => Ok(client.reload_keys().await),
             _ => Ok(false),

@@ -1,6 +1,7 @@
-//! Derives an identity provider's configuration from its discovery document (OpenID Connect Discovery 1.0 section 3).
+//! Derives an identity provider's configuration from its discovery document (OpenID Connect Discovery 1.0 section 3)
+//! or its SAML metadata.
 
-use keyraft_model::JsonObject;
+use keyraft_model::{JsonObject, UnixMs};
 use serde_json::{Value, json};
 
 use crate::{
@@ -41,17 +42,21 @@ impl Core {
         actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
         let fetched = self.outbound.get(url, UrlSource::Administrator).await;
         let document = fetched.map_err(|_| invalid("fromUrl", "The metadata could not be fetched"))?;
-        let mut config = parse(provider_id, &document)?;
+        let mut config = parse(provider_id, &document, self.sessions.view().await?.now())?;
         config.insert("metadataDescriptorUrl".to_owned(), url.into());
         Ok(config)
     }
 }
 
-/// The configuration that a metadata document describes. It is empty unless the type is OpenID Connect or OAuth 2.
+/// The configuration that a metadata document describes. It is empty unless the type is OpenID Connect, OAuth 2 or SAML.
 ///
 /// # Errors
-/// [`Error::Invalid`] with the field `metadata` if the document is not JSON.
-pub fn parse(provider_id: &str, document: &[u8]) -> Result<JsonObject, Error> {
+/// [`Error::Invalid`] with the field `metadata` if the document is not JSON, or `samlMetadata` if it is no metadata.
+pub fn parse(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
+    if provider_id == "saml" {
+        let config = super::saml::parse(document, now);
+        return config.map_err(|error| invalid("samlMetadata", format!("Cannot read the SAML metadata: {error}")));
+    }
     if !matches!(provider_id, "oidc" | "keycloak-oidc" | "oauth2") {
         return Ok(JsonObject::new());
     }
@@ -88,7 +93,7 @@ mod tests {
 
         assert_eq!(read(json!({"issuer": "https://i", "x": 1})), json!({"issuer": "https://i"}));
         assert_eq!(read(json!({"jwks_uri": "https://j"}))["validateSignature"], "true");
-        let oauth2 = parse("oauth2", br#"{"jwks_uri": "https://j", "token_endpoint": "https://t"}"#);
+        let oauth2 = parse("oauth2", br#"{"jwks_uri": "https://j", "token_endpoint": "https://t"}"#, UnixMs(0));
         assert_eq!(Value::from(oauth2.expect("parses")), json!({"tokenUrl": "https://t"}));
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn import(cx: Context) -> Result<Reply, Error> {
     let page =
         Page::new("Import a client", "Create a client from a file.").crumb(cx.link("Clients", "clients"));
-    let formats = "A client that Keyraft or Keycloak exported, or OpenID Connect client metadata, as JSON.";
+    let formats = "A client that Keyraft or Keycloak exported, OpenID Connect client metadata, or SAML metadata.";
     let form = Form::action("Import client")
         .field(Field::file("file", "File").hint(formats).required())
         .field(Field::text("clientId", "Client ID").hint("Optional. It replaces the one in the file."))
@@ -38,9 +38,15 @@ async fn import(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "clients"));
     form.serve(&cx, page, async |submission| {
         let file = submission.file("file").cloned().unwrap_or_default();
-        let converted = client_descriptions::convert(without_bom(&file))
-            .map_err(|error| invalid("file", format!("The file cannot be imported: {error}.")))?;
-        let mut client = converted.as_object().cloned().unwrap_or_default();
+        let converted = if keyraft_saml::client_description::is_metadata(&file) {
+            keyraft_saml::client_description::convert(&file).map_err(|error| error.to_string())
+        } else {
+            client_descriptions::convert(without_bom(&file))
+                .map(|client| client.as_object().cloned().unwrap_or_default())
+                .map_err(|error| error.to_string())
+        };
+        let mut client =
+            converted.map_err(|error| invalid("file", format!("The file cannot be imported: {error}.")))?;
         make_portable(&mut client);
         if !submission.text("clientId").is_empty() {
             client.insert("clientId".to_owned(), submission.text("clientId").into());

@@ -86,7 +86,7 @@ async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let kind = submission.text("providerId");
         let (field, config) = match (submission.text("fromUrl"), submission.file("file")) {
-            ("", Some(file)) => ("file", discovery::parse(kind, file)),
+            ("", Some(file)) => ("file", discovery::parse(kind, file, cx.core.sessions.view().await?.now())),
             (url, None) if !url.is_empty() => {
                 ("fromUrl", cx.core.discover_provider_config(&cx.actor, &cx.realm, kind, url).await)
             }

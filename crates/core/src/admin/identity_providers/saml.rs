@@ -1,0 +1,72 @@
+//! Derives the configuration of a SAML identity provider from its metadata.
+
+use keyraft_model::{JsonObject, UnixMs};
+use keyraft_wire::saml::{
+    Error,
+    metadata::{self, Endpoint, Entity, Role},
+    uri,
+};
+
+/// The entity attribute and the value with which a federation hides a provider from discovery.
+const HIDDEN: (&str, &str) =
+    ("http://macedir.org/entity-category", "http://refeds.org/category/hide-from-discovery");
+
+/// The configuration for the first identity provider in a document; empty if it has none.
+///
+/// # Errors
+/// As [`metadata::read`].
+pub(super) fn parse(document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
+    let entities = metadata::read(document)?;
+    let found = entities.iter().find_map(|entity| Some(config(entity, entity.identity_provider.as_ref()?, now)));
+    Ok(found.unwrap_or_default())
+}
+
+fn config(entity: &Entity, role: &Role, now: UnixMs) -> JsonObject {
+    let (sign_on, logout) = (preferred(&role.sign_on_services), preferred(&role.logout_services));
+    let is_post = |service: Option<&Endpoint>| service.is_some_and(|service| service.binding == uri::BINDING_POST);
+    let resolution = role.artifact_services.iter().find(|service| service.binding == uri::BINDING_SOAP);
+    let (signing, encryption) = (certificates(role, "signing"), certificates(role, "encryption"));
+    let signs_requests = role.signed_requests == Some(true);
+    let is_hidden = entity
+        .attributes
+        .iter()
+        .any(|attribute| attribute.name == HIDDEN.0 && attribute.values.iter().any(|value| value.trim() == HIDDEN.1));
+    let signing = (!signing.is_empty()).then(|| signing.join(","));
+    let texts = [
+        ("idpEntityId", Some(entity.entity_id.as_str())),
+        ("singleSignOnServiceUrl", sign_on.map(|service| service.location.as_str())),
+        ("singleLogoutServiceUrl", logout.map(|service| service.location.as_str())),
+        ("artifactResolutionServiceUrl", resolution.map(|service| service.location.as_str())),
+        ("nameIDPolicyFormat", role.name_id_formats.first().map(String::as_str)),
+        ("signingCertificate", signing.as_deref()),
+        ("encryptionPublicKey", encryption.last().copied()),
+        ("hideOnLoginPage", is_hidden.then_some("true")),
+    ];
+    let flags = [
+        ("validateSignature", signing.is_some() || signs_requests),
+        ("wantAuthnRequestsSigned", signs_requests),
+        ("postBindingAuthnRequest", is_post(sign_on)),
+        ("postBindingResponse", is_post(sign_on)),
+        ("postBindingLogout", is_post(logout)),
+        ("enabledFromMetadata", entity.valid_until.is_none_or(|end| end > now)),
+        ("artifactBindingResponse", false),
+        ("addExtensionsElementWithKeyInfo", false),
+        ("loginHint", false),
+    ];
+    let mut config: JsonObject =
+        texts.into_iter().filter_map(|(key, text)| Some((key.to_owned(), text?.into()))).collect();
+    config.extend(flags.map(|(key, flag)| (key.to_owned(), flag.to_string().into())));
+    config
+}
+
+/// The first service with the POST binding, or else the last with the redirect binding.
+fn preferred(services: &[Endpoint]) -> Option<&Endpoint> {
+    let post = services.iter().find(|service| service.binding == uri::BINDING_POST);
+    post.or_else(|| services.iter().rfind(|service| service.binding == uri::BINDING_REDIRECT))
+}
+
+/// The certificates that name a `use`, or else those that name none.
+fn certificates<'a>(role: &'a Role, usage: &str) -> Vec<&'a str> {
+    let usage = Some(usage).filter(|_| role.keys.iter().any(|key| key.usage.as_deref() == Some(usage)));
+    role.keys.iter().filter(|key| key.usage.as_deref() == usage).map(|key| key.certificate.as_str()).collect()
+}

@@ -1,0 +1,153 @@
+//! `/broker/{alias}/endpoint/descriptor`: this server's metadata as the service provider of a SAML identity provider.
+
+use axum::{
+    extract::Path,
+    response::{IntoResponse as _, Response},
+};
+use http::{StatusCode, header};
+use keyraft_core::{RealmView, admin::identity_providers};
+use keyraft_login::realm_request::RealmRequest;
+use keyraft_model::{IdentityProvider, IdentityProviderMapper};
+use keyraft_web::{extract::segment, failure};
+use keyraft_wire::saml::{
+    Error,
+    binding::Binding,
+    metadata::key_descriptor,
+    signature::{KeyName, SignatureMethod},
+    uri,
+    xml::{Element, MD, XML},
+};
+
+use crate::service_provider::ServiceProvider;
+
+/// The key transport algorithms that are offered with an encryption key.
+const KEY_TRANSPORTS: [&str; 2] =
+    ["http://www.w3.org/2001/04/xmlenc#rsa-oaep-mgf1p", "http://www.w3.org/2009/xmlenc11#rsa-oaep"];
+
+/// The mapper types whose attribute is requested.
+const REQUESTING_MAPPERS: [&str; 3] =
+    ["saml-user-attribute-idp-mapper", "saml-role-idp-mapper", "saml-xpath-attribute-idp-mapper"];
+
+/// `GET`: the metadata for an enabled SAML provider.
+pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequest) -> Response {
+    let Some(provider) = identity_providers::find_enabled(&req.realm.settings, &alias) else {
+        return failure::no_page(&req.headers, None, &format!("Identity Provider [{alias}] not found."));
+    };
+    if provider.provider_id != "saml" {
+        return failure::no_page(&req.headers, None, "HTTP 404 Not Found");
+    }
+    match xml(&req.realm, &req.issuer, &provider) {
+        Ok(text) => {
+            let headers = [(header::CONTENT_TYPE, "application/xml"), (header::CACHE_CONTROL, "no-cache")];
+            (StatusCode::OK, headers, text).into_response()
+        }
+        Err(error) => {
+            tracing::warn!(alias, %error, "failed to sign the SAML service provider metadata");
+            failure::internal(&req.headers, None)
+        }
+    }
+}
+
+/// Returns the metadata that a SAML identity provider needs of this realm. `issuer` is the realm's URL.
+///
+/// # Errors
+/// The metadata is to be signed, and the provider's algorithm is unsupported or the realm has no RSA key.
+pub fn xml(realm: &RealmView, issuer: &str, provider: &IdentityProvider) -> Result<String, Error> {
+    let is_on = |key: &str| provider.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"));
+    let endpoint = format!("{issuer}/broker/{}/endpoint", segment(&provider.alias));
+    let services = |prefers_post: &str| {
+        let (post, redirect) = ((Binding::Post, endpoint.as_str()), (Binding::Redirect, endpoint.as_str()));
+        if is_on(prefers_post) { vec![post, redirect] } else { vec![redirect, post] }
+    };
+    let mut consumer_services = services("postBindingAuthnRequest");
+    consumer_services.push((Binding::Artifact, endpoint.as_str()));
+    let mut keys = Vec::new();
+    if is_on("wantAuthnRequestsSigned") {
+        let certificates = keyraft_core::saml::signing_certificates(realm);
+        keys.extend(certificates.into_iter().map(|(kid, der)| key_descriptor("signing", Some(kid), der)));
+    }
+    if is_on("wantAssertionsEncrypted") {
+        keys.extend(encryption_keys(realm, filled(provider.config("encryptionAlgorithm"))));
+    }
+    let cache_seconds = provider.config("descriptorCacheSeconds").and_then(|text| text.parse::<u32>().ok());
+    let entity = ServiceProvider {
+        entity_id: filled(provider.config("entityId")).unwrap_or(issuer),
+        signs_requests: is_on("wantAuthnRequestsSigned"),
+        wants_signed_assertions: is_on("wantAssertionsSigned"),
+        keys,
+        logout_services: services("postBindingLogout"),
+        name_id_format: filled(provider.config("nameIDPolicyFormat")),
+        consumer_services,
+        attribute_service: attribute_service(realm, provider),
+    }
+    .into_element()
+    .with_some("cacheDuration", cache_seconds.filter(|seconds| *seconds > 0).map(duration));
+    if !is_on("signSpMetadata") {
+        return Ok(entity.to_xml());
+    }
+    let method = SignatureMethod::for_signing(provider.config("signatureAlgorithm"))?;
+    let key_name = provider.config("xmlSigKeyInfoKeyNameTransformer");
+    let key_name = filled(key_name).map_or(KeyName::None, |name| KeyName::from_setting(Some(name)));
+    Ok(keyraft_core::saml::signer(realm, method, key_name)?.sign(entity)?.to_xml())
+}
+
+fn filled(text: Option<&str>) -> Option<&str> {
+    text.filter(|text| !text.is_empty())
+}
+
+/// Formats an `xs:duration` in Keycloak's form, without months, whose length varies.
+fn duration(seconds: u32) -> String {
+    let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);
+    format!("P0Y0M{days}DT{hours}H{minutes}M{}.000S", seconds % 60)
+}
+
+/// Lists only active keys, so that the provider stops using a key that is being retired.
+fn encryption_keys(realm: &RealmView, algorithm: Option<&str>) -> Vec<Element> {
+    let keys = realm.keys.iter().filter(|key| {
+        key.enabled && key.active && key.algorithm == "RSA-OAEP" && algorithm.is_none_or(|name| name == key.algorithm)
+    });
+    keys.filter_map(|key| {
+        let methods = KEY_TRANSPORTS.map(|name| Element::new(MD, "EncryptionMethod").with("Algorithm", name));
+        Some(key_descriptor("encryption", Some(&key.kid), key.material.certificate()?).with_children(methods))
+    })
+    .collect()
+}
+
+/// Requests the attributes that the provider's mappers read. The schema requires at least one, each with a name.
+fn attribute_service(realm: &RealmView, provider: &IdentityProvider) -> Option<Element> {
+    let mut requested: Vec<Element> = Vec::new();
+    let mappers = realm.settings.identity_provider_mappers().filter(|mapper| mapper.belongs_to(&provider.alias));
+    for attribute in mappers.filter_map(|mapper| requested_attribute(&mapper)) {
+        if requested.iter().all(|known| known.attribute("Name") != attribute.attribute("Name")) {
+            requested.push(attribute);
+        }
+    }
+    if requested.is_empty() {
+        return None;
+    }
+    let settings = &realm.settings;
+    let index = provider.config("attributeConsumingServiceIndex").and_then(|text| text.parse::<u16>().ok());
+    let name = filled(provider.config("attributeConsumingServiceName")).or(filled(settings.display_name.as_deref()));
+    let name = Element::new(MD, "ServiceName")
+        .with_qualified(XML, "lang", filled(settings.default_locale.as_deref()).unwrap_or("en"))
+        .with_text(name.unwrap_or(&settings.name));
+    let service = Element::new(MD, "AttributeConsumingService").with("isDefault", "true");
+    Some(service.with("index", index.unwrap_or(1).to_string()).with_child(name).with_children(requested))
+}
+
+fn requested_attribute(mapper: &IdentityProviderMapper) -> Option<Element> {
+    if !REQUESTING_MAPPERS.contains(&mapper.identity_provider_mapper.as_deref()?) {
+        return None;
+    }
+    let format = match mapper.config("attribute.name.format") {
+        Some("ATTRIBUTE_FORMAT_URI") => uri::ATTRIBUTE_URI,
+        Some("ATTRIBUTE_FORMAT_UNSPECIFIED") => uri::ATTRIBUTE_UNSPECIFIED,
+        _ => uri::ATTRIBUTE_BASIC,
+    };
+    Some(
+        Element::new(MD, "RequestedAttribute")
+            .with("Name", filled(mapper.config("attribute.name"))?)
+            .with_some("FriendlyName", filled(mapper.config("attribute.friendly.name")))
+            .with("NameFormat", format),
+    )
+}

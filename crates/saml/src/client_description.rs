@@ -1,0 +1,140 @@
+//! Converts the metadata of a service provider to a `ClientRepresentation`.
+
+use std::collections::BTreeSet;
+
+use keyraft_model::{JsonObject, client_attribute, saml_attribute as names};
+use keyraft_wire::saml::{
+    Error,
+    assertion::Attribute,
+    metadata::{self, Endpoint, Role},
+    signature::Certificate,
+    uri,
+};
+use serde_json::{Value, json};
+
+/// The reverse SOAP binding of the ECP profile.
+const BINDING_PAOS: &str = "urn:oasis:names:tc:SAML:2.0:bindings:PAOS";
+
+/// The bindings whose first assertion consumer service becomes a redirect URI.
+const CONSUMER_BINDINGS: [&str; 5] =
+    [uri::BINDING_POST, uri::BINDING_REDIRECT, uri::BINDING_SOAP, BINDING_PAOS, uri::BINDING_ARTIFACT];
+
+/// The values of a client's name ID format, and their URIs.
+pub(crate) const NAME_ID_FORMATS: [(&str, &str); 4] = [
+    ("email", uri::NAME_ID_EMAIL),
+    ("persistent", uri::NAME_ID_PERSISTENT),
+    ("transient", uri::NAME_ID_TRANSIENT),
+    ("username", uri::NAME_ID_UNSPECIFIED),
+];
+
+/// The reason why metadata describes no client.
+#[derive(Debug, thiserror::Error)]
+pub enum MetadataError {
+    /// It is not SAML metadata, or one of its certificates cannot be used.
+    #[error(transparent)]
+    Unreadable(#[from] Error),
+    /// It has no entity, or several.
+    #[error("Expected one entity descriptor")]
+    NotOneEntity,
+    /// Its entity is not a SAML 2.0 service provider.
+    #[error("No SPSSODescriptorType defined in the entity descriptor file")]
+    NoServiceProvider,
+}
+
+/// Whether a file is meant to be SAML metadata, as opposed to JSON.
+pub fn is_metadata(file: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(file);
+    let text = text.trim_start_matches('\u{feff}').trim();
+    text.starts_with('<') && text.ends_with('>') && text.contains("EntityDescriptor")
+}
+
+/// Returns the `ClientRepresentation` of the one service provider in a metadata document.
+///
+/// # Errors
+/// See [`MetadataError`].
+pub fn convert(file: &[u8]) -> Result<JsonObject, MetadataError> {
+    let entities = metadata::read(file)?;
+    let [entity] = entities.as_slice() else { return Err(MetadataError::NotOneEntity) };
+    let role = entity.service_provider.as_ref().ok_or(MetadataError::NoServiceProvider)?;
+    let redirect_uris = CONSUMER_BINDINGS.iter().filter_map(|binding| location(&role.sign_on_services, binding));
+    // Several attribute consuming services may request one attribute, and a mapper's name is unique.
+    let mut seen = BTreeSet::new();
+    let requested = role.requested_attributes.iter().filter(|attribute| seen.insert(attribute.name.clone()));
+    let fields = [
+        ("clientId", json!(entity.entity_id)),
+        ("redirectUris", redirect_uris.collect()),
+        ("protocol", json!("saml")),
+        ("attributes", attributes(role)?.into()),
+        ("fullScopeAllowed", json!(true)),
+        ("protocolMappers", requested.map(mapper).collect()),
+    ];
+    Ok(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}
+
+fn attributes(role: &Role) -> Result<JsonObject, Error> {
+    // Keycloak ignores a key without a `use` and generates one, with which no request of the provider verifies.
+    let signing = certificate(role, Some("signing")).or_else(|| certificate(role, None));
+    let encryption = certificate(role, Some("encryption"));
+    for text in signing.into_iter().chain(encryption) {
+        Certificate::parse(text)?;
+    }
+    let artifacts = &role.artifact_services;
+    let resolution = artifacts.iter().find(|service| service.is_default == Some(true));
+    let resolution = resolution.or_else(|| artifacts.iter().min_by_key(|service| service.index));
+    let known = |format: &String| NAME_ID_FORMATS.iter().find(|(_, known)| *known == format.as_str());
+    let all = [
+        (names::SERVER_SIGNATURE, Some("true")),
+        (names::KEY_INFO_EXTENSION, Some("false")),
+        (names::SIGNATURE_ALGORITHM, Some("RSA_SHA256")),
+        (names::AUTHN_STATEMENT, Some("true")),
+        (names::ASSERTION_SIGNATURE, (role.wants_signed_assertions == Some(true)).then_some("true")),
+        (names::CONSUMER_URL_POST, location(&role.sign_on_services, uri::BINDING_POST)),
+        (names::CONSUMER_URL_REDIRECT, location(&role.sign_on_services, uri::BINDING_REDIRECT)),
+        (names::CONSUMER_URL_ARTIFACT, location(&role.sign_on_services, uri::BINDING_ARTIFACT)),
+        (names::LOGOUT_URL_POST, location(&role.logout_services, uri::BINDING_POST)),
+        (names::LOGOUT_URL_REDIRECT, location(&role.logout_services, uri::BINDING_REDIRECT)),
+        (names::LOGOUT_URL_SOAP, location(&role.logout_services, uri::BINDING_SOAP)),
+        (names::ARTIFACT_RESOLUTION_URL, resolution.map(|service| service.location.as_str())),
+        (names::NAME_ID_FORMAT, role.name_id_formats.iter().find_map(known).map(|(name, _)| *name)),
+        (client_attribute::LOGO_URI, role.logo.as_deref()),
+        (client_attribute::POLICY_URI, role.privacy_statement.as_deref()),
+        (names::CLIENT_SIGNATURE, signing.and(Some("true"))),
+        (names::SIGNING_CERTIFICATE, signing),
+        (names::ENCRYPT, encryption.and(Some("true"))),
+        (names::ENCRYPTION_CERTIFICATE, encryption),
+    ];
+    Ok(all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.into()))).collect())
+}
+
+/// The last certificate with exactly this `use`.
+fn certificate<'a>(role: &'a Role, usage: Option<&str>) -> Option<&'a str> {
+    role.keys.iter().rfind(|key| key.usage.as_deref() == usage).map(|key| key.certificate.as_str())
+}
+
+fn location<'a>(services: &'a [Endpoint], binding: &str) -> Option<&'a str> {
+    services.iter().find(|service| service.binding == binding).map(|service| service.location.as_str())
+}
+
+/// A mapper for a requested attribute. It sends nothing until an administrator names the user attribute.
+fn mapper(attribute: &Attribute) -> Value {
+    let format = match attribute.name_format.as_deref() {
+        Some(uri::ATTRIBUTE_URI) => Some("URI Reference"),
+        Some(uri::ATTRIBUTE_BASIC) => Some("Basic"),
+        Some(uri::ATTRIBUTE_UNSPECIFIED) => Some("Unspecified"),
+        _ => None,
+    };
+    let config = [
+        ("attribute.nameformat", format),
+        ("friendly.name", attribute.friendly_name.as_deref()),
+        ("attribute.name", Some(attribute.name.as_str())),
+    ];
+    let config: JsonObject =
+        config.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.into()))).collect();
+    json!({
+        "name": attribute.name,
+        "protocol": "saml",
+        "protocolMapper": "saml-user-attribute-mapper",
+        "consentRequired": false,
+        "config": config,
+    })
+}

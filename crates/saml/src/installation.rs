@@ -1,0 +1,179 @@
+//! The files that configure a service provider for a SAML client, in Keycloak's installation formats.
+
+mod adapter;
+mod zip;
+
+use keyraft_core::RealmView;
+use keyraft_crypto::encoding;
+use keyraft_model::{Client, saml_attribute as names, secrets::MASKED};
+use keyraft_wire::saml::{Error, binding::Binding, metadata::key_descriptor, uri};
+
+use crate::{client_description::NAME_ID_FORMATS, service_provider::ServiceProvider};
+
+/// The location that Keycloak writes for a service without a URL.
+const NO_URL: &str = "ERROR:ENDPOINT_NOT_SET";
+
+/// The client for which a file is written.
+#[derive(Clone, Copy)]
+pub struct Installation<'a> {
+    /// The client's realm.
+    pub realm: &'a RealmView,
+    /// The realm's URL.
+    pub issuer: &'a str,
+    /// The client as `Core::visible_client` returns it. A masked private key is left out.
+    pub client: &'a Client,
+}
+
+/// A file format.
+#[derive(Debug)]
+pub struct Format {
+    /// Keycloak's provider id.
+    pub id: &'static str,
+    /// The name for people.
+    pub name: &'static str,
+    /// The usual name of the file.
+    pub filename: &'static str,
+    /// The media type of the file.
+    pub media_type: &'static str,
+    /// Whether the file is not text.
+    pub is_binary: bool,
+    /// Writes the file. It fails if the realm's metadata is to be signed and cannot be.
+    pub write: fn(Installation<'_>) -> Result<Vec<u8>, Error>,
+}
+
+/// The formats for SAML clients.
+pub const FORMATS: [Format; 5] = [
+    Format {
+        id: "keycloak-saml",
+        name: "Keycloak SAML Adapter keycloak-saml.xml",
+        filename: "keycloak-saml.xml",
+        media_type: "application/xml",
+        is_binary: false,
+        write: |installation| Ok(adapter::file(installation).into_bytes()),
+    },
+    Format {
+        id: "keycloak-saml-subsystem-cli",
+        name: "Keycloak SAML JBoss Subsystem CLI",
+        filename: "keycloak-saml-subsystem.cli",
+        media_type: "text/plain",
+        is_binary: false,
+        write: |installation| Ok(adapter::commands(installation).into_bytes()),
+    },
+    Format {
+        id: "saml-sp-descriptor",
+        name: "SAML Metadata SPSSODescriptor",
+        filename: "saml-sp-metadata.xml",
+        media_type: "application/xml",
+        is_binary: false,
+        write: |installation| Ok(descriptor(installation.client).into_bytes()),
+    },
+    Format {
+        id: "keycloak-saml-subsystem",
+        name: "Keycloak SAML JBoss Subsystem XML",
+        filename: "keycloak-saml-subsystem.xml",
+        media_type: "application/xml",
+        is_binary: false,
+        write: |installation| Ok(adapter::subsystem(installation).into_bytes()),
+    },
+    Format {
+        id: "mod-auth-mellon",
+        name: "Mod Auth Mellon files",
+        filename: "keycloak-mod-auth-mellon-sp-config.zip",
+        media_type: "application/zip",
+        is_binary: true,
+        write: mellon,
+    },
+];
+
+/// A key or certificate of a client, unless it is masked.
+fn key_text<'a>(client: &'a Client, attribute: &str) -> Option<&'a str> {
+    client.attribute(attribute).filter(|text| *text != MASKED)
+}
+
+/// Decodes a key or certificate that is stored as base64 or PEM.
+fn key_der(client: &Client, attribute: &str) -> Option<Vec<u8>> {
+    let text = key_text(client, attribute)?;
+    encoding::from_base64(text.split("-----").nth(2).unwrap_or(text))
+}
+
+/// Writes the metadata that a client's settings imply.
+fn descriptor(client: &Client) -> String {
+    let (mut consumer, mut logout) = if client.is_attribute(names::FORCE_POST_BINDING) {
+        ((Binding::Post, names::CONSUMER_URL_POST), (Binding::Post, names::LOGOUT_URL_POST))
+    } else {
+        ((Binding::Redirect, names::CONSUMER_URL_REDIRECT), (Binding::Redirect, names::LOGOUT_URL_REDIRECT))
+    };
+    if client.is_attribute(names::ARTIFACT_BINDING) {
+        consumer = (Binding::Artifact, names::CONSUMER_URL_ARTIFACT);
+        if client.attribute(names::LOGOUT_URL_ARTIFACT).is_some() {
+            logout = (Binding::Artifact, names::LOGOUT_URL_ARTIFACT);
+        }
+    }
+    let services = |(binding, attribute): (Binding, &str)| {
+        let mut urls = client.attribute(attribute).into_iter().chain(client.admin_url.as_deref());
+        vec![(binding, urls.find(|url| !url.trim().is_empty()).unwrap_or(NO_URL))]
+    };
+    let key = |usage: &str, switch: &str, attribute: &str| {
+        let der = key_der(client, attribute).filter(|_| client.is_attribute(switch))?;
+        Some(key_descriptor(usage, None, &der))
+    };
+    let signing = key("signing", names::CLIENT_SIGNATURE, names::SIGNING_CERTIFICATE);
+    let encryption = key("encryption", names::ENCRYPT, names::ENCRYPTION_CERTIFICATE);
+    let format = NAME_ID_FORMATS.iter().find(|(name, _)| client.attribute(names::NAME_ID_FORMAT) == Some(*name));
+    ServiceProvider {
+        entity_id: &client.client_id,
+        signs_requests: client.is_attribute(names::CLIENT_SIGNATURE),
+        wants_signed_assertions: client.is_attribute(names::ASSERTION_SIGNATURE),
+        keys: signing.into_iter().chain(encryption).collect(),
+        logout_services: services(logout),
+        name_id_format: Some(format.map_or(uri::NAME_ID_UNSPECIFIED, |(_, format)| *format)),
+        consumer_services: services(consumer),
+        attribute_service: None,
+    }
+    .into_element()
+    .to_xml()
+}
+
+/// Writes an archive with both parties' metadata and the client's signing key, for Apache's `mod_auth_mellon`.
+fn mellon(Installation { realm, issuer, client }: Installation<'_>) -> Result<Vec<u8>, Error> {
+    let mut files =
+        vec![("idp-metadata.xml", crate::descriptor::xml(realm, issuer)?), ("sp-metadata.xml", descriptor(client))];
+    if client.is_attribute(names::CLIENT_SIGNATURE) {
+        let key = key_der(client, names::SIGNING_PRIVATE_KEY);
+        files.extend(key.map(|der| ("client-private-key.pem", pem(private_key_label(&der), &der))));
+        let certificate = key_der(client, names::SIGNING_CERTIFICATE);
+        files.extend(certificate.map(|der| ("client-cert.pem", pem("CERTIFICATE", &der))));
+    }
+    let directory = directory(&client.client_id);
+    let files = files.iter().map(|(name, text)| (format!("{directory}/{name}"), text.as_bytes()));
+    zip::archive(files).ok_or(Error::TooLarge("a ZIP archive"))
+}
+
+/// Turns a client id into one path segment, which prevents path traversal when the archive is extracted.
+fn directory(client_id: &str) -> String {
+    let only_dots = client_id.chars().all(|c| c == '.');
+    client_id.replace(|c: char| only_dots || matches!(c, '/' | '\\' | ' ') || c.is_control(), "_")
+}
+
+/// After its version, a key in PKCS #1 has an integer and one in PKCS #8 a sequence.
+fn private_key_label(der: &[u8]) -> &'static str {
+    if der.get(4..8) == Some(&[2, 1, 0, 2][..]) { "RSA PRIVATE KEY" } else { "PRIVATE KEY" }
+}
+
+fn pem(label: &str, der: &[u8]) -> String {
+    // 48 bytes fill a line of 64 characters.
+    let lines: Vec<String> = der.chunks(48).map(encoding::base64).collect();
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn archive_directory_is_one_path_segment() {
+        assert_eq!(directory("https://sp.test/a b"), "https:__sp.test_a_b");
+        assert_eq!(directory(".."), "__");
+        assert_eq!(directory("..\\x\n"), ".._x_");
+    }
+}

@@ -1,0 +1,162 @@
+//! The settings of Keycloak's SAML adapter for application servers, as XML and as commands.
+
+use std::fmt::Write as _;
+
+use keyraft_model::saml_attribute as names;
+
+use super::{Installation, key_text};
+
+const NO_PRIVATE_KEY: &str = "PRIVATE KEY NOT SET UP OR KNOWN";
+const NO_CERTIFICATE: &str = "YOU MUST CONFIGURE YOUR CLIENT's SIGNING CERTIFICATE";
+const LOGOUT_PAGE: &str = "SPECIFY YOUR LOGOUT PAGE!";
+
+/// The attributes of a service, by name.
+type Service = Vec<(&'static str, String)>;
+
+/// The values that all formats contain.
+struct Settings<'a> {
+    entity_id: &'a str,
+    ssl_policy: String,
+    /// The private key and the certificate, if the client signs.
+    signing: Option<(&'a str, &'a str)>,
+    /// The private key, if assertions are encrypted.
+    encryption: Option<&'a str>,
+    /// The algorithms of the client's signatures, by name.
+    algorithms: Vec<(&'static str, &'a str)>,
+    services: [(&'static str, Service); 2],
+}
+
+impl<'a> Settings<'a> {
+    fn of(Installation { realm, issuer, client }: Installation<'a>) -> Self {
+        let signs = client.is_attribute(names::CLIENT_SIGNATURE);
+        let key = |attribute: &str| key_text(client, attribute).unwrap_or(NO_PRIVATE_KEY);
+        let certificate = key_text(client, names::SIGNING_CERTIFICATE).unwrap_or(NO_CERTIFICATE);
+        let algorithms = [
+            ("signatureAlgorithm", client.attribute(names::SIGNATURE_ALGORITHM).or(Some("RSA_SHA256"))),
+            ("signatureCanonicalizationMethod", client.attribute(names::CANONICALIZATION_METHOD)),
+        ];
+        let flag = |attribute: &str| client.is_attribute(attribute).to_string();
+        let url = format!("{issuer}/protocol/saml");
+        let sign_on = vec![
+            ("signRequest", signs.to_string()),
+            ("validateResponseSignature", flag(names::SERVER_SIGNATURE)),
+            ("validateAssertionSignature", flag(names::ASSERTION_SIGNATURE)),
+            ("requestBinding", "POST".to_owned()),
+            ("bindingUrl", url.clone()),
+        ];
+        let logout = vec![
+            ("signRequest", signs.to_string()),
+            ("signResponse", signs.to_string()),
+            ("validateRequestSignature", flag(names::SERVER_SIGNATURE)),
+            ("validateResponseSignature", flag(names::SERVER_SIGNATURE)),
+            ("requestBinding", "POST".to_owned()),
+            ("responseBinding", "POST".to_owned()),
+            ("postBindingUrl", url.clone()),
+            ("redirectBindingUrl", url),
+        ];
+        Self {
+            entity_id: client.base_url.as_deref().unwrap_or("SPECIFY YOUR entityID!"),
+            ssl_policy: realm.ssl_required.to_uppercase(),
+            signing: signs.then(|| (key(names::SIGNING_PRIVATE_KEY), certificate)),
+            encryption: client.is_attribute(names::ENCRYPT).then(|| key(names::ENCRYPTION_PRIVATE_KEY)),
+            algorithms: algorithms.into_iter().filter_map(|(name, value)| Some((name, value.filter(|_| signs)?))).collect(),
+            services: [("SingleSignOnService", sign_on), ("SingleLogoutService", logout)],
+        }
+    }
+
+    /// The `SP` element, in Keycloak's layout.
+    fn to_xml(&self) -> String {
+        let mut text = format!(
+            "    <SP entityID=\"{}\"\n        sslPolicy=\"{}\"\n        logoutPage=\"{LOGOUT_PAGE}\">\n",
+            escaped(self.entity_id),
+            escaped(&self.ssl_policy)
+        );
+        let part = |name: &str, value: &str| format!("{0:16}<{name}>\n{0:20}{1}\n{0:16}</{name}>\n", "", escaped(value));
+        let signing = self
+            .signing
+            .map(|(key, certificate)| ("signing", [part("PrivateKeyPem", key), part("CertificatePem", certificate)].concat()));
+        let encryption = self.encryption.map(|key| ("encryption", part("PrivateKeyPem", key)));
+        if signing.is_some() || encryption.is_some() {
+            text.push_str("        <Keys>\n");
+            for (usage, parts) in signing.into_iter().chain(encryption) {
+                let _ = write!(text, "            <Key {usage}=\"true\">\n{parts}            </Key>\n");
+            }
+            text.push_str("        </Keys>\n");
+        }
+        text.push_str("        <IDP entityID=\"idp\"");
+        for (name, value) in &self.algorithms {
+            let _ = write!(text, "\n             {name}=\"{}\"", escaped(value));
+        }
+        text.push_str(">\n");
+        for (name, service) in &self.services {
+            let attributes: Vec<_> = service.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped(value))).collect();
+            let _ = writeln!(text, "            <{name} {}/>", attributes.join(&format!("\n{:33}", "")));
+        }
+        text.push_str("        </IDP>\n    </SP>\n");
+        text
+    }
+}
+
+/// Writes `keycloak-saml.xml`.
+pub(super) fn file(installation: Installation<'_>) -> String {
+    format!("<keycloak-saml-adapter>\n{}</keycloak-saml-adapter>\n", Settings::of(installation).to_xml())
+}
+
+/// Writes an application server's XML subsystem configuration.
+pub(super) fn subsystem(installation: Installation<'_>) -> String {
+    format!("<secure-deployment name=\"YOUR-WAR.war\">\n{}</secure-deployment>\n", Settings::of(installation).to_xml())
+}
+
+/// Writes the commands for that server's CLI.
+pub(super) fn commands(installation: Installation<'_>) -> String {
+    let settings = Settings::of(installation);
+    let deployment = "/subsystem=keycloak-saml/secure-deployment=YOUR-WAR.war";
+    let provider = format!("{deployment}/SP={}", quoted(settings.entity_id));
+    let mut commands = vec![
+        format!("{deployment}/:add"),
+        format!("{provider}/:add(sslPolicy={},logoutPage={})", word(&settings.ssl_policy), quoted(LOGOUT_PAGE)),
+    ];
+    commands.extend(settings.signing.map(|(key, certificate)| {
+        let (key, certificate) = (quoted(key), quoted(certificate));
+        format!("{provider}/Key=KEY1:add(signing=true, \\\nPrivateKeyPem={key}, \\\nCertificatePem={certificate})")
+    }));
+    commands.extend(
+        settings.encryption.map(|key| format!("{provider}/Key=KEY2:add(encryption=true,PrivateKeyPem={})", quoted(key))),
+    );
+    let services = settings.services.map(|(name, service)| {
+        let values: Vec<_> = service.iter().map(|(name, value)| format!("        {name}={}", word(value))).collect();
+        format!("    {name}={{ \\\n{}}}", values.join(", \\\n"))
+    });
+    commands.push(format!("{provider}/IDP=idp/:add( \\\n{} \\\n)", services.join(", \\\n")));
+    for (name, value) in settings.algorithms {
+        commands.push(format!("{provider}/IDP=idp/:write-attribute(name={name},value={})", word(value)));
+    }
+    format!("{}\n", commands.join("\n\n"))
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+/// Quotes a value for the CLI. Line breaks are dropped, because they would start another command.
+fn quoted(text: &str) -> String {
+    let text = text.replace(char::is_control, "");
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('$', "\\$").replace('`', "\\`"))
+}
+
+/// Quotes a value unless it is a plain name or URL.
+fn word(text: &str) -> String {
+    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:/#%".contains(c));
+    if is_plain { text.to_owned() } else { quoted(text) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn client_values_cannot_end_a_cli_command() {
+        assert_eq!(word("http://www.w3.org/2001/10/xml-exc-c14n#"), "http://www.w3.org/2001/10/xml-exc-c14n#");
+        assert_eq!(word("a\\\")\n:shutdown"), r#""a\\\"):shutdown""#);
+    }
+}
