@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use keyraft_federation::upstream::is_apple_key;
+use keyraft_federation::{saml::{Principal, Settings}, upstream::is_apple_key};
 use keyraft_model::{IdentityProvider, secrets::MASKED};
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 use url::{Host, Url};
@@ -123,18 +123,17 @@ fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -
 
 /// Validates the settings that only SAML providers have.
 fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
-    let filled = |key: &str| idp.config(key).filter(|text| !text.trim().is_empty());
-    for key in ["metadataDescriptorUrl", "artifactResolutionServiceUrl"] {
-        filled(key).map_or(Ok(()), |address| url(view, address, key))?;
+    let settings = Settings(idp);
+    let urls = [("metadataDescriptorUrl", settings.metadata_url()), ("artifactResolutionServiceUrl", settings.artifact_url())];
+    for (key, address) in urls {
+        address.map_or(Ok(()), |address| url(view, address, key))?;
     }
-    let uses_metadata = filled("useMetadataDescriptorUrl").is_some_and(|text| text.eq_ignore_ascii_case("true"));
-    if uses_metadata && filled("metadataDescriptorUrl").is_none() {
+    if settings.uses_metadata_url() && settings.metadata_url().is_none() {
         let rule = "useMetadataDescriptorUrl needs a non-empty URL for metadataDescriptorUrl";
         return Err(invalid("metadataDescriptorUrl", rule));
     }
     // A transient name would create another user at every login.
-    let by_attribute = matches!(idp.config("principalType"), Some("ATTRIBUTE" | "FRIENDLY_ATTRIBUTE"));
-    if idp.config("nameIDPolicyFormat") == Some(NAME_ID_TRANSIENT) && !by_attribute {
+    if settings.name_id_format() == NAME_ID_TRANSIENT && matches!(settings.principal(), Principal::Subject) {
         let rule = "Can not have Transient NameID Policy Format together with SUBJECT Principal Type";
         return Err(invalid("principalType", rule));
     }

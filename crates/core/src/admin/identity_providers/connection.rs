@@ -1,5 +1,6 @@
 //! Tests the connection to an identity provider, and reloads its keys.
 
+use keyraft_federation::saml::{Settings, is_saml};
 pub use keyraft_federation::upstream::{Finding, Outcome, Step, signs_in};
 
 use super::find;
@@ -49,10 +50,10 @@ impl Core {
     ) -> Result<bool, Error> {
         actor.require(view, Permission::ViewIdentityProviders, Resource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
-        if provider.provider_id == "saml" {
-            let is_used = provider.is_enabled()
-                && provider.config("useMetadataDescriptorUrl").is_some_and(|text| text.eq_ignore_ascii_case("true"));
-            let Some(url) = provider.config("metadataDescriptorUrl").filter(|_| is_used) else { return Ok(false) };
+        if is_saml(&provider) {
+            let settings = Settings(&provider);
+            let is_used = provider.is_enabled() && settings.uses_metadata_url();
+            let Some(url) = settings.metadata_url().filter(|_| is_used) else { return Ok(false) };
             return Ok(self.saml_metadata(&view.id, url, Freshness::Reloaded).await.is_ok());
         }
         match Connection::new(self, view, &provider).client() {

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     Error,
-    admin::clients::{access, check_imported_urls},
+    admin::clients::{access, check_imported_urls, saml},
     transfer::realm_data::{ClientData, Representation},
 };
 
@@ -93,6 +93,7 @@ fn client(
     if client.protocol.is_none() && !is_realm {
         client.protocol = Some("openid-connect".into());
     }
+    saml::set_artifact_identifier(&mut client);
     let protocol = client.protocol.as_deref().unwrap_or("openid-connect");
     let of = |list: &[ScopeId]| list.iter().filter(|id| (realm.is_for)(id, protocol)).cloned().collect();
     (client.default_client_scopes, client.optional_client_scopes) =
