@@ -1,5 +1,6 @@
 //! SAML 2.0, as identity provider and as broker.
 
+mod admin;
 mod artifacts;
 mod broker;
 mod broker_mappers;

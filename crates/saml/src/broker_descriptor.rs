@@ -6,6 +6,7 @@ use axum::{
 };
 use http::{StatusCode, header};
 use keyraft_core::{RealmView, admin::identity_providers};
+use keyraft_federation::saml::{Settings, is_saml};
 use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{IdentityProvider, IdentityProviderMapper};
 use keyraft_web::{extract::segment, failure};
@@ -13,7 +14,6 @@ use keyraft_wire::saml::{
     Error,
     binding::Binding,
     metadata::key_descriptor,
-    signature::{KeyName, SignatureMethod},
     uri,
     xml::{Element, MD, XML},
 };
@@ -33,7 +33,7 @@ pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequ
     let Some(provider) = identity_providers::find_enabled(&req.realm.settings, &alias) else {
         return failure::no_page(&req.headers, None, &format!("Identity Provider [{alias}] not found."));
     };
-    if provider.provider_id != "saml" {
+    if !is_saml(&provider) {
         return failure::no_page(&req.headers, None, "HTTP 404 Not Found");
     }
     match xml(&req.realm, &req.issuer, &provider) {
@@ -53,42 +53,40 @@ pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequ
 /// # Errors
 /// The metadata is to be signed, and the provider's algorithm is unsupported or the realm has no RSA key.
 pub fn xml(realm: &RealmView, issuer: &str, provider: &IdentityProvider) -> Result<String, Error> {
-    let is_on = |key: &str| provider.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"));
+    let settings = Settings(provider);
     let endpoint = format!("{issuer}/broker/{}/endpoint", segment(&provider.alias));
-    let services = |prefers_post: &str| {
-        let (post, redirect) = ((Binding::Post, endpoint.as_str()), (Binding::Redirect, endpoint.as_str()));
-        if is_on(prefers_post) { vec![post, redirect] } else { vec![redirect, post] }
+    let services = |preferred: Binding| {
+        let other = if preferred == Binding::Post { Binding::Redirect } else { Binding::Post };
+        vec![(preferred, endpoint.as_str()), (other, endpoint.as_str())]
     };
-    let mut consumer_services = services("postBindingAuthnRequest");
+    let mut consumer_services = services(settings.request_binding());
     consumer_services.push((Binding::Artifact, endpoint.as_str()));
     let mut keys = Vec::new();
-    if is_on("wantAuthnRequestsSigned") {
+    if settings.signs_requests() {
         let certificates = keyraft_core::saml::signing_certificates(realm);
         keys.extend(certificates.into_iter().map(|(kid, der)| key_descriptor("signing", Some(kid), der)));
     }
-    if is_on("wantAssertionsEncrypted") {
-        keys.extend(encryption_keys(realm, filled(provider.config("encryptionAlgorithm"))));
+    if settings.wants_encrypted_assertions() {
+        keys.extend(encryption_keys(realm, settings.encryption_algorithm()));
     }
-    let cache_seconds = provider.config("descriptorCacheSeconds").and_then(|text| text.parse::<u32>().ok());
+    let entity_id = settings.entity_id(issuer);
     let entity = ServiceProvider {
-        entity_id: filled(provider.config("entityId")).unwrap_or(issuer),
-        signs_requests: is_on("wantAuthnRequestsSigned"),
-        wants_signed_assertions: is_on("wantAssertionsSigned"),
+        entity_id: &entity_id,
+        signs_requests: settings.signs_requests(),
+        wants_signed_assertions: settings.wants_signed_assertions(),
         keys,
-        logout_services: services("postBindingLogout"),
-        name_id_format: filled(provider.config("nameIDPolicyFormat")),
+        logout_services: services(settings.logout_binding()),
+        name_id_format: settings.configured_name_id_format(),
         consumer_services,
         attribute_service: attribute_service(realm, provider),
     }
     .into_element()
-    .with_some("cacheDuration", cache_seconds.filter(|seconds| *seconds > 0).map(duration));
-    if !is_on("signSpMetadata") {
+    .with_some("cacheDuration", settings.descriptor_cache_seconds().map(duration));
+    if !settings.signs_metadata() {
         return Ok(entity.to_xml());
     }
-    let method = SignatureMethod::for_signing(provider.config("signatureAlgorithm"))?;
-    let key_name = provider.config("xmlSigKeyInfoKeyNameTransformer");
-    let key_name = filled(key_name).map_or(KeyName::None, |name| KeyName::from_setting(Some(name)));
-    Ok(keyraft_core::saml::signer(realm, method, key_name)?.sign(entity)?.to_xml())
+    let signer = keyraft_core::saml::signer(realm, settings.signature_method()?, settings.key_name())?;
+    Ok(signer.sign(entity)?.to_xml())
 }
 
 fn filled(text: Option<&str>) -> Option<&str> {
@@ -96,7 +94,7 @@ fn filled(text: Option<&str>) -> Option<&str> {
 }
 
 /// Formats an `xs:duration` in Keycloak's form, without months, whose length varies.
-fn duration(seconds: u32) -> String {
+fn duration(seconds: i64) -> String {
     let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);
     format!("P0Y0M{days}DT{hours}H{minutes}M{}.000S", seconds % 60)
 }
@@ -126,8 +124,8 @@ fn attribute_service(realm: &RealmView, provider: &IdentityProvider) -> Option<E
         return None;
     }
     let settings = &realm.settings;
-    let index = provider.config("attributeConsumingServiceIndex").and_then(|text| text.parse::<u16>().ok());
-    let name = filled(provider.config("attributeConsumingServiceName")).or(filled(settings.display_name.as_deref()));
+    let index = Settings(provider).attribute_service_index();
+    let name = Settings(provider).attribute_service_name().or(filled(settings.display_name.as_deref()));
     let name = Element::new(MD, "ServiceName")
         .with_qualified(XML, "lang", filled(settings.default_locale.as_deref()).unwrap_or("en"))
         .with_text(name.unwrap_or(&settings.name));

@@ -17,6 +17,7 @@ import (
 	"sort"
 	"strings"
 
+	sdkjson "github.com/hashicorp/go-cty/cty/json"
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/terraform-plugin-sdk/v2/diag"
@@ -122,6 +123,16 @@ func (e *example) apply(one *block, config map[string]any) error {
 	diff, err := one.schema.SimpleDiff(ctx, nil, one.config, e.client)
 	if err != nil {
 		return err
+	}
+	// This resource tells an unset argument from a false one by the raw configuration.
+	if one.kind == "keycloak_saml_identity_provider" {
+		text, err := json.Marshal(config)
+		if err != nil {
+			return err
+		}
+		if diff.RawConfig, err = sdkjson.Unmarshal(text, one.schema.CoreConfigSchema().ImpliedType()); err != nil {
+			return err
+		}
 	}
 	var said diag.Diagnostics
 	if one.isData {

@@ -158,7 +158,7 @@ fn urls(client: &Client) -> Vec<RuleResult> {
             results => results,
         },
         url(&text(&client.base_url), "Base URL", true),
-        url(&text(&client.admin_url), admin_url, true),
+        url(&text(&client.admin_url), admin_url, !client.is_saml()),
         url(
             client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).unwrap_or_default(),
             "Backchannel logout URL",
