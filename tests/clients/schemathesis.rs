@@ -17,8 +17,7 @@ const SEED: &str = "7";
 /// The time limit of the run.
 const SECONDS: &str = "25";
 /// Excluded paths: those that would break the other requests, and those that need a mail server.
-const EXCEPT: &str =
-    "^/admin/realms(/\\{realm\\})?$|Email|-email$|testSMTPConnection";
+const EXCEPT: &str = "^/admin/realms(/\\{realm\\})?$|Email|-email$|testSMTPConnection";
 
 #[tokio::test]
 async fn generated_admin_requests_cause_no_server_error() -> Result<()> {

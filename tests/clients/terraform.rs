@@ -42,7 +42,8 @@ async fn terraform_provider_examples_apply_without_drift() -> Result<()> {
         let name = line.split('#').next().unwrap_or_default();
         provider.join(format!("docs/{of}/{name}.md"))
     };
-    let mut expected: Vec<_> = EXAMPLES.lines().filter(|line| !line.is_empty() && !line.contains("//")).collect();
+    let mut expected: Vec<_> =
+        EXAMPLES.lines().filter(|line| !line.is_empty() && !line.contains("//")).collect();
     let mut pages: Vec<_> = expected.iter().map(|line| page("resources", line)).collect();
     pages.dedup();
     expected.push("saml#0");

@@ -7,11 +7,8 @@ use keyraft_saml::installation::{self as saml, Installation};
 use crate::{context::Context, error::Error, reply::Reply};
 
 /// The formats of Docker registries, which are not implemented.
-const OTHERS: [&str; 3] = [
-    "docker-v2-variable-override",
-    "docker-v2-registry-config-file",
-    "docker-v2-compose-yaml",
-];
+const OTHERS: [&str; 3] =
+    ["docker-v2-variable-override", "docker-v2-registry-config-file", "docker-v2-compose-yaml"];
 
 /// `GET …`. The secret and private keys are withheld if they grant permissions that the caller lacks.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
@@ -23,7 +20,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }
     if let Some(format) = saml::FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
         let issuer = cx.origin.issuer(&cx.realm.settings);
-        let file = (format.write)(Installation { realm: &cx.realm, issuer: &issuer, client: &visible.client });
+        let file =
+            (format.write)(Installation { realm: &cx.realm, issuer: &issuer, client: &visible.client });
         let file = file.map_err(|error| Error::message(format!("The file cannot be written: {error}")))?;
         // As in Keycloak, XML is sent as plain text.
         return Ok(Reply::Typed(if format.is_binary { format.media_type } else { "text/plain" }, file));

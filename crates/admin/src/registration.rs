@@ -157,7 +157,8 @@ impl RegistrationContext {
     /// Reads the request body and converts it to a `ClientRepresentation` if necessary.
     async fn read(&self, request: Request) -> Result<Proposal, Error> {
         let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-        let expected = if self.format == MetadataFormat::Saml { "application/xml" } else { "application/json" };
+        let expected =
+            if self.format == MetadataFormat::Saml { "application/xml" } else { "application/json" };
         let kind = kind.unwrap_or(expected).split(';').next().unwrap_or_default().trim();
         if !kind.is_empty() && !kind.eq_ignore_ascii_case(expected) {
             return Err(Error::wrong_media_type());
@@ -240,7 +241,8 @@ impl RegistrationContext {
     fn url_of(&self, registered: &RegisteredClient) -> String {
         let id = encoded(&registered.client.client_id);
         // An entity id is usually a URL, which Keycloak appends as a path.
-        let id = if self.format == MetadataFormat::Saml { id.replace("%3A", ":").replace("%2F", "/") } else { id };
+        let id =
+            if self.format == MetadataFormat::Saml { id.replace("%3A", ":").replace("%2F", "/") } else { id };
         format!("{}/{id}", self.base_url)
     }
 

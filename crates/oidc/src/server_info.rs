@@ -94,10 +94,16 @@ pub fn providers() -> Vec<Spi> {
     vec![
         Spi { name: "authenticator", providers: authenticators },
         Spi { name: "client-authenticator", providers: client_authenticators },
-        Spi::running("client-description-converter", ["keycloak", "openid-connect", "saml2-entity-descriptor"]),
+        Spi::running(
+            "client-description-converter",
+            ["keycloak", "openid-connect", "saml2-entity-descriptor"],
+        ),
         Spi::running("client-policy-condition", client_policies::condition_ids()),
         Spi::running("client-policy-executor", client_policies::executor_ids()),
-        Spi::running("client-registration", ["default", "install", "openid-connect", "saml2-entity-descriptor"]),
+        Spi::running(
+            "client-registration",
+            ["default", "install", "openid-connect", "saml2-entity-descriptor"],
+        ),
         Spi::of("client-registration-policy", registration_policies::POLICIES),
         Spi::running("clientSignature", signatures),
         Spi::running("eventsListener", LISTENERS.into_iter().filter(|id| *id != "email")),

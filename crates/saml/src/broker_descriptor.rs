@@ -102,7 +102,10 @@ fn duration(seconds: i64) -> String {
 /// Lists only active keys, so that the provider stops using a key that is being retired.
 fn encryption_keys(realm: &RealmView, algorithm: Option<&str>) -> Vec<Element> {
     let keys = realm.keys.iter().filter(|key| {
-        key.enabled && key.active && key.algorithm == "RSA-OAEP" && algorithm.is_none_or(|name| name == key.algorithm)
+        key.enabled
+            && key.active
+            && key.algorithm == "RSA-OAEP"
+            && algorithm.is_none_or(|name| name == key.algorithm)
     });
     keys.filter_map(|key| {
         let methods = KEY_TRANSPORTS.map(|name| Element::new(MD, "EncryptionMethod").with("Algorithm", name));
@@ -114,7 +117,8 @@ fn encryption_keys(realm: &RealmView, algorithm: Option<&str>) -> Vec<Element> {
 /// Requests the attributes that the provider's mappers read. The schema requires at least one, each with a name.
 fn attribute_service(realm: &RealmView, provider: &IdentityProvider) -> Option<Element> {
     let mut requested: Vec<Element> = Vec::new();
-    let mappers = realm.settings.identity_provider_mappers().filter(|mapper| mapper.belongs_to(&provider.alias));
+    let mappers =
+        realm.settings.identity_provider_mappers().filter(|mapper| mapper.belongs_to(&provider.alias));
     for attribute in mappers.filter_map(|mapper| requested_attribute(&mapper)) {
         if requested.iter().all(|known| known.attribute("Name") != attribute.attribute("Name")) {
             requested.push(attribute);

@@ -56,7 +56,8 @@ pub fn convert(file: &[u8]) -> Result<JsonObject, MetadataError> {
     let entities = metadata::read(file)?;
     let [entity] = entities.as_slice() else { return Err(MetadataError::NotOneEntity) };
     let role = entity.service_provider.as_ref().ok_or(MetadataError::NoServiceProvider)?;
-    let redirect_uris = CONSUMER_BINDINGS.iter().filter_map(|binding| location(&role.sign_on_services, binding));
+    let redirect_uris =
+        CONSUMER_BINDINGS.iter().filter_map(|binding| location(&role.sign_on_services, binding));
     // Several attribute consuming services may request one attribute, and a mapper's name is unique.
     let mut seen = BTreeSet::new();
     let requested = role.requested_attributes.iter().filter(|attribute| seen.insert(attribute.name.clone()));

@@ -119,7 +119,8 @@ fn descriptor(client: &Client) -> String {
     };
     let signing = key("signing", names::CLIENT_SIGNATURE, names::SIGNING_CERTIFICATE);
     let encryption = key("encryption", names::ENCRYPT, names::ENCRYPTION_CERTIFICATE);
-    let format = NAME_ID_FORMATS.iter().find(|(name, _)| client.attribute(names::NAME_ID_FORMAT) == Some(*name));
+    let format =
+        NAME_ID_FORMATS.iter().find(|(name, _)| client.attribute(names::NAME_ID_FORMAT) == Some(*name));
     ServiceProvider {
         entity_id: &client.client_id,
         signs_requests: client.is_attribute(names::CLIENT_SIGNATURE),
@@ -136,8 +137,10 @@ fn descriptor(client: &Client) -> String {
 
 /// Writes an archive with both parties' metadata and the client's signing key, for Apache's `mod_auth_mellon`.
 fn mellon(Installation { realm, issuer, client }: Installation<'_>) -> Result<Vec<u8>, Error> {
-    let mut files =
-        vec![("idp-metadata.xml", crate::descriptor::xml(realm, issuer)?), ("sp-metadata.xml", descriptor(client))];
+    let mut files = vec![
+        ("idp-metadata.xml", crate::descriptor::xml(realm, issuer)?),
+        ("sp-metadata.xml", descriptor(client)),
+    ];
     if client.is_attribute(names::CLIENT_SIGNATURE) {
         let key = key_der(client, names::SIGNING_PRIVATE_KEY);
         files.extend(key.map(|der| ("client-private-key.pem", pem(private_key_label(&der), &der))));

@@ -25,7 +25,8 @@ pub(crate) struct ServiceProvider<'a> {
 impl ServiceProvider<'_> {
     /// Returns the `EntityDescriptor`, with a new `ID`.
     pub(crate) fn into_element(self) -> Element {
-        let logout = self.logout_services.iter().map(|(binding, url)| service("SingleLogoutService", *binding, url));
+        let logout =
+            self.logout_services.iter().map(|(binding, url)| service("SingleLogoutService", *binding, url));
         let consumers = self.consumer_services.iter().enumerate().map(|(place, (binding, url))| {
             service("AssertionConsumerService", *binding, url)
                 .with_some("isDefault", (place == 0).then_some("true"))
@@ -37,9 +38,14 @@ impl ServiceProvider<'_> {
             .with("WantAssertionsSigned", self.wants_signed_assertions.to_string())
             .with_children(self.keys)
             .with_children(logout)
-            .with_children(self.name_id_format.map(|format| Element::new(MD, "NameIDFormat").with_text(format)))
+            .with_children(
+                self.name_id_format.map(|format| Element::new(MD, "NameIDFormat").with_text(format)),
+            )
             .with_children(consumers)
             .with_children(self.attribute_service);
-        Element::new(MD, "EntityDescriptor").with("entityID", self.entity_id).with("ID", new_id()).with_child(role)
+        Element::new(MD, "EntityDescriptor")
+            .with("entityID", self.entity_id)
+            .with("ID", new_id())
+            .with_child(role)
     }
 }

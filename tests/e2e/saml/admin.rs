@@ -26,7 +26,10 @@ impl Certificates {
             let key = keys["keys"].as_array()?.iter().find(|key| key["algorithm"] == algorithm)?;
             key["certificate"].as_str().map(str::to_owned)
         };
-        Ok(Self { first: of("RS256").context("no RS256 key")?, second: of("RSA-OAEP").context("no RSA-OAEP key")? })
+        Ok(Self {
+            first: of("RS256").context("no RS256 key")?,
+            second: of("RSA-OAEP").context("no RSA-OAEP key")?,
+        })
     }
 
     fn fill(&self, metadata: &str) -> String {
@@ -62,7 +65,9 @@ fn json_body(value: &Value) -> (&'static str, String) {
 /// A form with one field and a file.
 fn upload((name, value): (&str, &str), file: &str) -> (&'static str, String) {
     let head = "--end\r\nContent-Disposition: form-data; name=";
-    let body = format!("{head}\"{name}\"\r\n\r\n{value}\r\n{head}\"file\"; filename=\"f\"\r\n\r\n{file}\r\n--end--\r\n");
+    let body = format!(
+        "{head}\"{name}\"\r\n\r\n{value}\r\n{head}\"file\"; filename=\"f\"\r\n\r\n{file}\r\n--end--\r\n"
+    );
     ("multipart/form-data; boundary=end", body)
 }
 
@@ -70,6 +75,7 @@ fn upload((name, value): (&str, &str), file: &str) -> (&'static str, String) {
 fn values(xml: &str, element: &str, attribute: &str) -> Result<Vec<String>> {
     let document = roxmltree::Document::parse(xml)?;
     let found = document.descendants().filter(|node| node.tag_name().name() == element);
-    let found = found.filter_map(|node| if attribute == "#text" { node.text() } else { node.attribute(attribute) });
+    let found =
+        found.filter_map(|node| if attribute == "#text" { node.text() } else { node.attribute(attribute) });
     Ok(found.map(|text| text.trim().to_owned()).collect())
 }

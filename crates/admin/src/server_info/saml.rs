@@ -22,9 +22,7 @@ pub(super) fn installations() -> Value {
 
 /// The entry of `builtinProtocolMappers`: mappers that can be added as they are.
 pub(super) fn built_in_mappers() -> Value {
-    let mapper = |name: &str, kind: &str, config: Value| {
-        json!({"name": name, "protocol": "saml", "protocolMapper": kind, "consentRequired": false, "config": config})
-    };
+    let mapper = |name: &str, kind: &str, config: Value| json!({"name": name, "protocol": "saml", "protocolMapper": kind, "consentRequired": false, "config": config});
     let x500 = |name: &str, property: &str, oid: &str| {
         let config = json!({
             "attribute.nameformat": uri::ATTRIBUTE_URI,

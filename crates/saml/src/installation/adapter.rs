@@ -59,7 +59,10 @@ impl<'a> Settings<'a> {
             ssl_policy: realm.ssl_required.to_uppercase(),
             signing: signs.then(|| (key(names::SIGNING_PRIVATE_KEY), certificate)),
             encryption: client.is_attribute(names::ENCRYPT).then(|| key(names::ENCRYPTION_PRIVATE_KEY)),
-            algorithms: algorithms.into_iter().filter_map(|(name, value)| Some((name, value.filter(|_| signs)?))).collect(),
+            algorithms: algorithms
+                .into_iter()
+                .filter_map(|(name, value)| Some((name, value.filter(|_| signs)?)))
+                .collect(),
             services: [("SingleSignOnService", sign_on), ("SingleLogoutService", logout)],
         }
     }
@@ -71,10 +74,12 @@ impl<'a> Settings<'a> {
             escaped(self.entity_id),
             escaped(&self.ssl_policy)
         );
-        let part = |name: &str, value: &str| format!("{0:16}<{name}>\n{0:20}{1}\n{0:16}</{name}>\n", "", escaped(value));
-        let signing = self
-            .signing
-            .map(|(key, certificate)| ("signing", [part("PrivateKeyPem", key), part("CertificatePem", certificate)].concat()));
+        let part = |name: &str, value: &str| {
+            format!("{0:16}<{name}>\n{0:20}{1}\n{0:16}</{name}>\n", "", escaped(value))
+        };
+        let signing = self.signing.map(|(key, certificate)| {
+            ("signing", [part("PrivateKeyPem", key), part("CertificatePem", certificate)].concat())
+        });
         let encryption = self.encryption.map(|key| ("encryption", part("PrivateKeyPem", key)));
         if signing.is_some() || encryption.is_some() {
             text.push_str("        <Keys>\n");
@@ -89,7 +94,8 @@ impl<'a> Settings<'a> {
         }
         text.push_str(">\n");
         for (name, service) in &self.services {
-            let attributes: Vec<_> = service.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped(value))).collect();
+            let attributes: Vec<_> =
+                service.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped(value))).collect();
             let _ = writeln!(text, "            <{name} {}/>", attributes.join(&format!("\n{:33}", "")));
         }
         text.push_str("        </IDP>\n    </SP>\n");
@@ -104,7 +110,10 @@ pub(super) fn file(installation: Installation<'_>) -> String {
 
 /// Writes an application server's XML subsystem configuration.
 pub(super) fn subsystem(installation: Installation<'_>) -> String {
-    format!("<secure-deployment name=\"YOUR-WAR.war\">\n{}</secure-deployment>\n", Settings::of(installation).to_xml())
+    format!(
+        "<secure-deployment name=\"YOUR-WAR.war\">\n{}</secure-deployment>\n",
+        Settings::of(installation).to_xml()
+    )
 }
 
 /// Writes the commands for that server's CLI.
@@ -114,17 +123,26 @@ pub(super) fn commands(installation: Installation<'_>) -> String {
     let provider = format!("{deployment}/SP={}", quoted(settings.entity_id));
     let mut commands = vec![
         format!("{deployment}/:add"),
-        format!("{provider}/:add(sslPolicy={},logoutPage={})", word(&settings.ssl_policy), quoted(LOGOUT_PAGE)),
+        format!(
+            "{provider}/:add(sslPolicy={},logoutPage={})",
+            word(&settings.ssl_policy),
+            quoted(LOGOUT_PAGE)
+        ),
     ];
     commands.extend(settings.signing.map(|(key, certificate)| {
         let (key, certificate) = (quoted(key), quoted(certificate));
-        format!("{provider}/Key=KEY1:add(signing=true, \\\nPrivateKeyPem={key}, \\\nCertificatePem={certificate})")
+        format!(
+            "{provider}/Key=KEY1:add(signing=true, \\\nPrivateKeyPem={key}, \\\nCertificatePem={certificate})"
+        )
     }));
     commands.extend(
-        settings.encryption.map(|key| format!("{provider}/Key=KEY2:add(encryption=true,PrivateKeyPem={})", quoted(key))),
+        settings
+            .encryption
+            .map(|key| format!("{provider}/Key=KEY2:add(encryption=true,PrivateKeyPem={})", quoted(key))),
     );
     let services = settings.services.map(|(name, service)| {
-        let values: Vec<_> = service.iter().map(|(name, value)| format!("        {name}={}", word(value))).collect();
+        let values: Vec<_> =
+            service.iter().map(|(name, value)| format!("        {name}={}", word(value))).collect();
         format!("    {name}={{ \\\n{}}}", values.join(", \\\n"))
     });
     commands.push(format!("{provider}/IDP=idp/:add( \\\n{} \\\n)", services.join(", \\\n")));
@@ -156,7 +174,10 @@ mod tests {
 
     #[test]
     fn client_values_cannot_end_a_cli_command() {
-        assert_eq!(word("http://www.w3.org/2001/10/xml-exc-c14n#"), "http://www.w3.org/2001/10/xml-exc-c14n#");
+        assert_eq!(
+            word("http://www.w3.org/2001/10/xml-exc-c14n#"),
+            "http://www.w3.org/2001/10/xml-exc-c14n#"
+        );
         assert_eq!(word("a\\\")\n:shutdown"), r#""a\\\"):shutdown""#);
     }
 }

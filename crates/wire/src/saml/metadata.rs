@@ -8,13 +8,14 @@ use super::{
     assertion::Attribute,
     binding::Binding,
     values::{self, invalid, text_element},
-    xml::{DSIG, Element, MD, Namespace, SAML, SAMLP},
+    xml::{DSIG, Element, MD, Namespace, SAML, SAMLP, XML},
 };
 
 /// XML Signature, under the prefix that is usual in metadata.
 pub const DS: Namespace = Namespace { prefix: "ds", uri: DSIG.uri };
 const ENTITY_ATTRIBUTES: Namespace =
     Namespace { prefix: "mdattr", uri: "urn:oasis:names:tc:SAML:metadata:attribute" };
+const UI: Namespace = Namespace { prefix: "mdui", uri: "urn:oasis:names:tc:SAML:metadata:ui" };
 
 /// A service of an entity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,6 +28,8 @@ pub struct Endpoint {
     pub response_location: Option<String>,
     /// `isDefault`.
     pub is_default: Option<bool>,
+    /// `index`, if it is a number.
+    pub index: Option<u16>,
 }
 
 /// A `KeyDescriptor` with a certificate.
@@ -59,6 +62,10 @@ pub struct Role {
     pub wants_signed_assertions: Option<bool>,
     /// The `RequestedAttribute` elements of all attribute consuming services.
     pub requested_attributes: Vec<Attribute>,
+    /// The URL of the first `Logo` in the `UIInfo` extension.
+    pub logo: Option<String>,
+    /// The English `PrivacyStatementURL` in the `UIInfo` extension, or else the first.
+    pub privacy_statement: Option<String>,
 }
 
 /// An `EntityDescriptor`.
@@ -183,6 +190,13 @@ fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Re
     let endpoints = |name: &str| role.all(MD, name).map(read_endpoint).collect::<Result<Vec<_>, _>>();
     let requested =
         role.all(MD, "AttributeConsumingService").flat_map(|service| service.all(MD, "RequestedAttribute"));
+    let interface = |name: &'static str| {
+        let infos = role.all(MD, "Extensions").flat_map(|extensions| extensions.all(UI, "UIInfo"));
+        infos.flat_map(move |info| info.all(UI, name))
+    };
+    let statement =
+        interface("PrivacyStatementURL").min_by_key(|url| url.qualified_attribute(XML, "lang") != Some("en"));
+    let text = |element: &Element| element.text().trim().to_owned();
     Ok(Role {
         keys: role.all(MD, "KeyDescriptor").filter_map(read_key).collect(),
         name_id_formats: values::texts(role, MD, "NameIDFormat"),
@@ -192,6 +206,8 @@ fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Re
         signed_requests: values::boolean(role, signed_requests)?,
         wants_signed_assertions: values::boolean(role, "WantAssertionsSigned")?,
         requested_attributes: requested.map(Attribute::read).collect::<Result<_, _>>()?,
+        logo: interface("Logo").next().map(text),
+        privacy_statement: statement.map(text),
     })
 }
 
@@ -201,6 +217,7 @@ fn read_endpoint(element: &Element) -> Result<Endpoint, Error> {
         location: values::required(element, "Location")?,
         response_location: values::optional(element, "ResponseLocation"),
         is_default: values::boolean(element, "isDefault")?,
+        index: element.attribute("index").and_then(|index| index.trim().parse().ok()),
     })
 }
 

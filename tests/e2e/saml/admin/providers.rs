@@ -16,7 +16,8 @@ async fn saml_provider_settings_are_imported_from_metadata() -> Result<()> {
     let realm = keyraft.realm("saml-import-config", json!({})).await?;
     let certificates = Certificates::of(&realm).await?;
     let import = async |metadata: &str| {
-        admin(&realm, Method::POST, IMPORT, upload(("providerId", "saml"), &certificates.fill(metadata))).await
+        admin(&realm, Method::POST, IMPORT, upload(("providerId", "saml"), &certificates.fill(metadata)))
+            .await
     };
 
     let expected = json!({
@@ -49,8 +50,12 @@ async fn saml_provider_settings_are_imported_from_metadata() -> Result<()> {
 
     let url = format!("{}/protocol/saml/descriptor", realm.issuer());
     let (_, mut config) =
-        admin(&realm, Method::POST, IMPORT, json_body(&json!({"providerId": "saml", "fromUrl": url}))).await?;
-    assert_eq!((&config["idpEntityId"], &config["metadataDescriptorUrl"]), (&json!(realm.issuer()), &json!(url)));
+        admin(&realm, Method::POST, IMPORT, json_body(&json!({"providerId": "saml", "fromUrl": url})))
+            .await?;
+    assert_eq!(
+        (&config["idpEntityId"], &config["metadataDescriptorUrl"]),
+        (&json!(realm.issuer()), &json!(url))
+    );
     for (alias, reloads) in [("pinned", false), ("refreshed", true)] {
         config["useMetadataDescriptorUrl"] = json!(reloads.to_string());
         realm.create(INSTANCES, json!({"alias": alias, "providerId": "saml", "config": config})).await?;
@@ -59,9 +64,17 @@ async fn saml_provider_settings_are_imported_from_metadata() -> Result<()> {
 
     let transient = "urn:oasis:names:tc:SAML:2.0:nameid-format:transient";
     for (key, value, rule) in [
-        ("useMetadataDescriptorUrl", "true", "useMetadataDescriptorUrl needs a non-empty URL for metadataDescriptorUrl"),
+        (
+            "useMetadataDescriptorUrl",
+            "true",
+            "useMetadataDescriptorUrl needs a non-empty URL for metadataDescriptorUrl",
+        ),
         ("metadataDescriptorUrl", "x", "The url [metadataDescriptorUrl] is malformed"),
-        ("nameIDPolicyFormat", transient, "Can not have Transient NameID Policy Format together with SUBJECT Principal Type"),
+        (
+            "nameIDPolicyFormat",
+            transient,
+            "Can not have Transient NameID Policy Format together with SUBJECT Principal Type",
+        ),
     ] {
         let provider = json!({"alias": "wrong", "providerId": "saml", "config": {key: value}});
         let answer = admin(&realm, Method::POST, INSTANCES, json_body(&provider)).await?;
@@ -90,22 +103,30 @@ async fn saml_broker_descriptor_follows_the_settings_and_mappers() -> Result<()>
         realm.create(&format!("{INSTANCES}/corp/mappers"), mapper).await?;
     }
     let endpoint = |alias: &str| format!("{}/broker/{alias}/endpoint", realm.issuer());
-    let descriptor = async |alias: &str| keyraft.http().get(format!("{}/descriptor", endpoint(alias))).send().await;
+    let descriptor =
+        async |alias: &str| keyraft.http().get(format!("{}/descriptor", endpoint(alias))).send().await;
 
     let response = descriptor("corp").await?;
     assert_eq!(response.headers()["content-type"], "application/xml");
     let xml = response.text().await?;
     assert_eq!(values(&xml, "EntityDescriptor", "entityID")?, ["urn:lab"]);
     assert_eq!(values(&xml, "EntityDescriptor", "cacheDuration")?, ["P0Y0M0DT1H1M40.000S"]);
-    assert_eq!(values(&xml, "Reference", "URI")?, [format!("#{}", values(&xml, "EntityDescriptor", "ID")?.concat())]);
+    assert_eq!(
+        values(&xml, "Reference", "URI")?,
+        [format!("#{}", values(&xml, "EntityDescriptor", "ID")?.concat())]
+    );
     assert_eq!(values(&xml, "KeyDescriptor", "use")?, ["signing", "encryption"]);
     // The first certificate is that of the signature.
     assert_eq!(values(&xml, "X509Certificate", "#text")?[1..], [certificates.first, certificates.second]);
-    let bindings = ["POST", "Redirect", "Artifact"].map(|name| format!("urn:oasis:names:tc:SAML:2.0:bindings:HTTP-{name}"));
+    let bindings = ["POST", "Redirect", "Artifact"]
+        .map(|name| format!("urn:oasis:names:tc:SAML:2.0:bindings:HTTP-{name}"));
     assert_eq!(values(&xml, "AssertionConsumerService", "Binding")?, bindings);
     assert_eq!(values(&xml, "SingleLogoutService", "Location")?, [endpoint("corp"), endpoint("corp")]);
     assert_eq!(values(&xml, "ServiceName", "#text")?, ["R&D <Lab>"]);
-    assert_eq!(values(&xml, "RequestedAttribute", "NameFormat")?, ["urn:oasis:names:tc:SAML:2.0:attrname-format:uri"]);
+    assert_eq!(
+        values(&xml, "RequestedAttribute", "NameFormat")?,
+        ["urn:oasis:names:tc:SAML:2.0:attrname-format:uri"]
+    );
 
     for alias in ["off", "unknown"] {
         assert_eq!(descriptor(alias).await?.status(), 404, "{alias}");

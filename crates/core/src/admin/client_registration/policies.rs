@@ -220,7 +220,8 @@ async fn trusted_hosts(policy: &Component, from: &str, client: &ClientInput) -> 
     let mut addresses: Vec<&String> =
         urls.chain(client.redirect_uris.as_deref().unwrap_or_default()).collect();
     // Assertions and logout messages are sent to these without a check against the redirect URIs.
-    let attribute = |name: &str| client.attributes.as_ref()?.0.get(name)?.as_ref().filter(|url| !url.is_empty());
+    let attribute =
+        |name: &str| client.attributes.as_ref()?.0.get(name)?.as_ref().filter(|url| !url.is_empty());
     addresses.extend(saml::URLS.iter().filter_map(|(name, _)| attribute(name)));
     // `+` stands for the origins of the redirect URIs, which are checked anyway.
     addresses

@@ -80,7 +80,8 @@ async fn saml(client: &mut Client, representation: &ClientInput, now: UnixMs) ->
     let certificate = saml_attribute::SIGNING_CERTIFICATE;
     if client.is_attribute(saml_attribute::CLIENT_SIGNATURE) && client.attribute(certificate).is_none() {
         let made = new_key(&client.client_id, RsaBits::B4096, KEY_LIFETIME, now).await?;
-        let parts = [(saml_attribute::SIGNING_PRIVATE_KEY, made.private_der()), (certificate, made.certificate())];
+        let parts =
+            [(saml_attribute::SIGNING_PRIVATE_KEY, made.private_der()), (certificate, made.certificate())];
         for (name, der) in parts {
             client.attributes.extend(der.map(|der| (name.to_owned(), encoding::base64(der))));
         }

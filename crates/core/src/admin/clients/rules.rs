@@ -117,7 +117,8 @@ fn validate(client: &Client) -> Vec<RuleResult> {
 /// [`Error::Invalid`].
 pub(crate) fn check_imported_urls(client: &Client) -> RuleResult {
     let fields = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
-    let is_url = |name: &str| URL_ATTRIBUTES.contains(&name) || saml::URLS.iter().any(|(url, _)| *url == name);
+    let is_url =
+        |name: &str| URL_ATTRIBUTES.contains(&name) || saml::URLS.iter().any(|(url, _)| *url == name);
     let attributes = client.attributes.iter().filter(|(name, _)| is_url(name));
     let mut all = fields.chain(&client.redirect_uris).chain(attributes.map(|(_, value)| value));
     let schemes_only = super::is_built_in(&client.client_id) || all.any(|url| url.contains("${"));

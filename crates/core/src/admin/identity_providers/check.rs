@@ -2,7 +2,10 @@
 
 use std::net::IpAddr;
 
-use keyraft_federation::{saml::{Principal, Settings}, upstream::is_apple_key};
+use keyraft_federation::{
+    saml::{Principal, Settings},
+    upstream::is_apple_key,
+};
 use keyraft_model::{IdentityProvider, secrets::MASKED};
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 use url::{Host, Url};
@@ -124,7 +127,10 @@ fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -
 /// Validates the settings that only SAML providers have.
 fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
     let settings = Settings(idp);
-    let urls = [("metadataDescriptorUrl", settings.metadata_url()), ("artifactResolutionServiceUrl", settings.artifact_url())];
+    let urls = [
+        ("metadataDescriptorUrl", settings.metadata_url()),
+        ("artifactResolutionServiceUrl", settings.artifact_url()),
+    ];
     for (key, address) in urls {
         address.map_or(Ok(()), |address| url(view, address, key))?;
     }

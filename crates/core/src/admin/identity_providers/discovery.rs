@@ -55,7 +55,8 @@ impl Core {
 pub fn parse(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
     if provider_id == "saml" {
         let config = super::saml::parse(document, now);
-        return config.map_err(|error| invalid("samlMetadata", format!("Cannot read the SAML metadata: {error}")));
+        return config
+            .map_err(|error| invalid("samlMetadata", format!("Cannot read the SAML metadata: {error}")));
     }
     if !matches!(provider_id, "oidc" | "keycloak-oidc" | "oauth2") {
         return Ok(JsonObject::new());
@@ -93,7 +94,8 @@ mod tests {
 
         assert_eq!(read(json!({"issuer": "https://i", "x": 1})), json!({"issuer": "https://i"}));
         assert_eq!(read(json!({"jwks_uri": "https://j"}))["validateSignature"], "true");
-        let oauth2 = parse("oauth2", br#"{"jwks_uri": "https://j", "token_endpoint": "https://t"}"#, UnixMs(0));
+        let oauth2 =
+            parse("oauth2", br#"{"jwks_uri": "https://j", "token_endpoint": "https://t"}"#, UnixMs(0));
         assert_eq!(Value::from(oauth2.expect("parses")), json!({"tokenUrl": "https://t"}));
     }
 }

@@ -17,20 +17,21 @@ const HIDDEN: (&str, &str) =
 /// As [`metadata::read`].
 pub(super) fn parse(document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
     let entities = metadata::read(document)?;
-    let found = entities.iter().find_map(|entity| Some(config(entity, entity.identity_provider.as_ref()?, now)));
+    let found =
+        entities.iter().find_map(|entity| Some(config(entity, entity.identity_provider.as_ref()?, now)));
     Ok(found.unwrap_or_default())
 }
 
 fn config(entity: &Entity, role: &Role, now: UnixMs) -> JsonObject {
     let (sign_on, logout) = (preferred(&role.sign_on_services), preferred(&role.logout_services));
-    let is_post = |service: Option<&Endpoint>| service.is_some_and(|service| service.binding == uri::BINDING_POST);
+    let is_post =
+        |service: Option<&Endpoint>| service.is_some_and(|service| service.binding == uri::BINDING_POST);
     let resolution = role.artifact_services.iter().find(|service| service.binding == uri::BINDING_SOAP);
     let (signing, encryption) = (certificates(role, "signing"), certificates(role, "encryption"));
     let signs_requests = role.signed_requests == Some(true);
-    let is_hidden = entity
-        .attributes
-        .iter()
-        .any(|attribute| attribute.name == HIDDEN.0 && attribute.values.iter().any(|value| value.trim() == HIDDEN.1));
+    let is_hidden = entity.attributes.iter().any(|attribute| {
+        attribute.name == HIDDEN.0 && attribute.values.iter().any(|value| value.trim() == HIDDEN.1)
+    });
     let signing = (!signing.is_empty()).then(|| signing.join(","));
     let texts = [
         ("idpEntityId", Some(entity.entity_id.as_str())),

@@ -24,7 +24,8 @@ pub(super) fn routes() -> Vec<Route> {
 async fn import(cx: Context) -> Result<Reply, Error> {
     let page =
         Page::new("Import a client", "Create a client from a file.").crumb(cx.link("Clients", "clients"));
-    let formats = "A client that Keyraft or Keycloak exported, OpenID Connect client metadata, or SAML metadata.";
+    let formats =
+        "A client that Keyraft or Keycloak exported, OpenID Connect client metadata, or SAML metadata.";
     let form = Form::action("Import client")
         .field(Field::file("file", "File").hint(formats).required())
         .field(Field::text("clientId", "Client ID").hint("Optional. It replaces the one in the file."))
