@@ -76,7 +76,8 @@ pub fn xml(realm: &RealmView, issuer: &str, provider: &IdentityProvider) -> Resu
         wants_signed_assertions: settings.wants_signed_assertions(),
         keys,
         logout_services: services(settings.logout_binding()),
-        name_id_format: settings.configured_name_id_format(),
+        // As in Keycloak, the element is empty unless a format is configured.
+        name_id_format: settings.configured_name_id_format().unwrap_or_default(),
         consumer_services,
         attribute_service: attribute_service(realm, provider),
     }

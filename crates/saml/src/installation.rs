@@ -127,7 +127,7 @@ fn descriptor(client: &Client) -> String {
         wants_signed_assertions: client.is_attribute(names::ASSERTION_SIGNATURE),
         keys: signing.into_iter().chain(encryption).collect(),
         logout_services: services(logout),
-        name_id_format: Some(format.map_or(uri::NAME_ID_UNSPECIFIED, |(_, format)| *format)),
+        name_id_format: format.map_or(uri::NAME_ID_UNSPECIFIED, |(_, format)| *format),
         consumer_services: services(consumer),
         attribute_service: None,
     }

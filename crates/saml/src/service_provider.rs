@@ -15,7 +15,7 @@ pub(crate) struct ServiceProvider<'a> {
     /// The `KeyDescriptor` elements.
     pub(crate) keys: Vec<Element>,
     pub(crate) logout_services: Vec<(Binding, &'a str)>,
-    pub(crate) name_id_format: Option<&'a str>,
+    pub(crate) name_id_format: &'a str,
     /// The assertion consumer services, the default first.
     pub(crate) consumer_services: Vec<(Binding, &'a str)>,
     /// The `AttributeConsumingService` element.
@@ -38,9 +38,7 @@ impl ServiceProvider<'_> {
             .with("WantAssertionsSigned", self.wants_signed_assertions.to_string())
             .with_children(self.keys)
             .with_children(logout)
-            .with_children(
-                self.name_id_format.map(|format| Element::new(MD, "NameIDFormat").with_text(format)),
-            )
+            .with_child(Element::new(MD, "NameIDFormat").with_text(self.name_id_format))
             .with_children(consumers)
             .with_children(self.attribute_service);
         Element::new(MD, "EntityDescriptor")
