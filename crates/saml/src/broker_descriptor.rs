@@ -18,7 +18,7 @@ use keyraft_wire::saml::{
     xml::{Element, MD, XML},
 };
 
-use crate::service_provider::ServiceProvider;
+use crate::{descriptor::duration, service_provider::ServiceProvider};
 
 /// The key transport algorithms that are offered with an encryption key.
 const KEY_TRANSPORTS: [&str; 2] =
@@ -31,10 +31,10 @@ const REQUESTING_MAPPERS: [&str; 3] =
 /// `GET`: the metadata for an enabled SAML provider.
 pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequest) -> Response {
     let Some(provider) = identity_providers::find_enabled(&req.realm.settings, &alias) else {
-        return failure::no_page(&req.headers, None, &format!("Identity Provider [{alias}] not found."));
+        return failure::no_page(&req.headers, req.id, &format!("Identity Provider [{alias}] not found."));
     };
     if !is_saml(&provider) {
-        return failure::no_page(&req.headers, None, "HTTP 404 Not Found");
+        return failure::no_page(&req.headers, req.id, "HTTP 404 Not Found");
     }
     match xml(&req.realm, &req.issuer, &provider) {
         Ok(text) => {
@@ -43,7 +43,7 @@ pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequ
         }
         Err(error) => {
             tracing::warn!(alias, %error, "failed to sign the SAML service provider metadata");
-            failure::internal(&req.headers, None)
+            failure::internal(&req.headers, req.id)
         }
     }
 }
@@ -82,7 +82,7 @@ pub fn xml(realm: &RealmView, issuer: &str, provider: &IdentityProvider) -> Resu
         attribute_service: attribute_service(realm, provider),
     }
     .into_element()
-    .with_some("cacheDuration", settings.descriptor_cache_seconds().map(duration));
+    .with_some("cacheDuration", settings.descriptor_cache_seconds().map(i64::unsigned_abs).map(duration));
     if !settings.signs_metadata() {
         return Ok(entity.to_xml());
     }
@@ -92,12 +92,6 @@ pub fn xml(realm: &RealmView, issuer: &str, provider: &IdentityProvider) -> Resu
 
 fn filled(text: Option<&str>) -> Option<&str> {
     text.filter(|text| !text.is_empty())
-}
-
-/// Formats an `xs:duration` in Keycloak's form, without months, whose length varies.
-fn duration(seconds: i64) -> String {
-    let (days, hours, minutes) = (seconds / 86_400, seconds / 3600 % 24, seconds / 60 % 60);
-    format!("P0Y0M{days}DT{hours}H{minutes}M{}.000S", seconds % 60)
 }
 
 /// Lists only active keys, so that the provider stops using a key that is being retired.

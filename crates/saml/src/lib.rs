@@ -5,28 +5,24 @@
 
 mod artifacts;
 pub mod assertions;
+pub mod broker_descriptor;
 mod browser;
 pub mod client;
+pub mod client_description;
 mod consumer;
 mod continuation;
-pub mod broker_descriptor;
-pub mod client;
-pub mod client_description;
 mod delivery;
 pub mod descriptor;
 pub mod example;
 pub mod incoming;
+pub mod installation;
 mod levels;
 mod logout;
 mod protocol;
 mod router;
+mod service_provider;
 mod sign_on;
 mod soap;
-pub mod installation;
-mod logout;
-mod protocol;
-mod router;
-mod service_provider;
 
 use keyraft_core::Core;
 use keyraft_login::Login;

@@ -1,4 +1,4 @@
-//! The routes below `/realms/{realm}/protocol/saml`.
+//! The routes below `/realms/{realm}/protocol/saml`, and the metadata for identity providers.
 
 use axum::{
     Router,
@@ -10,7 +10,7 @@ use keyraft_core::Core;
 use keyraft_login::{Login, realm_request::RealmRequest};
 use keyraft_web::failure;
 
-use crate::{Saml, artifacts, browser, descriptor};
+use crate::{Saml, artifacts, broker_descriptor, browser, descriptor};
 
 /// Returns the routes of the identity provider. `login` must know [`crate::SamlProtocol`].
 pub fn router(core: Core, login: Login) -> Router {
@@ -25,6 +25,8 @@ pub fn router(core: Core, login: Login) -> Router {
         // Keycloak also accepts a trailing slash.
         router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
     });
+    let router =
+        router.route("/realms/{realm}/broker/{alias}/endpoint/descriptor", get(broker_descriptor::get));
     router.method_not_allowed_fallback(other_method).with_state(Saml { core, login })
 }
 
