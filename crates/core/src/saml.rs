@@ -9,7 +9,7 @@ use keyraft_crypto::{
     digest,
     keys::{Algorithm, KeyMaterial},
 };
-use keyraft_model::{DurationMs, RealmId, UnixMs};
+use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
 use keyraft_wire::saml::signature::{KeyName, SignatureMethod, Signer};
 
 pub use self::metadata::Freshness;
@@ -59,16 +59,29 @@ impl Core {
     /// # Errors
     /// The URL is forbidden or unreachable, or the status is not 200.
     pub async fn saml_soap_call(&self, url: &str, envelope: String) -> Result<Vec<u8>, Error> {
+        self.soap_call(url, UrlSource::Administrator, envelope).await
+    }
+
+    /// Like [`Self::saml_soap_call`], for a client's URL, which a registered client has chosen itself.
+    ///
+    /// # Errors
+    /// As [`Self::saml_soap_call`].
+    pub async fn saml_client_soap_call(
+        &self,
+        client: &Client,
+        url: &str,
+        envelope: String,
+    ) -> Result<Vec<u8>, Error> {
+        self.soap_call(url, UrlSource::of_client(client), envelope).await
+    }
+
+    async fn soap_call(&self, url: &str, source: UrlSource, envelope: String) -> Result<Vec<u8>, Error> {
         let request = http::Request::post(url)
             .header("content-type", "text/xml; charset=utf-8")
             .header("soapaction", "http://www.oasis-open.org/committees/security")
             .body(envelope.into_bytes())
             .map_err(|_| peer_failure(&"not an http URL"))?;
-        let response = self
-            .outbound
-            .exchange(request, UrlSource::Administrator)
-            .await
-            .map_err(|error| peer_failure(&error))?;
+        let response = self.outbound.exchange(request, source).await.map_err(|error| peer_failure(&error))?;
         match response.status().as_u16() {
             200 => Ok(response.into_body()),
             status => Err(peer_failure(&format_args!("the SOAP endpoint returned status {status}"))),

@@ -88,7 +88,7 @@ async fn certificates(
         let text = client.attribute(usage.attribute).ok_or_else(|| missing(usage))?;
         return Ok(vec![Certificate::parse(text)?]);
     };
-    let entities = Box::pin(core.saml_metadata(&realm.id, url, freshness)).await;
+    let entities = Box::pin(core.saml_client_metadata(&realm.id, client, url, freshness)).await;
     let entities =
         entities.map_err(|error| Error::Key(format!("the client's metadata cannot be read: {error}")))?;
     let role = own_entity(&entities, &client.client_id).and_then(|entity| entity.service_provider.as_ref());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_model::{DurationMs, RealmId, UnixMs};
+use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
 use keyraft_wire::saml::metadata::{self, Entity};
 use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
@@ -19,9 +19,12 @@ const MAX_AGE: DurationMs = DurationMs::from_secs(24 * 3600);
 /// The age up to which a document is still used while its URL fails.
 const MAX_STALE_AGE: DurationMs = DurationMs::from_secs(48 * 3600);
 
-/// This node's copies, by realm, cache generation and URL. Clearing the realm's caches drops them on every node.
+/// The realm, its cache generation, the URL and the party that chose it.
+type Key = (RealmId, u64, String, UrlSource);
+
+/// This node's copies, by [`Key`]. Clearing the realm's caches drops them on every node.
 #[derive(Debug)]
-pub(crate) struct MetadataCache(Cache<(RealmId, u64, String), Arc<Mutex<Entry>>>);
+pub(crate) struct MetadataCache(Cache<Key, Arc<Mutex<Entry>>>);
 
 impl Default for MetadataCache {
     fn default() -> Self {
@@ -94,15 +97,38 @@ impl Core {
         url: &str,
         freshness: Freshness,
     ) -> Result<Arc<[Entity]>, Error> {
-        let key = (realm.clone(), self.caches.generation(realm), url.to_owned());
+        self.cached_metadata(realm, url, UrlSource::Administrator, freshness).await
+    }
+
+    /// Like [`Self::saml_metadata`], for a client's URL, which a registered client has chosen itself.
+    ///
+    /// # Errors
+    /// As [`Self::saml_metadata`].
+    pub async fn saml_client_metadata(
+        &self,
+        realm: &RealmId,
+        client: &Client,
+        url: &str,
+        freshness: Freshness,
+    ) -> Result<Arc<[Entity]>, Error> {
+        self.cached_metadata(realm, url, UrlSource::of_client(client), freshness).await
+    }
+
+    async fn cached_metadata(
+        &self,
+        realm: &RealmId,
+        url: &str,
+        source: UrlSource,
+        freshness: Freshness,
+    ) -> Result<Arc<[Entity]>, Error> {
+        let key = (realm.clone(), self.caches.generation(realm), url.to_owned(), source);
         let entry =
             self.saml_metadata.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default())).unwrap_or_default();
         // Concurrent callers wait for one request.
         let mut entry = entry.lock().await;
         let now = self.cluster.local_view().now();
         if entry.is_due(freshness, now) {
-            let body =
-                self.outbound.get(url, UrlSource::Administrator).await.map_err(|error| error.to_string());
+            let body = self.outbound.get(url, source).await.map_err(|error| error.to_string());
             entry.attempted = now;
             match body.and_then(|body| metadata::read(&body).map_err(|error| error.to_string())) {
                 Ok(entities) => (entry.entities, entry.fetched) = (Some(entities.into()), now),

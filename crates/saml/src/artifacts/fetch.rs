@@ -74,7 +74,11 @@ async fn call(
         artifact: artifact.to_owned(),
     };
     let envelope = write(endpoint, client, &request).map_err(|error| failed(client, error))?;
-    let body = endpoint.core.saml_soap_call(url, envelope).await.map_err(|error| failed(client, error))?;
+    let body = endpoint
+        .core
+        .saml_client_soap_call(client, url, envelope)
+        .await
+        .map_err(|error| failed(client, error))?;
     Ok((request.header.id, soap::open(&body).map_err(|error| failed(client, error))?))
 }
 
