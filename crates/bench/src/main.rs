@@ -16,6 +16,7 @@ mod measure;
 mod peer;
 mod process;
 mod realms;
+mod saml;
 mod scenario;
 mod server;
 mod session_memory;
@@ -61,6 +62,8 @@ enum Benchmark {
     LdapSync(ldap_sync::Options),
     /// Measure start, memory and the list of realms with many realms.
     Realms(realms::Options),
+    /// Measure SAML single sign-on.
+    Saml(saml::Options),
     /// Measure the UMA grant with few and with many resources.
     Uma(uma::Options),
     /// Run one node of the cluster benchmark.
@@ -127,6 +130,7 @@ fn main() -> Result<()> {
             | Benchmark::Import(_)
             | Benchmark::LdapSync(_)
             | Benchmark::Realms(_)
+            | Benchmark::Saml(_)
             | Benchmark::Uma(_),
         )
         | None => tokio::runtime::Builder::new_current_thread(),
@@ -141,6 +145,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
+        Some(Benchmark::Saml(options)) => runtime.block_on(saml::run(&options)),
         Some(Benchmark::Uma(options)) => runtime.block_on(uma::run(&options)),
         Some(Benchmark::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(run(cli.options)),

@@ -22,6 +22,7 @@ pub(crate) enum Operation {
     Discovery,
     UmaDecision,
     UmaToken,
+    SamlLogin,
 }
 
 impl Scenario {
@@ -47,6 +48,9 @@ impl Scenario {
             Self::new("discovery", Op::Discovery, BENCH),
         ]
     };
+
+    /// The scenario of the `saml` benchmark, which needs a SAML client.
+    pub(crate) const SAML: Self = Self::new("SAML single sign-on, RSA-SHA256", Operation::SamlLogin, BENCH);
 
     /// The scenarios of the `uma` benchmark, which need a resource server.
     pub(crate) const UMA: [Self; 2] = [

@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::{
     browser::Browser,
     http::{Http, HttpRequest},
+    saml,
     scenario::{Operation, Scenario},
     setup::{Target, USER},
     uma,
@@ -17,6 +18,8 @@ pub(crate) struct Worker {
     scenario: Scenario,
     target: Target,
     http: Http,
+    /// Signed in for the SAML scenario only.
+    browser: Browser,
     basic: String,
     access_token: String,
     bearer: String,
@@ -30,6 +33,7 @@ impl Worker {
             scenario,
             target,
             http: Http::default(),
+            browser: Browser::default(),
             basic: scenario.client.basic(),
             access_token: String::new(),
             bearer: String::new(),
@@ -44,6 +48,10 @@ impl Worker {
                 | Operation::UmaToken
         ) {
             worker.sign_in().await.context("cannot sign in")?;
+        }
+        if scenario.operation == Operation::SamlLogin {
+            let Self { browser, http, target, .. } = &mut worker;
+            browser.sign_in(http, target, scenario.client, USER.0).await.context("cannot sign in")?;
         }
         Ok(worker)
     }
@@ -115,6 +123,9 @@ impl Worker {
             Operation::UmaToken => {
                 let tokens = self.uma_grant(None).await?;
                 self.ensure_algorithm(&text(&tokens, "access_token")?)
+            }
+            Operation::SamlLogin => {
+                saml::single_sign_on(&mut self.browser, &mut self.http, &self.target).await
             }
             Operation::Jwks => self.http.get(&self.target.jwks, HttpRequest::plain()).await?.ok().map(|_| ()),
             Operation::Discovery => {
