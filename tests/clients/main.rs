@@ -20,6 +20,7 @@ mod oidc_provider;
 mod openid_client;
 mod openidconnect;
 mod recorder;
+mod saml;
 mod schemathesis;
 mod script;
 mod terraform;

@@ -37,6 +37,7 @@ mod partitions;
 mod passkeys;
 mod races;
 mod recovery_codes;
+mod saml_libraries;
 mod shop;
 mod versions;
 

@@ -68,6 +68,28 @@ const APACHE: Prerequisite = Prerequisite {
     packages: &["apache2", "libapache2-mod-auth-openidc"],
     is_installed: || Path::new("/usr/lib/apache2/modules/mod_auth_openidc.so").exists(),
 };
+const XMLSEC: Prerequisite =
+    Prerequisite { description: "xmlsec1", packages: &["xmlsec1"], is_installed: || program("xmlsec1") };
+const SAML_SERVERS: Prerequisite = Prerequisite {
+    description: "mod_auth_mellon, Shibboleth SP and SimpleSAMLphp",
+    packages: &[
+        "apache2",
+        "libapache2-mod-auth-mellon",
+        "libapache2-mod-shib",
+        "simplesamlphp",
+        "php-cgi",
+        "php-cli",
+        "php-curl",
+        "php-mbstring",
+        "php-xml",
+    ],
+    is_installed: || {
+        let modules = Path::new("/usr/lib/apache2/modules");
+        ["mod_auth_mellon.so", "mod_shib.so"].iter().all(|module| modules.join(module).exists())
+            && Path::new("/usr/share/simplesamlphp/www").exists()
+            && program("php")
+    },
+};
 const PYTHON: Prerequisite = Prerequisite {
     description: "python3 with venv",
     packages: &["python3", "python3-venv"],
@@ -137,6 +159,16 @@ pub(crate) fn apache() -> Result<(), String> {
     APACHE.ensure_installed()
 }
 
+/// Ensures that the command-line tool for XML signature and encryption is installed.
+pub(crate) fn xmlsec() -> Result<(), String> {
+    XMLSEC.ensure_installed()
+}
+
+/// Ensures that the SAML service providers and identity providers of the slow tests are installed.
+pub(crate) fn saml_servers() -> Result<(), String> {
+    SAML_SERVERS.ensure_installed()
+}
+
 /// Ensures that Python with `venv` is installed. The tests fetch their own packages.
 pub(crate) fn python() -> Result<(), String> {
     PYTHON.ensure_installed()
@@ -169,7 +201,7 @@ pub(crate) fn is_ci() -> bool {
 
 /// Returns the command that installs the missing prerequisites.
 pub(crate) fn remedy() -> Option<String> {
-    let missing = [POSTGRES, PGBOUNCER, OPENLDAP, CHROMIUM, NODE, APACHE, PYTHON]
+    let missing = [POSTGRES, PGBOUNCER, OPENLDAP, CHROMIUM, NODE, APACHE, PYTHON, XMLSEC]
         .into_iter()
         .filter(|prerequisite| !(prerequisite.is_installed)());
     let packages: Vec<&str> = missing.flat_map(|prerequisite| prerequisite.packages).copied().collect();

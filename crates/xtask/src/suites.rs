@@ -270,14 +270,17 @@ fn slow_tests(outcome: &mut Outcome, command: &mut Command, full: bool, what: &s
 /// Tests third-party libraries and tools. A test whose program is missing skips itself, and so do the slow ones without
 /// `full`.
 fn clients(outcome: &mut Outcome, full: bool) -> Result<()> {
-    for found in [needs::node(), needs::chromium(), needs::apache(), needs::python(), needs::go()] {
+    for found in
+        [needs::node(), needs::chromium(), needs::apache(), needs::python(), needs::xmlsec(), needs::go()]
+    {
         outcome.require(found);
     }
     let mut command = test(["--test", "clients"]);
     if full {
         outcome.require(needs::java());
+        outcome.require(needs::saml_servers());
     }
-    slow_tests(outcome, &mut command, full, "kcadm.sh");
+    slow_tests(outcome, &mut command, full, "kcadm.sh and SAML software in Chromium");
     if std::env::var_os("KEYRAFT_CONFIG_CLI").is_none() {
         outcome.left_out.push("keycloak-config-cli: KEYRAFT_CONFIG_CLI is not set".to_owned());
     }
@@ -355,8 +358,10 @@ fn at_three_nodes(outcome: &mut Outcome) -> Result<()> {
 /// Runs clusters of real processes on one PostgreSQL: first several at a time, then the [`EXCLUSIVE`] ones.
 fn cluster(outcome: &mut Outcome) -> Result<()> {
     let Some(server) = Server::find(outcome, "the cluster")? else { return Ok(()) };
-    // One scenario needs a browser.
-    outcome.require(needs::chromium());
+    // One scenario needs a browser, and one pysaml2.
+    for found in [needs::chromium(), needs::python(), needs::xmlsec()] {
+        outcome.require(found);
+    }
     let target = ["--test", "cluster", "--", "--nocapture"];
     for kind in databases() {
         let mut together = parallel(target, CLUSTERS_PER_CORE);
