@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use aws_lc_rs::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
+use x509_parser::x509::X509Name;
 
 use crate::{
     Error, der,
@@ -59,7 +60,11 @@ impl Certificate {
         if matches!(key, PublicKey::Ed25519 { .. }) || !key.has_size_from(1_024) {
             return Err(Error::KeyUnusable("neither an RSA key of 1024 to 8192 bits nor an ECDSA key"));
         }
-        Ok(Self(Arc::new(Inner { der: der.to_vec(), subject: certificate.subject().to_string(), key })))
+        Ok(Self(Arc::new(Inner {
+            der: der.to_vec(),
+            subject: distinguished_name(certificate.subject()),
+            key,
+        })))
     }
 
     /// Returns the certificate in DER.
@@ -67,7 +72,7 @@ impl Certificate {
         &self.0.der
     }
 
-    /// Returns the subject's distinguished name.
+    /// Returns the subject's distinguished name as Keycloak writes it, such as `C=DE,O=Example,CN=sso`.
     pub fn subject(&self) -> &str {
         &self.0.subject
     }
@@ -90,6 +95,12 @@ impl Certificate {
             _ => key.verify(message, signature).is_ok(),
         }
     }
+}
+
+fn distinguished_name(name: &X509Name<'_>) -> String {
+    let parts =
+        name.iter_rdn().map(|part| X509Name::new(vec![part.clone()], &[]).to_string().replace(',', "\\,"));
+    parts.collect::<Vec<_>>().join(",")
 }
 
 fn algorithm(

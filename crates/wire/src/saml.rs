@@ -16,6 +16,8 @@ pub mod metadata;
 pub mod open;
 pub mod signature;
 pub mod soap;
+#[cfg(test)]
+mod tests;
 pub mod uri;
 mod values;
 pub mod xml;

@@ -87,12 +87,11 @@ impl Protection<'_> {
         }
         let encrypted = Encrypted::read(covered.element())?;
         let plaintext = encrypted.decrypt(self.keys)?;
-        let opened = received
-            .parse_plaintext(&plaintext)
-            .and_then(|assertion| self.check(&assertion, || covered.parse_plaintext(&plaintext)))
-            .and_then(|assertion| {
-                if assertion.element().is(SAML, "Assertion") { Ok(assertion) } else { Err(Error::Decryption) }
-            });
+        let assertion = received.parse_plaintext(&plaintext)?;
+        if !assertion.is(SAML, "Assertion") {
+            return Err(Error::Decryption);
+        }
+        let opened = self.check(&assertion, || covered.parse_plaintext(&plaintext));
         // A signature error would reveal that a modified CBC ciphertext is well-formed XML, which is enough to recover
         // the plaintext (Jager and Somorovsky, 2011).
         if encrypted.is_malleable() && !covered.is_signed() {
