@@ -211,7 +211,7 @@ async fn saml_artifact_is_resolved_and_its_answer_must_name_the_request() -> Res
         let (response, is_named) = shared.lock().expect("no test panics with it").clone();
         let answers =
             format!(r#"InResponseTo="{}""#, if is_named { call.message().id() } else { saml::new_id() });
-        let content = saml::status(saml::SUCCESS) + &response;
+        let content = [saml::status(saml::SUCCESS), response].concat();
         let outer = saml::message("ArtifactResponse", "https://corp.example", "urn:any", &answers, &content);
         saml::soap_envelope(&keys.sign(&outer).expect("signs"))
     })

@@ -101,9 +101,9 @@ async fn saml_assertion_serves_only_its_own_login_and_only_once() -> Result<()> 
     let broker = Broker::open(&realm, json!({}), json!({})).await?;
     let idp = &broker.idp;
     broker.linked_person("alice").await?;
-    let ((mut agent, request), (mut other, others)) =
+    let ((mut agent, request), (mut other, second)) =
         (broker.request(&[]).await?, broker.request(&[]).await?);
-    let (id, other_id) = (request.id(), others.id());
+    let (id, other_id) = (request.id(), second.id());
     let assertion = idp.assertion(Some(&id), "alice", &[]);
     let response = idp.response(Some(&id), &idp.keys.sign(&assertion)?);
 
@@ -111,7 +111,7 @@ async fn saml_assertion_serves_only_its_own_login_and_only_once() -> Result<()> 
     assert_eq!(other.send(&post_form(&idp.endpoint, &response, None)?).await?.status, 400);
     for stolen in [&assertion, &idp.assertion(None, "alice", &[])] {
         let moved = idp.response(Some(&other_id), &idp.keys.sign(stolen)?);
-        assert_page(&broker.post(&mut other, &others, &moved).await?, 400, REQUESTER);
+        assert_page(&broker.post(&mut other, &second, &moved).await?, 400, REQUESTER);
     }
 
     let mut replay = agent.clone();
@@ -119,7 +119,7 @@ async fn saml_assertion_serves_only_its_own_login_and_only_once() -> Result<()> 
     let again = broker.post(&mut replay, &request, &response).await?;
     assert_eq!(parameter(&again.url, "error_description")?, "authentication_expired");
     let same_id = idp.response(Some(&other_id), &idp.keys.sign(&assertion.replace(&id, &other_id))?);
-    assert_page(&broker.post(&mut other, &others, &same_id).await?, 400, TIMEOUT);
+    assert_page(&broker.post(&mut other, &second, &same_id).await?, 400, TIMEOUT);
     Ok(())
 }
 
