@@ -38,6 +38,7 @@ mod passkeys;
 mod races;
 mod recovery_codes;
 mod saml_libraries;
+mod saml_names;
 mod shop;
 mod versions;
 

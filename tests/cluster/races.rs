@@ -307,6 +307,7 @@ async fn single_use_and_revocation_hold_under_concurrency_across_nodes() -> Resu
     abuse_limits::failed_logins_are_counted_across_nodes(&nodes).await?;
     over_everywhere(&nodes).await?;
     pushed_request_yields_one_code(&nodes).await?;
+    super::saml_names::first_logins_get_one_persistent_name(&nodes).await?;
     taken_once(&mut nodes, false).await?;
     taken_once(&mut nodes, true).await
 }

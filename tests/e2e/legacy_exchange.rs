@@ -1,5 +1,6 @@
 //! Token exchange version 1. Except where a test says so, Keycloak 26 with the same features gives the same answers.
 
+mod assertions;
 mod providers;
 
 use anyhow::{Context as _, Result};

@@ -5,5 +5,8 @@ mod artifacts;
 mod broker;
 mod broker_mappers;
 mod broker_refusals;
+mod mappers;
+mod name_ids;
+mod policies;
 mod refusals;
 mod sso;
