@@ -54,7 +54,6 @@ pub(crate) struct Authentication<'a> {
     pub(crate) class_ref: Option<&'a str>,
     /// The level of authentication; `None` if the flow has no levels.
     pub(crate) level: Option<i64>,
-    pub(crate) auth_time: UnixMs,
     pub(crate) now: UnixMs,
 }
 
@@ -116,7 +115,8 @@ pub(crate) async fn assertion(core: &Core, authentication: Authentication<'_>) -
     let not_before = now.minus(CLOCK_SKEW);
     let end = |of_realm| Some(not_before.plus(lifespan(&client.client, of_realm)));
     let statement = client.client.is_attribute(attribute::AUTHN_STATEMENT).then(|| AuthnStatement {
-        instant: authentication.auth_time,
+        // As in Keycloak. Spring Security SAML refuses an instant that is older than two hours, and a session lasts ten.
+        instant: now,
         session_index: Some(session_index(&session.sid, &client.client.id)),
         session_not_on_or_after: Some(now.plus(realm.session_max(false))),
         class_ref: Some(

@@ -51,7 +51,6 @@ pub async fn response(core: &Core, request: ExampleRequest<'_>) -> Result<Option
         in_response_to: None,
         class_ref: None,
         level: None,
-        auth_time: now,
         now,
     };
     let assertion = assertions::assertion(core, authentication).await?;

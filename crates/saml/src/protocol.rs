@@ -75,7 +75,6 @@ impl SamlProtocol {
             in_response_to: sign_on.in_response_to(),
             class_ref: sign_on.class_ref.as_deref().filter(|_| finished.level >= request.level),
             level: finished.level,
-            auth_time: finished.auth_time,
             now: granted.now,
         };
         let response = assertions::response(&self.core, authentication).await?;

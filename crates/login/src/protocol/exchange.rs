@@ -1,5 +1,7 @@
 //! The input and result of a token exchange whose target client uses another protocol than OAuth.
 
+use std::sync::Arc;
+
 use keyraft_cluster::{command::NewClientSession, session::UserSession};
 use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{DurationMs, UnixMs};
@@ -8,7 +10,7 @@ use keyraft_model::{DurationMs, UnixMs};
 #[derive(Clone, Copy, Debug)]
 pub struct AssertionRequest<'a> {
     /// The realm.
-    pub realm: &'a RealmView,
+    pub realm: &'a Arc<RealmView>,
     /// The realm's issuer.
     pub issuer: &'a str,
     /// The client that the assertion is for.

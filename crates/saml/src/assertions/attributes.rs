@@ -40,7 +40,10 @@ fn written_by(mapper: &ProtocolMapper, subject: &Subject<'_>) -> Vec<Attribute> 
             subject.session_notes.get(setting("note")).cloned().into_iter().collect()
         }
         "saml-hardcode-attribute-mapper" => {
-            return vec![configured(mapper, vec![setting("attribute.value").to_owned()])];
+            return vec![configured(
+                mapper,
+                mapper.config("attribute.value").map(str::to_owned).into_iter().collect(),
+            )];
         }
         "saml-group-membership-mapper" => {
             let names = user_values::group_names(realm, user, mapper.is_config("full.path"));

@@ -78,6 +78,7 @@ pub struct Attribute {
     /// `NameFormat`.
     pub name_format: Option<String>,
     /// The values. When read, a `NameID` gives its text, other elements their XML, and a nil value nothing.
+    /// No value is written as a nil value.
     pub values: Vec<String>,
 }
 
@@ -321,10 +322,14 @@ impl Attribute {
         let values = self.values.iter().map(|value| {
             text_element(SAML, "AttributeValue", value).declaring(XS).with_qualified(XSI, "type", "xs:string")
         });
+        let nil = self.values.is_empty().then(|| {
+            let value = Element::new(SAML, "AttributeValue").declaring(XS);
+            value.with_qualified(XSI, "nil", "true").with_qualified(XSI, "type", "xs:string")
+        });
         Element::new(SAML, "Attribute")
             .with_some("FriendlyName", self.friendly_name.as_ref())
             .with("Name", &self.name)
             .with_some("NameFormat", self.name_format.as_ref())
-            .with_children(values)
+            .with_children(values.chain(nil))
     }
 }
