@@ -13,6 +13,6 @@ pub(crate) mod upstream;
 pub mod users;
 
 pub use self::{
-    sessions::{SamlSession, UpstreamLogoutError, UpstreamVisit, is_brokered, logout_request_expiry},
+    sessions::{SamlSession, UpstreamLogoutError, UpstreamVisit, is_brokered},
     tokens::BrokerTokenError,
 };

@@ -62,6 +62,11 @@ pub(crate) async fn post(
         Err(rejection) => return rejection,
     };
     let decoded = Received::from_form(form.iter());
+    if let Ok(Some(received)) = &decoded
+        && let Some(page) = logout::repost(&req, &form, received)
+    {
+        return page;
+    }
     Box::pin(receive(&saml, req, &query, Arrival { binding: Binding::Post, fields: &form, decoded })).await
 }
 

@@ -27,19 +27,6 @@ pub(crate) struct Delivery<'a> {
 }
 
 impl Delivery<'_> {
-    /// Signs a message if the client wants documents signed, and returns the redirect or the form that carries it.
-    pub(crate) async fn send(
-        self,
-        core: &Core,
-        parameter: Parameter,
-        message: Element,
-    ) -> Result<Response, Error> {
-        if self.binding == Binding::Artifact {
-            return self.send_artifact(core, &Locales::default(), &message, None).await;
-        }
-        self.send_directly(&Locales::default(), parameter, message)
-    }
-
     /// Returns the form of the POST binding, or else the redirect, with the message itself.
     pub(crate) fn send_directly(
         self,

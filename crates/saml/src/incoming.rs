@@ -21,12 +21,12 @@ use url::Url;
 pub(crate) use self::refusal::quoted;
 pub use self::refusal::{Failure, Refusal};
 use crate::{
-    client, descriptor,
+    client, descriptor, logout,
     sign_on::{self, Plan},
 };
 
 /// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
-const MAX_AGE_HOURS: i64 = 24;
+pub(crate) const MAX_AGE_HOURS: i64 = 24;
 /// The maximum length of a message's `ID`, in bytes.
 const MAX_ID: usize = 1_024;
 
@@ -185,9 +185,9 @@ impl<'a> Endpoint<'a> {
             }
             Kind::LogoutRequest => {
                 let keys = keyraft_core::saml::decryption_keys(self.realm, None);
-                check_header(
-                    &LogoutRequest::read(message, &keys).map_err(|error| unreadable(&error))?.header,
-                )?;
+                let request = LogoutRequest::read(message, &keys).map_err(|error| unreadable(&error))?;
+                check_header(&request.header)?;
+                logout::check_expiry(&request, accepted.now)?;
                 let by_redirect = accepted.binding == Binding::Redirect;
                 self.run_policies(client, Event::SamlLogoutRequest { by_redirect })?;
                 Ok(Step::LogoutRequest)

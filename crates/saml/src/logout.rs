@@ -1,17 +1,46 @@
-//! Single logout.
-#![allow(unused, clippy::pedantic, clippy::todo, reason = "SEAM")]
+//! Single logout (SAML Profiles, section 4.4): handles the `LogoutRequest` and `LogoutResponse` of a client.
+//!
+//! [`keyraft_login::logout`] ends the sessions and leads the browser to their other participants.
 
-use axum::response::Response;
-use keyraft_cluster::command::LogoutNotification;
-use keyraft_core::{ClientView, Core, Error, RealmView};
-use keyraft_login::realm_request::RealmRequest;
-use keyraft_model::UnixMs;
-use keyraft_wire::saml::xml::Element;
+mod back_channel;
+mod front_channel;
+mod selection;
 
-use crate::{
-    Saml,
-    incoming::{Accepted, Failure},
+use axum::response::{IntoResponse as _, Response};
+use http::header::ORIGIN;
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{Error, saml::decryption_keys};
+use keyraft_login::{
+    error_pages,
+    identity::IDENTITY,
+    logout::{Awaited, Initiator, Logout, Sequence, saml_status},
+    realm_request::RealmRequest,
 };
+use keyraft_model::{DurationMs, Event, EventType, UnixMs};
+use keyraft_web::{CookieJar, Fields, Frame, Page, pages::FormPostPage};
+use keyraft_wire::saml::{
+    binding::{Binding, Received},
+    message::{Header, LogoutRequest, ResponseKind, Status, StatusResponse},
+    uri,
+    xml::{Element, SAMLP},
+};
+
+pub(crate) use self::{
+    back_channel::notify,
+    front_channel::{send, visit},
+};
+use self::{front_channel::Reply, selection::Selection};
+use crate::{
+    Saml, descriptor,
+    incoming::{Accepted, Failure, MAX_AGE_HOURS, Refusal, unreadable},
+};
+
+/// The difference between clocks that is tolerated for `NotOnOrAfter`.
+const TOLERANCE: DurationMs = DurationMs::from_secs(60);
+/// The field that marks a form which this server's own page has posted.
+const REPOSTED: &str = "reposted";
+const INVALID_REQUEST: &str = "invalid_logout_request";
+const INVALID_RESPONSE: &str = "invalid_logout_response";
 
 /// Handles a `LogoutRequest` that came through the browser.
 pub(crate) async fn request(
@@ -19,16 +48,33 @@ pub(crate) async fn request(
     req: &RealmRequest,
     accepted: Accepted,
 ) -> Result<Response, Failure> {
-    todo!()
-}
-
-/// Handles a `LogoutResponse` that came through the browser.
-pub(crate) async fn response(
-    saml: &Saml,
-    req: &RealmRequest,
-    accepted: Accepted,
-) -> Result<Response, Failure> {
-    todo!()
+    let query = Fields::default();
+    let logout = Logout { login: &saml.login, req, query: &query };
+    let request = consume(saml, req, &accepted).await?;
+    let own = logout.own_session().await?;
+    let selection = Selection::of(&saml.core, &req.realm, &accepted, &request, own.clone()).await?;
+    let reply = Reply {
+        request_id: request.header.id.clone(),
+        relay_state: accepted.relay_state.clone(),
+        binding: front_channel::reply_binding(&accepted, &selection),
+        is_unknown: selection.is_unknown(),
+    };
+    let mut sequence = sequence_for(&accepted, serde_json::json!(reply));
+    let own = own.filter(|own| selection.sessions.iter().any(|session| session.sid == own.sid));
+    let url = reply.binding.and_then(|binding| front_channel::url(req, &accepted.client.client, binding));
+    let ending = Ending {
+        saml,
+        logout,
+        accepted: &accepted,
+        request: &request,
+        reply: reply.binding.zip(url.as_deref()),
+    };
+    ending.run(&mut sequence, &selection, own.as_deref()).await?;
+    let mut response = Box::pin(logout.start(sequence)).await?;
+    if own.is_some() {
+        logout.clear_cookies(response.headers_mut());
+    }
+    Ok(response)
 }
 
 /// Handles a `LogoutRequest` that came by SOAP, and returns the unsigned `LogoutResponse`.
@@ -37,16 +83,178 @@ pub(crate) async fn soap_request(
     req: &RealmRequest,
     accepted: &Accepted,
 ) -> Result<Element, Failure> {
-    todo!()
+    let query = Fields::default();
+    let logout = Logout { login: &saml.login, req, query: &query };
+    let request = consume(saml, req, accepted).await?;
+    let selection = Selection::of(&saml.core, &req.realm, accepted, &request, None).await?;
+    let mut sequence = sequence_for(accepted, serde_json::Value::Null);
+    let ending = Ending { saml, logout, accepted, request: &request, reply: None };
+    ending.run(&mut sequence, &selection, None).await?;
+    let response = StatusResponse {
+        header: Header::new(&req.issuer, None, accepted.now),
+        in_response_to: Some(request.header.id),
+        status: status(selection.is_unknown(), sequence.is_partial()),
+    };
+    Ok(response.to_element(ResponseKind::Logout))
 }
 
-/// Sends a client a `LogoutRequest` by the back channel.
-pub(crate) async fn notify(
-    core: &Core,
-    realm: &RealmView,
-    client: &ClientView,
-    notification: &LogoutNotification,
-    now: UnixMs,
-) -> Result<(), Error> {
-    todo!()
+/// Handles a `LogoutResponse` that came through the browser.
+pub(crate) async fn response(
+    saml: &Saml,
+    req: &RealmRequest,
+    accepted: Accepted,
+) -> Result<Response, Failure> {
+    let query = Fields::default();
+    let logout = Logout { login: &saml.login, req, query: &query };
+    let client = &accepted.client.client;
+    let response = StatusResponse::read(&accepted.message, ResponseKind::Logout)
+        .map_err(|error| unreadable(&error).of(client))?;
+    let status = &response.status;
+    // A client that does not know the user has no session left either.
+    let is_gone = status.is_success() || status.detail.as_deref() == Some(uri::STATUS_UNKNOWN_PRINCIPAL);
+    let is_complete = is_gone && status.detail.as_deref() != Some(uri::STATUS_PARTIAL_LOGOUT);
+    let key = response.in_response_to.as_deref().unwrap_or_default();
+    let next = Box::pin(logout.resume(key, &Awaited::Client(client.id.clone()), is_complete)).await?;
+    let next = next.ok_or_else(|| {
+        Refusal::invalid(INVALID_RESPONSE, "InResponseTo names no logout that waits for this client")
+            .of(client)
+    })?;
+    if !is_gone {
+        saml.core.events.emit(&error_event(
+            logout,
+            &accepted,
+            "logout_failed",
+            "the client reported a failure",
+        ));
+    }
+    Ok(next)
+}
+
+/// Checks that a request has not expired.
+pub(crate) fn check_expiry(request: &LogoutRequest, now: UnixMs) -> Result<(), Refusal> {
+    if now >= expiry(request) {
+        return Err(Refusal::invalid(INVALID_REQUEST, "NotOnOrAfter has passed"));
+    }
+    Ok(())
+}
+
+/// Returns the time from which a request is refused.
+fn expiry(request: &LogoutRequest) -> UnixMs {
+    let too_old = request.header.issue_instant.plus(DurationMs::from_secs(MAX_AGE_HOURS * 3_600));
+    request.not_on_or_after.into_iter().fold(too_old, UnixMs::min).plus(TOLERANCE)
+}
+
+/// Reads a request, and consumes its `ID` if it is signed. An unsigned one could be written anew, and creates no state.
+async fn consume(saml: &Saml, req: &RealmRequest, accepted: &Accepted) -> Result<LogoutRequest, Failure> {
+    let client = &accepted.client.client;
+    let request = LogoutRequest::read(&accepted.message, &decryption_keys(&req.realm, None))
+        .map_err(|error| unreadable(&error).of(client))?;
+    if !accepted.message.is_signed() {
+        return Ok(request);
+    }
+    let valid = accepted.now..expiry(&request);
+    match saml.core.take_saml_id(&req.realm.id, client.id.as_str(), &request.header.id, valid).await {
+        // A lack of memory must not keep a user signed in.
+        Ok(true) | Err(Error::Busy) => Ok(request),
+        Ok(false) => Err(Refusal::invalid(INVALID_REQUEST, "the request was already used").of(client).into()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns a page that posts a `LogoutRequest` again from this server's origin, if its browser may have withheld the
+/// session's cookie. Browsers do so for a cross-site POST over plain HTTP, and only they send `Origin`.
+pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &Received) -> Option<Response> {
+    let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
+    let may_lack_cookie =
+        req.headers.contains_key(ORIGIN) && cookies.get(IDENTITY).is_none() && !req.origin.https;
+    if !may_lack_cookie || form.has(REPOSTED) || !received.document.is(SAMLP, "LogoutRequest") {
+        return None;
+    }
+    let known = form.iter().filter(|(name, _)| ["SAMLRequest", "RelayState"].contains(name));
+    let fields: Vec<_> = known.chain([(REPOSTED, "true")]).collect();
+    let (t, action) = (error_pages::texts(req, &Fields::default()), descriptor::endpoint(&req.issuer));
+    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    Some(
+        Page::new(&FormPostPage { t: &t, frame: &frame, action: &action, fields: &fields }, &t)
+            .into_response(),
+    )
+}
+
+fn sequence_for(accepted: &Accepted, state: serde_json::Value) -> Sequence {
+    Sequence::new(Initiator::Client { id: accepted.client.client.id.clone(), state })
+}
+
+/// Returns the status for a request. `is_unknown` means that it named no session that its client may end.
+fn status(is_unknown: bool, is_partial: bool) -> Status {
+    if !is_unknown {
+        return saml_status(is_partial);
+    }
+    let detail = Some(uri::STATUS_UNKNOWN_PRINCIPAL.to_owned());
+    Status { code: uri::STATUS_REQUESTER.to_owned(), detail, message: None }
+}
+
+fn error_event(logout: Logout<'_>, accepted: &Accepted, error: &str, reason: &str) -> Event {
+    let mut event = logout.event(EventType::LogoutError, Some(&accepted.client.client.client_id));
+    event.error = Some(error.to_owned());
+    event.details.insert("reason".to_owned(), reason.to_owned());
+    event
+}
+
+/// A request that has passed its checks.
+#[derive(Clone, Copy)]
+struct Ending<'a> {
+    saml: &'a Saml,
+    logout: Logout<'a>,
+    accepted: &'a Accepted,
+    request: &'a LogoutRequest,
+    /// The binding and URL of the response, if the browser carries it.
+    reply: Option<(Binding, &'a str)>,
+}
+
+impl Ending<'_> {
+    /// Ends the selected sessions, of which `own` is the browser's, and emits the events.
+    async fn run(
+        self,
+        sequence: &mut Sequence,
+        selection: &Selection,
+        own: Option<&UserSession>,
+    ) -> Result<(), Failure> {
+        let events = &self.saml.core.events;
+        if let Some(reason) = selection.refusal {
+            sequence.mark_partial();
+            events.emit(&error_event(self.logout, self.accepted, "user_session_not_found", reason));
+        }
+        for session in &selection.sessions {
+            let is_own = own.is_some_and(|own| own.sid == session.sid);
+            if let Some(ended) = Box::pin(self.logout.end(sequence, session, is_own)).await? {
+                events.emit(&self.event(ended).await);
+            }
+        }
+        Ok(())
+    }
+
+    async fn event(self, ended: UserSession) -> Event {
+        let user = self.saml.core.user(&self.logout.req.realm, &ended.user).await.ok().flatten();
+        let mode = match self.reply.map_or(self.accepted.binding, |(binding, _)| binding) {
+            Binding::Redirect => "get",
+            Binding::Post => "post",
+            Binding::Artifact => "artifact",
+            Binding::Soap => "soap",
+        };
+        let details = [
+            ("auth_method", Some("saml")),
+            ("redirect_uri", self.reply.map(|(_, url)| url)),
+            ("response_mode", Some(mode)),
+            ("username", user.as_ref().map(|user| user.user.username.as_str())),
+            ("SAML_LOGOUT_REQUEST_ID", Some(self.request.header.id.as_str())),
+        ];
+        let details =
+            details.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.to_owned())));
+        Event {
+            user_id: Some(ended.user.to_string()),
+            session_id: Some(ended.sid),
+            details: details.collect(),
+            ..self.logout.event(EventType::Logout, Some(&self.accepted.client.client.client_id))
+        }
+    }
 }

@@ -5,19 +5,20 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_cluster::{
     command::{LogoutNotification, NewClientSession},
-    session::{Kind, Notes},
+    session::{ClientSession, Kind, Notes},
 };
 use keyraft_core::{ClientView, Core, Error, RealmView, realm::limits};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{
     error_pages::{self, ErrorMessage},
+    logout::{FrontChannel, LogoutMessage},
     protocol::{
         AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted,
         LoginRequest, Protocol, Unsolicited,
     },
     realm_request::RealmRequest,
 };
-use keyraft_model::{EventType, UnixMs, saml_attribute};
+use keyraft_model::{Client, EventType, UnixMs, saml_attribute};
 use keyraft_web::{RequestOrigin, page::redirect};
 use keyraft_wire::saml::{
     assertion::NameId,
@@ -245,6 +246,25 @@ impl Protocol for SamlProtocol {
         request: AssertionRequest<'a>,
     ) -> BoxFuture<'a, Result<Exchanged, Error>> {
         Box::pin(crate::assertions::exchange::assertion(&self.core, request))
+    }
+
+    fn front_channel(
+        &self,
+        req: &RealmRequest,
+        client: &Client,
+        sid: &str,
+        session: &ClientSession,
+    ) -> Option<FrontChannel> {
+        crate::logout::visit(req, client, sid, session)
+    }
+
+    fn send_logout<'a>(
+        &'a self,
+        req: &'a RealmRequest,
+        client: &'a Client,
+        message: LogoutMessage<'a>,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(crate::logout::send(&self.core, req, client, message))
     }
 
     fn notify_logout<'a>(

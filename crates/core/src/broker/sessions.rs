@@ -14,11 +14,7 @@ use keyraft_federation::{
 use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
 use keyraft_store::broker_sessions::{self, Key, Upstream};
 
-pub use self::{
-    inbound::UpstreamLogoutError,
-    outbound::UpstreamVisit,
-    saml::{SamlSession, logout_request_expiry},
-};
+pub use self::{inbound::UpstreamLogoutError, outbound::UpstreamVisit, saml::SamlSession};
 use super::tokens::{Row, succeed};
 use crate::{Core, Error, RealmView};
 

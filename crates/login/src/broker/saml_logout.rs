@@ -27,6 +27,7 @@ use keyraft_wire::{
 use super::providers;
 use crate::{
     browser_request::BrowserRequest,
+    error_pages,
     login::Login,
     logout::{Awaited, Initiator, Logout, Sequence, saml_status},
     view,
@@ -82,7 +83,7 @@ pub(super) async fn receive(
             emit_error(logout, provider, "user_session_not_found");
             view::error_at(&browser, StatusCode::BAD_REQUEST, "identityProviderUnexpectedErrorMessage")
         }
-        Failure::Server(error) => view::unavailable_without_realm(&req.headers, req.origin.at, &error),
+        Failure::Server(error) => error_pages::unavailable(&req, &error),
     })
 }
 
@@ -165,9 +166,7 @@ pub(crate) async fn request(
     session: &SamlSession,
     id: &str,
 ) -> Result<Response, Error> {
-    let write = |header| {
-        session.logout_request(&logout.req.realm, Header { id: id.to_owned(), ..header }).to_element()
-    };
+    let write = |header| session.logout_request(Header { id: id.to_owned(), ..header }).to_element();
     send(logout, alias, (Parameter::Request, Some(id)), write).await?.ok_or(Error::NotFound("logout URL"))
 }
 
@@ -212,7 +211,7 @@ async fn send(
     }
     let fields = outgoing.into_fields().map_err(unwritable)?;
     let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    let t = logout.texts();
+    let t = error_pages::texts(req, logout.query);
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     Ok(Some(
         Page::new(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t).into_response(),

@@ -4,12 +4,12 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{ClientView, Error};
 use keyraft_model::{UnixMs, client_attribute};
-use keyraft_web::{Frame, Locales, Messages, Page, layout::Link, page::redirect};
+use keyraft_web::{Frame, Page, layout::Link, page::redirect};
 use keyraft_wire::oauth::redirect_uri;
 use serde::{Deserialize, Serialize};
 
 use super::{Awaited, Logout, steps::RETURN_LIFESPAN};
-use crate::pages::signed_out;
+use crate::{error_pages, pages::signed_out};
 
 /// The purpose of the key that seals the `state`.
 const PURPOSE: &str = "upstream sign-out";
@@ -74,14 +74,9 @@ impl Logout<'_> {
         })
     }
 
-    /// Returns the messages in the caller's language.
-    pub(crate) fn texts(self) -> Messages {
-        Messages::for_locale(&self.req.realm.settings, &Locales::read(&self.req.headers, self.query))
-    }
-
     /// Renders the "signed out" page, with a link to `next` or else to the client.
-    pub(crate) fn signed_out_page(self, client: Option<&ClientView>, next: Option<String>) -> Response {
-        let t = client.iter().fold(self.texts(), |t, client| t.for_client(&client.client));
+    pub(super) fn signed_out_page(self, client: Option<&ClientView>, next: Option<String>) -> Response {
+        let t = error_pages::texts_of_client(self.req, self.query, client);
         let name = client.map(|client| t.resolve(client.client.title()).into_owned());
         let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root).to(name.as_deref());
         let heading = t.get("successLogout");

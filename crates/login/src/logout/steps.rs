@@ -17,7 +17,8 @@ use serde_json::Value;
 
 use super::{Awaited, Initiator, Logout, LogoutMessage, Sequence};
 use crate::{
-    broker::saml_logout, browser_request::BrowserRequest, login::Login, pages::SigningOutPage, view,
+    broker::saml_logout, browser_request::BrowserRequest, error_pages, login::Login, pages::SigningOutPage,
+    view,
 };
 
 /// The time within which the browser must return from a step.
@@ -47,7 +48,7 @@ impl Logout<'_> {
                 Some(format!("{}/login-actions/{ENDPOINT}?key={key}", self.req.issuer))
             }
         };
-        let t = self.texts();
+        let t = error_pages::texts(self.req, self.query);
         let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
         let origins = frames.iter().filter_map(|frame| redirect_uri::origin(&frame.href)).map(str::to_owned);
         let policy = ContentPolicy::Frames(origins.collect());
@@ -170,6 +171,6 @@ pub(crate) async fn after_frames(State(login): State<Login>, browser: BrowserReq
     match logout.resume(browser.query.get("key").unwrap_or_default(), &Awaited::Frames, true).await {
         Ok(Some(response)) => response,
         Ok(None) => view::error_at(&browser, StatusCode::BAD_REQUEST, "sessionNotActiveMessage"),
-        Err(error) => view::unavailable_without_realm(&browser.headers, browser.origin.at, &error),
+        Err(error) => error_pages::unavailable(&req, &error),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_federation::saml::{NAME_ID_NOTE, SESSION_INDEX_NOTE, Settings, name_id_from_note};
-use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
+use keyraft_model::IdentityProvider;
 use keyraft_store::broker_sessions::Selector;
 use keyraft_wire::saml::{
     Error as SamlError,
@@ -39,21 +39,15 @@ impl SamlSession {
         &self.name_id.value
     }
 
-    /// Returns the request that ends this session. As in Keycloak, it expires after `accessCodeLifespan`.
-    pub fn logout_request(&self, realm: &RealmView, header: Header) -> LogoutRequest {
+    /// Returns the request that ends this session.
+    pub fn logout_request(&self, header: Header) -> LogoutRequest {
         LogoutRequest {
-            not_on_or_after: logout_request_expiry(realm, header.issue_instant),
+            not_on_or_after: None,
             header,
             name_id: self.name_id.clone(),
             session_indexes: self.index.iter().cloned().collect(),
         }
     }
-}
-
-/// Returns the `NotOnOrAfter` of a `LogoutRequest` that is issued at `now`.
-pub fn logout_request_expiry(realm: &RealmView, now: UnixMs) -> Option<UnixMs> {
-    let secs = realm.settings.access_code_lifespan;
-    (secs > 0).then(|| now.plus(DurationMs::from_secs(secs)))
 }
 
 impl Core {
@@ -104,7 +98,7 @@ impl Core {
             return Ok(());
         };
         let header = Header::new(&settings.entity_id(issuer), Some(url), self.sessions.view().await?.now());
-        let fields = form(realm, settings, &upstream.logout_request(realm, header))
+        let fields = form(realm, settings, &upstream.logout_request(header))
             .map_err(|error| Error::Internal(error.to_string()))?;
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
         match self.outbound.post_form(url, UrlSource::Administrator, &fields).await {

@@ -1,0 +1,209 @@
+//! Sends logout messages to clients through the browser, by Keycloak's choice of binding and URL.
+
+use axum::response::Response;
+use keyraft_cluster::session::ClientSession;
+use keyraft_core::{Core, Error};
+use keyraft_login::{
+    logout::{FrontChannel, LogoutMessage},
+    realm_request::RealmRequest,
+};
+use keyraft_model::{Client, UnixMs, saml_attribute};
+use keyraft_web::{Fields, Locales};
+use keyraft_wire::{
+    oauth::redirect_uri,
+    saml::{
+        assertion::NameId,
+        binding::{Binding, Parameter},
+        message::{Header, LogoutRequest, ResponseKind, StatusResponse},
+        xml::Element,
+    },
+};
+use serde::{Deserialize, Serialize};
+
+use super::{selection::Selection, status};
+use crate::{
+    assertions::{noted_name_id, session_index},
+    client::document_signer,
+    delivery::{Delivery, unwritable},
+    incoming::Accepted,
+    protocol::BINDING_NOTE,
+};
+
+/// The request that a client gets when its turn comes.
+#[derive(Debug, Serialize, Deserialize)]
+struct Visit {
+    sid: String,
+    name_id: NameId,
+    binding: Binding,
+}
+
+/// The response that the initiator gets at the end.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Reply {
+    pub(super) request_id: String,
+    pub(super) relay_state: Option<String>,
+    /// `None` if the client has no logout URL.
+    pub(super) binding: Option<Binding>,
+    /// Whether the request named no session that the client may end.
+    pub(super) is_unknown: bool,
+}
+
+/// Returns the visit to an enabled client that has a logout URL.
+pub(crate) fn visit(
+    req: &RealmRequest,
+    client: &Client,
+    sid: &str,
+    session: &ClientSession,
+) -> Option<FrontChannel> {
+    let binding = choose(client, login_binding(session), true).filter(|_| client.enabled)?;
+    url(req, client, binding)?;
+    let visit = Visit { sid: sid.to_owned(), name_id: noted_name_id(session)?, binding };
+    Some(FrontChannel::Visit(serde_json::json!(visit)))
+}
+
+/// Returns the binding of the response to a request.
+pub(super) fn reply_binding(accepted: &Accepted, selection: &Selection) -> Option<Binding> {
+    let client = &accepted.client.client;
+    let mut logins = selection.sessions.iter().filter_map(|session| session.clients.get(&client.id));
+    let by_artifact = logins.any(|session| login_binding(session) == Binding::Artifact);
+    // An artifact's message is stored, which an unauthenticated caller must not cause.
+    let may_store = accepted.message.is_signed() || !selection.sessions.is_empty();
+    choose(client, if by_artifact { Binding::Artifact } else { accepted.binding }, may_store)
+}
+
+fn login_binding(session: &ClientSession) -> Binding {
+    match session.notes.get(BINDING_NOTE).map(String::as_str) {
+        Some("post") => Binding::Post,
+        Some("artifact") => Binding::Artifact,
+        _ => Binding::Redirect,
+    }
+}
+
+/// Returns the first binding that has a URL of its own: a forced one, the `usual` one, or any. Without such a URL, the
+/// admin URL serves.
+fn choose(client: &Client, usual: Binding, may_store: bool) -> Option<Binding> {
+    let forces_post = client.is_attribute(saml_attribute::FORCE_POST_BINDING);
+    let forced = [
+        forces_post.then_some(Binding::Post),
+        client.is_attribute(saml_attribute::ARTIFACT_BINDING).then_some(Binding::Artifact),
+    ];
+    let mut bindings =
+        forced.into_iter().flatten().chain([usual, Binding::Redirect, Binding::Post, Binding::Artifact]);
+    let own =
+        bindings.find(|one| own_url(client, *one).is_some() && (may_store || *one != Binding::Artifact));
+    let by_admin_url = if forces_post || usual == Binding::Post { Binding::Post } else { Binding::Redirect };
+    own.or_else(|| filled(client.admin_url.as_deref()).map(|_| by_admin_url))
+}
+
+fn own_url(client: &Client, binding: Binding) -> Option<&str> {
+    filled(client.attribute(match binding {
+        Binding::Redirect => saml_attribute::LOGOUT_URL_REDIRECT,
+        Binding::Post => saml_attribute::LOGOUT_URL_POST,
+        Binding::Artifact => saml_attribute::LOGOUT_URL_ARTIFACT,
+        Binding::Soap => return None,
+    }))
+}
+
+fn filled(url: Option<&str>) -> Option<&str> {
+    url.map(str::trim).filter(|url| !url.is_empty())
+}
+
+/// Returns a client's logout URL for a binding.
+pub(super) fn url(req: &RealmRequest, client: &Client, binding: Binding) -> Option<String> {
+    let url = own_url(client, binding).or(filled(client.admin_url.as_deref()));
+    // Resolves a path against the root URL, and admits only http and https: other schemes could run as script.
+    redirect_uri::home(client.root_url.as_deref(), Some(url?), req.client_base(client))
+}
+
+/// Writes the `LogoutRequest` for a client's part in the session `sid`.
+pub(super) fn logout_request(client: &Client, header: Header, sid: &str, name_id: NameId) -> Element {
+    let session_indexes = vec![session_index(sid, &client.id)];
+    LogoutRequest { header, not_on_or_after: None, name_id, session_indexes }.to_element()
+}
+
+/// Returns the response that carries a message to a client; `None` if it has no logout URL.
+pub(crate) async fn send(
+    core: &Core,
+    req: &RealmRequest,
+    client: &Client,
+    message: LogoutMessage<'_>,
+) -> Result<Option<Response>, Error> {
+    let unreadable = |error: serde_json::Error| Error::Internal(error.to_string());
+    let (realm, origin, now) = (&*req.realm, &req.origin, core.sessions.view().await?.now());
+    let (parameter, binding, url, relay_state, element) = match message {
+        LogoutMessage::Request { id, state } => {
+            let Visit { sid, name_id, binding } = Visit::deserialize(state).map_err(unreadable)?;
+            let Some(url) = url(req, client, binding) else { return Ok(None) };
+            let header = Header { id: id.to_owned(), ..header(req, client, (binding, &url), now)? };
+            (Parameter::Request, binding, url, None, logout_request(client, header, &sid, name_id))
+        }
+        LogoutMessage::Response { state, is_partial } => {
+            let reply = Reply::deserialize(state).map_err(unreadable)?;
+            let Some(binding) = reply.binding else { return Ok(None) };
+            let Some(url) = url(req, client, binding) else { return Ok(None) };
+            let response = StatusResponse {
+                header: header(req, client, (binding, &url), now)?,
+                in_response_to: Some(reply.request_id),
+                status: status(reply.is_unknown, is_partial),
+            };
+            (Parameter::Response, binding, url, reply.relay_state, response.to_element(ResponseKind::Logout))
+        }
+    };
+    let locales = Locales::read(&req.headers, &Fields::default());
+    let delivery =
+        Delivery { realm, origin, client, binding, url: &url, relay_state: relay_state.as_deref() };
+    if binding != Binding::Artifact {
+        return delivery.send_directly(&locales, parameter, element).map(Some);
+    }
+    let by_post = client.is_attribute(saml_attribute::FORCE_POST_BINDING);
+    let binding = if by_post { Binding::Post } else { Binding::Redirect };
+    Delivery { binding, ..delivery }.send_artifact(core, &locales, &element, None).await.map(Some)
+}
+
+/// Starts a message to `url`. A signed redirect names its key if the client wants that.
+fn header(
+    req: &RealmRequest,
+    client: &Client,
+    (binding, url): (Binding, &str),
+    now: UnixMs,
+) -> Result<Header, Error> {
+    let wants_hint = binding == Binding::Redirect && client.is_attribute(saml_attribute::KEY_INFO_EXTENSION);
+    let signer = if wants_hint { document_signer(&req.realm, client).map_err(unwritable)? } else { None };
+    Ok(Header {
+        key_hint: signer.and_then(|signer| signer.key_name()),
+        ..Header::new(&req.issuer, Some(url), now)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use saml_attribute::{FORCE_POST_BINDING, LOGOUT_URL_ARTIFACT, LOGOUT_URL_POST, LOGOUT_URL_REDIRECT};
+
+    use super::*;
+
+    fn client(keys: &[&str]) -> Client {
+        let attributes = keys.iter().map(|key| ((*key).to_owned(), "true".to_owned())).collect();
+        Client { attributes, ..Client::default() }
+    }
+
+    #[test]
+    fn logout_binding_is_the_forced_or_usual_one_that_has_a_url() {
+        let both = client(&[LOGOUT_URL_POST, LOGOUT_URL_REDIRECT]);
+        let forced = client(&[LOGOUT_URL_POST, LOGOUT_URL_REDIRECT, FORCE_POST_BINDING]);
+        let artifact = client(&[LOGOUT_URL_ARTIFACT]);
+        let admin = Client { admin_url: Some("/saml".into()), ..client(&[FORCE_POST_BINDING]) };
+        let cases = [
+            (&both, Binding::Redirect, true, Some(Binding::Redirect)),
+            (&both, Binding::Post, true, Some(Binding::Post)),
+            (&both, Binding::Artifact, true, Some(Binding::Redirect)),
+            (&forced, Binding::Redirect, true, Some(Binding::Post)),
+            (&artifact, Binding::Redirect, true, Some(Binding::Artifact)),
+            (&artifact, Binding::Redirect, false, None),
+            (&admin, Binding::Redirect, true, Some(Binding::Post)),
+        ];
+
+        for (client, usual, may_store, expected) in cases {
+            assert_eq!(choose(client, usual, may_store), expected, "{usual:?} {:?}", client.attributes);
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Finds the sessions that a client's `LogoutRequest` may end: only those that it takes part in and can name.
+
+use std::sync::Arc;
+
+use keyraft_cluster::{
+    backing::SessionOwner,
+    session::{Kind, UserSession},
+};
+use keyraft_core::{Core, Error, RealmView};
+use keyraft_model::ClientUuid;
+use keyraft_wire::saml::{message::LogoutRequest, uri};
+
+use crate::{assertions::noted_name_id, incoming::Accepted};
+
+/// The most sessions of a client that are searched for a `NameID`.
+const MAX_SEARCHED: usize = 10_000;
+
+const FOREIGN_INDEX: &str = "the SessionIndex was not issued to this client";
+const OTHER_NAME: &str = "the NameID is not the one that this client was given in the session";
+const UNNAMED: &str = "the request has no SessionIndex, and the browser has no session with its NameID";
+const TOO_MANY: &str = "the request has no SessionIndex, and the client has too many sessions to search";
+
+/// The result of the search. Without sessions and without a refusal, the named sessions have already ended.
+#[derive(Debug, Default)]
+pub(super) struct Selection {
+    /// The sessions to end.
+    pub(super) sessions: Vec<Arc<UserSession>>,
+    /// The reason why a session that the request may mean stays.
+    pub(super) refusal: Option<&'static str>,
+}
+
+impl Selection {
+    /// Selects the sessions for a request. `own` is the browser's.
+    pub(super) async fn of(
+        core: &Core,
+        realm: &RealmView,
+        accepted: &Accepted,
+        request: &LogoutRequest,
+        own: Option<Arc<UserSession>>,
+    ) -> Result<Self, Error> {
+        let (client, is_signed) = (&accepted.client.client.id, accepted.message.is_signed());
+        let own = own.filter(|own| own.clients.contains_key(client));
+        let indexes: Vec<_> = request.session_indexes.iter().filter(|index| !index.is_empty()).collect();
+        let mut selection = Self::default();
+        for index in &indexes {
+            let Some((sid, _)) = index.split_once("::").filter(|(_, id)| *id == client.as_str()) else {
+                selection.refusal = Some(FOREIGN_INDEX);
+                continue;
+            };
+            let session = core.sessions.find(realm, sid, Kind::Online).await?;
+            let Some(session) = session.filter(|session| session.clients.contains_key(client)) else {
+                continue;
+            };
+            // Every client of a session knows its `sid`, so the index alone proves nothing. A signature or the session's
+            // cookie does, and admits the service providers that send a name of their own or an earlier transient one.
+            let is_own = own.as_ref().is_some_and(|own| own.sid == sid);
+            if !(is_signed || is_own || has_name(&session, client, request)) {
+                selection.refusal = Some(OTHER_NAME);
+            } else if selection.sessions.iter().all(|known| known.sid != sid) {
+                selection.sessions.push(session);
+            }
+        }
+        if !selection.sessions.is_empty() {
+            return Ok(selection);
+        }
+        // Prevents logout CSRF: a request that any user can obtain for themselves does not name the browser's user.
+        // OneLogin's toolkits name the identity provider if the application passes them no name.
+        let names_no_user = is_signed && request.name_id.format.as_deref() == Some(uri::NAME_ID_ENTITY);
+        if let Some(own) = own.filter(|own| names_no_user || has_name(own, client, request)) {
+            return Ok(Self { sessions: vec![own], refusal: None });
+        }
+        match (indexes.is_empty(), is_signed && !names_no_user) {
+            (true, true) => Self::by_name(core, realm, client, request).await,
+            (true, false) => Ok(Self { sessions: Vec::new(), refusal: Some(UNNAMED) }),
+            (false, _) => Ok(selection),
+        }
+    }
+
+    /// Selects all sessions in which the client was given the request's name (SAML Core, section 3.7.3.2).
+    async fn by_name(
+        core: &Core,
+        realm: &RealmView,
+        client: &ClientUuid,
+        request: &LogoutRequest,
+    ) -> Result<Self, Error> {
+        let owner = SessionOwner::Client(realm.id.clone(), client.clone());
+        let all = core.sessions.page(&owner, Kind::Online, (0, MAX_SEARCHED + 1)).await?;
+        let mut selection =
+            Self { sessions: Vec::new(), refusal: (all.len() > MAX_SEARCHED).then_some(TOO_MANY) };
+        for listed in all {
+            if has_name(&listed, client, request) {
+                selection.sessions.extend(core.sessions.find(realm, &listed.sid, Kind::Online).await?);
+            }
+        }
+        Ok(selection)
+    }
+
+    /// Whether the request is answered with `UnknownPrincipal`.
+    pub(super) fn is_unknown(&self) -> bool {
+        self.sessions.is_empty() && self.refusal.is_some()
+    }
+}
+
+/// Whether the client was given the request's name in a session. Service providers often drop its format.
+fn has_name(session: &UserSession, client: &ClientUuid, request: &LogoutRequest) -> bool {
+    let given = session.clients.get(client).and_then(noted_name_id);
+    given.is_some_and(|given| !given.value.is_empty() && given.value == request.name_id.value)
+}
