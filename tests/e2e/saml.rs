@@ -3,8 +3,10 @@
 mod admin;
 mod artifacts;
 mod broker;
+mod broker_logout;
 mod broker_mappers;
 mod broker_refusals;
+mod logout;
 mod mappers;
 mod name_ids;
 mod policies;
