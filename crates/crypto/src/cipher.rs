@@ -13,6 +13,10 @@ use aws_lc_rs::{
         PublicEncryptingKey,
     },
 };
+use des::{
+    TdesEde3,
+    cipher::{BlockCipherDecrypt as _, KeyInit as _},
+};
 use zeroize::Zeroizing;
 
 use crate::{Error, digest::DigestAlgorithm, keys::PublicKey, random};
@@ -140,7 +144,25 @@ pub fn cbc_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
     }
     let mut buffer = blocks.to_vec();
     DecryptingKey::cbc(cbc_key(key)?).ok()?.decrypt(&mut buffer, DecryptionContext::Iv128(iv.into())).ok()?;
-    let padding = Some(usize::from(*buffer.last()?)).filter(|padding| (1..=BLOCK_BYTES).contains(padding))?;
+    unpad(buffer, BLOCK_BYTES)
+}
+
+/// Like [`cbc_decrypt`] with Triple DES, which some SAML providers still send. Nothing is encrypted with it.
+pub fn triple_des_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
+    const DES_BLOCK_BYTES: usize = 8;
+    let (blocks, []) = encrypted.as_chunks::<DES_BLOCK_BYTES>() else { return None };
+    let cipher = TdesEde3::new_from_slice(key).ok()?;
+    let mut buffer = Vec::with_capacity(encrypted.len());
+    for (previous, block) in blocks.iter().zip(blocks.get(1..)?) {
+        let mut block = (*block).into();
+        cipher.decrypt_block(&mut block);
+        buffer.extend(block.iter().zip(previous).map(|(byte, mask)| byte ^ mask));
+    }
+    unpad(buffer, DES_BLOCK_BYTES)
+}
+
+fn unpad(mut buffer: Vec<u8>, block_bytes: usize) -> Option<Vec<u8>> {
+    let padding = Some(usize::from(*buffer.last()?)).filter(|padding| (1..=block_bytes).contains(padding))?;
     buffer.truncate(buffer.len() - padding);
     Some(buffer)
 }

@@ -7,7 +7,7 @@ use crate::saml::{Error, signature::unsupported, xml::Namespace};
 pub(super) const XENC11: Namespace = Namespace { prefix: "xenc11", uri: "http://www.w3.org/2009/xmlenc11#" };
 pub(super) const MGF1_SHA224: &str = "http://www.w3.org/2009/xmlenc11#mgf1sha224";
 
-/// A content encryption algorithm. Triple DES is absent.
+/// A content encryption algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Cipher {
     pub(super) uri: &'static str,
@@ -19,10 +19,13 @@ pub(super) struct Cipher {
 pub(super) enum Mode {
     Gcm,
     Cbc,
+    /// Triple DES in CBC mode, which is only decrypted.
+    TripleDes,
 }
 
 impl Cipher {
     pub(super) const DEFAULT: Self = Self::new("http://www.w3.org/2009/xmlenc11#aes256-gcm", 32, Mode::Gcm);
+    const TRIPLE_DES: Self = Self::new("http://www.w3.org/2001/04/xmlenc#tripledes-cbc", 24, Mode::TripleDes);
     const ALL: [Self; 6] = [
         Self::DEFAULT,
         Self::new("http://www.w3.org/2009/xmlenc11#aes192-gcm", 24, Mode::Gcm),
@@ -43,10 +46,16 @@ impl Cipher {
             .ok_or_else(|| unsupported("encryption algorithm", uri))
     }
 
+    /// Like [`Self::from_uri`], for content that a peer has encrypted.
+    pub(super) fn for_decryption(uri: &str) -> Result<Self, Error> {
+        if uri == Self::TRIPLE_DES.uri { Ok(Self::TRIPLE_DES) } else { Self::from_uri(uri) }
+    }
+
     pub(super) fn encrypt(self, key: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, keyraft_crypto::Error> {
         match self.mode {
             Mode::Gcm => cipher::gcm_encrypt(key, &[], plaintext),
             Mode::Cbc => cipher::cbc_encrypt(key, plaintext),
+            Mode::TripleDes => Err(keyraft_crypto::Error::KeyUnusable("Triple DES is only decrypted")),
         }
     }
 
@@ -55,6 +64,7 @@ impl Cipher {
             _ if key.len() != self.key_bytes => None,
             Mode::Gcm => cipher::gcm_decrypt(key, &[], encrypted),
             Mode::Cbc => cipher::cbc_decrypt(key, encrypted),
+            Mode::TripleDes => cipher::triple_des_decrypt(key, encrypted),
         }
     }
 }

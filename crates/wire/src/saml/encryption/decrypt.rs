@@ -32,7 +32,7 @@ impl Encrypted {
     /// Reads a wrapper such as `EncryptedAssertion`. Keys are inside `KeyInfo` or beside the data; no URI is followed.
     pub(in crate::saml) fn read(wrapper: &Element) -> Result<Self, Error> {
         let data = wrapper.required(XENC, "EncryptedData")?;
-        let cipher = Cipher::from_uri(algorithm(data.required(XENC, "EncryptionMethod")?))?;
+        let cipher = Cipher::for_decryption(algorithm(data.required(XENC, "EncryptionMethod")?))?;
         let parents = data.optional(DSIG, "KeyInfo")?.into_iter().chain([wrapper]);
         let candidates: Vec<&Element> = parents.flat_map(|parent| parent.all(XENC, "EncryptedKey")).collect();
         ENCRYPTED_KEYS.check(candidates.len())?;
@@ -53,7 +53,7 @@ impl Encrypted {
 
     /// Whether a modified ciphertext can decrypt to a related plaintext.
     pub(in crate::saml) fn is_malleable(&self) -> bool {
-        self.cipher.mode == Mode::Cbc
+        self.cipher.mode != Mode::Gcm
     }
 
     /// Decrypts the content with the first key that one of the private keys opens.
