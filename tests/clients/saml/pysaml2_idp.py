@@ -1,7 +1,6 @@
 """pysaml2 as the identity provider of a realm: signatures, encryption, a tampered response and logout."""
 
 import base64
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +15,7 @@ from pysaml2_entity import (
 )
 from saml2 import BINDING_HTTP_POST as POST
 from saml2 import BINDING_HTTP_REDIRECT as REDIRECT
-from saml2 import entity, saml, samlp
+from saml2 import saml, samlp
 from saml2.config import IdPConfig
 from saml2.server import Server as Saml2Server
 from server import ALICE, Realm, Server, expect
@@ -35,9 +34,6 @@ SERVICE = {
     "want_authn_requests_signed": True,
     "policy": {"default": {"lifetime": {"minutes": 5}, "name_form": saml.NAME_FORMAT_URI}},
 }
-
-# pysaml2 encrypts with Triple DES, and has no setting for another cipher.
-entity.pre_encryption_part = partial(entity.pre_encryption_part, msg_enc="http://www.w3.org/2001/04/xmlenc#aes128-cbc")
 
 
 class IdentityProvider:

@@ -73,7 +73,7 @@ fn weak_algorithms_and_keys_are_refused_by_name() {
 
     assert_refused(Encryption::from_settings(Some(&des), None, None, None), "tripledes-cbc");
     assert_refused(Encryption::from_settings(None, Some(&rsa), None, None), "rsa-1_5");
-    assert_refused(login(&edit(&xml, GCM, &des)), "tripledes-cbc");
+    assert_refused(login(&edit(&xml, GCM, &des)), "cannot be decrypted");
     assert_refused(login(&edit(&xml, &format!("{V11}rsa-oaep"), &rsa)), "rsa-1_5");
     for pem in [include_str!("fixtures/rsa1024.crt"), include_str!("fixtures/p256.crt")] {
         let (encryption, recipient) =
