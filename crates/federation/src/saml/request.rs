@@ -3,6 +3,7 @@
 use keyraft_wire::saml::{
     assertion::NameId,
     message::{AuthnRequest, Header, NameIdPolicy, RequestedContext},
+    uri,
 };
 
 use super::Settings;
@@ -28,6 +29,8 @@ pub fn authn_request(settings: Settings<'_>, header: Header, login: Login<'_>) -
         decl_refs: settings.context_decl_refs(),
     };
     let has_context = !context.class_refs.is_empty() || !context.decl_refs.is_empty();
+    // A request for a transient name must not have `AllowCreate` (SAML Errata, E14).
+    let may_create = settings.name_id_format() != uri::NAME_ID_TRANSIENT;
     AuthnRequest {
         header,
         consumer_url: Some(login.endpoint.to_owned()),
@@ -41,7 +44,7 @@ pub fn authn_request(settings: Settings<'_>, header: Header, login: Login<'_>) -
         }),
         name_id_policy: Some(NameIdPolicy {
             format,
-            allow_create: Some(settings.allows_create()),
+            allow_create: may_create.then_some(settings.allows_create()),
             sp_name_qualifier: None,
         }),
         context: has_context.then_some(context),

@@ -165,6 +165,17 @@ fn principal_is_the_id_and_in_lower_case_the_username() {
 }
 
 #[test]
+fn request_for_a_transient_name_has_no_allow_create() {
+    let login = Login { endpoint: ENDPOINT, is_forced: false, hint: None };
+    for (format, allow_create) in [(uri::NAME_ID_PERSISTENT, Some(true)), (uri::NAME_ID_TRANSIENT, None)] {
+        let provider = provider(&json!({ "nameIDPolicyFormat": format }));
+        let request = authn_request(Settings(&provider), Header::default(), login);
+
+        assert_eq!(request.name_id_policy.unwrap().allow_create, allow_create);
+    }
+}
+
+#[test]
 fn stored_saml_identity_of_the_first_release_stays_readable() {
     let stored = r#"{"subject":"Ann","session_id":"s","claims":{"saml":{"name_id":{"value":"Ann","format":"f"},
         "attributes":[{"name":"n","friendly_name":"g","values":["v"]}]}},"tokens":{"saml_response":"S0xKBgA="}}"#;
