@@ -27,8 +27,6 @@ use crate::{
 
 /// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
 pub(crate) const MAX_AGE_HOURS: i64 = 24;
-/// The maximum length of a message's `ID`, in bytes.
-const MAX_ID: usize = 1_024;
 
 /// The reason for refusing an `AuthnRequest` by SOAP.
 pub(crate) const NO_ECP: &str = "the ECP profile is not part of this release";
@@ -282,15 +280,13 @@ pub(crate) fn unreadable(error: &Error) -> Refusal {
     Refusal::invalid("invalid_token", error.to_string())
 }
 
-/// Checks the `Issuer`, `ID` and `IssueInstant`.
+/// Checks the `Issuer` and `IssueInstant`.
 fn check_origin(kind: Kind, header: &Header, accepted: &Accepted) -> Result<(), Refusal> {
     // The age of an unsigned `AuthnRequest` proves nothing, and bookmarks of the login page contain one.
     let has_age = kind != Kind::AuthnRequest || accepted.message.is_signed();
     let age_secs = accepted.now.secs().saturating_sub(header.issue_instant.secs());
     let reason = if header.issuer.as_deref().map(str::trim) != Some(&accepted.client.client.client_id) {
         "the Issuer is not the client that sent the message".to_owned()
-    } else if header.id.len() > MAX_ID {
-        format!("the ID is longer than {MAX_ID} bytes")
     } else if has_age && age_secs.saturating_abs() > MAX_AGE_HOURS * 3_600 {
         let direction = if age_secs > 0 { "past" } else { "future" };
         format!("the IssueInstant is more than {MAX_AGE_HOURS} hours in the {direction}")

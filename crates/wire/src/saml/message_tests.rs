@@ -56,7 +56,7 @@ fn times_are_read_in_every_form_that_peers_write() {
 
 #[test]
 fn a_request_needs_an_id_of_limited_length_and_version_two() {
-    let long = format!(r#"ID="{}" Version="2.0""#, "a".repeat(257));
+    let long = format!(r#"ID="{}" Version="2.0""#, "a".repeat(1_025));
     for attributes in
         [r#"Version="2.0""#, r#"ID="a" Version="1.1""#, r#"ID="a" Version="2.0" IsPassive="yes""#, &long]
     {

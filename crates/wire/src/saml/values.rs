@@ -8,8 +8,8 @@ use super::{
     xml::{Element, Namespace},
 };
 
-/// The maximum length of an `ID` or `InResponseTo` in bytes.
-const MAX_ID: usize = 256;
+/// The maximum length of an `ID` or `InResponseTo` in bytes. Some service providers encode their state in it.
+const MAX_ID: usize = 1_024;
 
 pub(super) fn invalid(reason: impl Into<String>) -> Error {
     Error::Invalid(reason.into())
@@ -72,7 +72,7 @@ pub(super) fn versioned_id(element: &Element) -> Result<String, Error> {
 /// Reads an identifier. An empty one counts as absent, as some providers write `InResponseTo=""`.
 pub(super) fn id(element: &Element, name: &str) -> Result<Option<String>, Error> {
     match optional(element, name).filter(|id| !id.is_empty()) {
-        Some(id) if id.len() > MAX_ID => Err(Error::TooLarge("256 bytes for an ID")),
+        Some(id) if id.len() > MAX_ID => Err(Error::TooLarge("1,024 bytes for an ID")),
         id => Ok(id),
     }
 }
