@@ -105,6 +105,11 @@ impl Protocol for SamlProtocol {
             Continuation::Page(_) => None,
             Continuation::SignOn(sign_on) => {
                 incoming::check_client(client).map_err(|_| AbortReason::NotAllowed)?;
+                if sign_on.request.is_none()
+                    && client.attribute(saml_attribute::IDP_INITIATED_URL_NAME).is_none()
+                {
+                    return Err(AbortReason::NotAllowed);
+                }
                 if !is_registered(browser, &sign_on) || misses_new_requirements(browser, request, &sign_on) {
                     return Err(AbortReason::Expired);
                 }
@@ -315,13 +320,17 @@ fn is_registered(browser: &Browser, sign_on: &SignOn) -> bool {
     sign_on.consumer.is_registered(&browser.client.client, &browser.origin.issuer(&browser.realm.settings))
 }
 
-/// Whether the client now requires a level, a signature or client policies that the request did not meet.
+/// Whether the client now requires a level, a signature or client policies that the request did not meet, or has other
+/// client scopes, whose mappers and roles apply.
 ///
 /// A sealed request does not expire, so a saved login URL would otherwise evade them.
 fn misses_new_requirements(browser: &Browser, request: &LoginRequest, sign_on: &SignOn) -> bool {
     let must_sign = browser.client.client.is_attribute(saml_attribute::CLIENT_SIGNATURE);
     let policies = browser.realm.client_policies().fingerprint();
+    let scopes = assertions::requested_scopes(&browser.realm, &browser.client.client, None);
     request.level < minimum_level(browser)
+        || scopes.iter().any(|id| !request.scopes.contains(id))
+        || request.scopes.iter().any(|id| !scopes.contains(id))
         || sign_on.request.as_ref().is_some_and(|request| {
             (must_sign && !request.is_signed) || (policies.is_some() && policies != request.policies)
         })

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use http::Method;
 use keyraft_harness::{
     Agent, Realm,
     saml::{self, Keys, Message, ServiceProvider, complete_login, post_form, redirect_url, soap_envelope},
@@ -159,5 +160,20 @@ async fn saml_client_is_checked_again_when_the_login_finishes() -> Result<()> {
         let text = Message::of(&answer).map_or_else(|_| answer.body.clone(), |response| response.xml);
         assert!(text.contains(expected) && !text.contains("AuthnStatement"), "{name}: {text}");
     }
+
+    let named = json!({ "saml_idp_initiated_sso_url_name": "saved" });
+    let saved = ServiceProvider::create(&realm, "saved", named, json!({})).await?;
+    let scope = realm.create("/client-scopes", json!({ "name": "later", "protocol": "saml" })).await?;
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&saved.redirect(&saved.authn_request("", ""), None)?).await?;
+    let path = realm.path(&format!("/clients/{}/default-client-scopes/{scope}", saved.id));
+    keyraft.admin(Method::PUT, &path, None).await?;
+    let answer = complete_login(&mut agent, page, &alice).await?;
+    assert_eq!(Message::of(&answer)?.status(), ["Responder", "AuthnFailed"]);
+
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&format!("{}/clients/saved", saved.endpoint)).await?;
+    change(&realm, &saved, json!({ "attributes": { "saml_idp_initiated_sso_url_name": "" } })).await?;
+    assert_eq!(complete_login(&mut agent, page, &alice).await?.status, 400);
     Ok(())
 }
