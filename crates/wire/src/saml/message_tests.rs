@@ -56,7 +56,10 @@ fn times_are_read_in_every_form_that_peers_write() {
 
 #[test]
 fn a_request_needs_an_id_of_limited_length_and_version_two() {
-    let long = format!(r#"ID="{}" Version="2.0""#, "a".repeat(1_025));
+    let with_id = |length: usize| format!(r#"ID="{}" Version="2.0""#, "a".repeat(length));
+    let longest = request(&format!(r#"IssueInstant="2026-01-01T00:00:00Z" IsPassive="" {}"#, with_id(1_024)));
+    assert_eq!(longest.map(|request| request.is_passive), Ok(Some(false)));
+    let long = with_id(1_025);
     for attributes in
         [r#"Version="2.0""#, r#"ID="a" Version="1.1""#, r#"ID="a" Version="2.0" IsPassive="yes""#, &long]
     {
@@ -163,7 +166,7 @@ fn metadata_inherits_validity_and_trusts_only_the_first_certificate_of_a_key() {
         <KeyDescriptor><d:KeyInfo><d:X509Data><d:X509Certificate> le
           af </d:X509Certificate><d:X509Certificate>issuer</d:X509Certificate></d:X509Data></d:KeyInfo></KeyDescriptor>
         <KeyDescriptor use="encryption"><d:KeyInfo><d:X509Data><d:X509Certificate>enc</d:X509Certificate></d:X509Data></d:KeyInfo>
-        </KeyDescriptor></IDPSSODescriptor></EntityDescriptor></EntitiesDescriptor>"#;
+        </KeyDescriptor><SingleLogoutService Binding="b" Location=""/></IDPSSODescriptor></EntityDescriptor></EntitiesDescriptor>"#;
     let entities = metadata::read(xml.as_bytes()).expect("valid");
     assert_eq!(
         (entities[0].valid_until, entities[0].cache_seconds),
@@ -171,5 +174,6 @@ fn metadata_inherits_validity_and_trusts_only_the_first_certificate_of_a_key() {
     );
     let role = entities[0].identity_provider.as_ref().expect("present");
     assert_eq!(role.certificates("signing").collect::<Vec<_>>(), ["leaf"]);
+    assert!(role.logout_services.is_empty());
     assert!(metadata::read(b"<html/>").is_err());
 }

@@ -187,7 +187,10 @@ fn supports_saml2(role: &Element) -> bool {
 }
 
 fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Result<Role, Error> {
-    let endpoints = |name: &str| role.all(MD, name).map(read_endpoint).collect::<Result<Vec<_>, _>>();
+    // Some peers list a service that they do not have, with an empty location.
+    let is_offered = |service: &&Element| service.attribute("Location").map(values::trim) != Some("");
+    let endpoints =
+        |name: &str| role.all(MD, name).filter(is_offered).map(read_endpoint).collect::<Result<Vec<_>, _>>();
     let requested =
         role.all(MD, "AttributeConsumingService").flat_map(|service| service.all(MD, "RequestedAttribute"));
     let interface = |name: &'static str| {

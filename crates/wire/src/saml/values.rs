@@ -77,10 +77,11 @@ pub(super) fn id(element: &Element, name: &str) -> Result<Option<String>, Error>
     }
 }
 
+/// Reads an `xs:boolean`. An empty one is false, as in Keycloak.
 pub(super) fn boolean(element: &Element, name: &str) -> Result<Option<bool>, Error> {
     parsed(element, name, "a boolean", |value| match value.to_ascii_lowercase().as_str() {
         "true" | "1" => Some(true),
-        "false" | "0" => Some(false),
+        "false" | "0" | "" => Some(false),
         _ => None,
     })
 }
