@@ -49,6 +49,8 @@ fn canonicalization_cannot_multiply_a_namespace_without_limit() {
     let repeated = format!("<saml:Subject xmlns:p='{}'>{}", "u".repeat(512), "<p:a/>".repeat(9_000));
 
     assert_refused(parse(&edit(&xml, "<saml:Subject>", &repeated)).verify(&[certificate()]), "4 MiB");
+    let multiplied = format!("<a xmlns='{}'>{}</a>", "u".repeat(512), "<b/>".repeat(20_000));
+    assert_refused(Document::parse_metadata(multiplied.as_bytes()), "used namespace names");
 }
 
 #[test]

@@ -63,7 +63,7 @@ impl Method {
         let scope = scope.inside(element);
         let mut top = Element { declarations: scope.namespaces, ..element.clone() };
         if self.form == Form::Inclusive {
-            let inherited = scope.xml_attributes.into_iter();
+            let inherited = scope.xml_attributes.iter().map(|attribute| Attribute::clone(attribute));
             top.attributes.extend(inherited.filter(|attribute| !element.attributes.contains(attribute)));
         }
         let mut writer = Writer { method: self, limit, out: String::new(), declared: Vec::new() };

@@ -57,6 +57,12 @@ pub(in crate::saml) const METADATA: Limits = Limits {
     allows_utf16: true,
 };
 
+/// The limit on the total length of the namespaces of all names. Serializing a part repeats the namespaces that it
+/// uses, so without it one long namespace would multiply the size of a document.
+pub(super) fn used_namespace_bytes(text: &str) -> Limit {
+    Limit(8 * MIB + 8 * text.len(), "8 MiB plus eight times its size in used namespace names")
+}
+
 /// A start tag as it is written, which has the prefixes and declarations that the parser does not keep.
 pub(super) struct StartTag<'a> {
     pub(super) name: &'a str,

@@ -82,7 +82,7 @@ fn tree(text: &str, limits: Limits) -> Result<Element, Error> {
         Error::Malformed(format!("the XML is not well-formed at line {row}, column {col}"))
     })?;
     let none = Binding::of(NONE);
-    Converter { text, declared: vec![Binding::of(XML), Arc::clone(&none)], none }
+    Converter { text, declared: vec![Binding::of(XML), Arc::clone(&none)], none, used_namespace_bytes: 0 }
         .element(document.root_element())
 }
 
@@ -92,6 +92,7 @@ struct Converter<'a> {
     /// The bindings in scope, outermost first.
     declared: Vec<Arc<Binding>>,
     none: Arc<Binding>,
+    used_namespace_bytes: usize,
 }
 
 impl Converter<'_> {
@@ -113,7 +114,7 @@ impl Converter<'_> {
         Ok(element)
     }
 
-    fn attribute(&self, attribute: &roxmltree::Attribute<'_, '_>) -> Result<Attribute, Error> {
+    fn attribute(&mut self, attribute: &roxmltree::Attribute<'_, '_>) -> Result<Attribute, Error> {
         let written = &self.text[attribute.range_qname()];
         let name = if written.contains(':') {
             self.name(written)?
@@ -123,10 +124,12 @@ impl Converter<'_> {
         Ok(Attribute { name, value: attribute.value().to_owned() })
     }
 
-    fn name(&self, written: &str) -> Result<Name, Error> {
+    fn name(&mut self, written: &str) -> Result<Name, Error> {
         let (prefix, local) = written.split_once(':').unwrap_or(("", written));
         let binding = self.declared.iter().rfind(|binding| binding.prefix == prefix);
         let namespace = Arc::clone(binding.ok_or_else(|| malformed("a prefix has no namespace"))?);
+        self.used_namespace_bytes += namespace.uri.len();
+        limits::used_namespace_bytes(self.text).check(self.used_namespace_bytes)?;
         Ok(Name { namespace, local: local.to_owned() })
     }
 

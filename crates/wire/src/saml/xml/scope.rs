@@ -29,7 +29,7 @@ impl Binding {
 #[derive(Clone, Debug, Default)]
 pub(in crate::saml) struct Scope {
     pub(super) namespaces: Vec<Arc<Binding>>,
-    pub(super) xml_attributes: Vec<Attribute>,
+    pub(super) xml_attributes: Vec<Arc<Attribute>>,
 }
 
 impl Scope {
@@ -42,7 +42,7 @@ impl Scope {
         }
         for attribute in element.attributes.iter().filter(|own| own.name.namespace.uri == XML.uri) {
             scope.xml_attributes.retain(|outer| outer.name != attribute.name);
-            scope.xml_attributes.push(attribute.clone());
+            scope.xml_attributes.push(Arc::new(attribute.clone()));
         }
         scope
     }
