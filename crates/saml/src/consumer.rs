@@ -139,6 +139,10 @@ impl<'a> Urls<'a> {
     }
 
     fn check_requested(&self, url: &str) -> Result<String, Refusal> {
+        if url.contains(char::is_whitespace) {
+            let reason = format!("the AssertionConsumerServiceURL {} is not a URI", quoted(url));
+            return Err(Refusal::invalid("invalid_token", reason));
+        }
         let url = self.absolute(url);
         let fault = if url.len() > MAX_URL {
             format!("is longer than {MAX_URL} bytes")

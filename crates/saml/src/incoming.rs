@@ -174,7 +174,11 @@ impl<'a> Endpoint<'a> {
         };
         let step = || match kind {
             Kind::AuthnRequest if accepted.binding == Binding::Soap => {
-                Err(Refusal::invalid("not_allowed", NO_ECP))
+                let is_allowed = client.is_attribute(saml_attribute::ALLOW_ECP_FLOW);
+                Err(Refusal::invalid(
+                    "not_allowed",
+                    if is_allowed { NO_ECP } else { "the client does not allow ECP" },
+                ))
             }
             Kind::AuthnRequest => {
                 let request = AuthnRequest::read(message).map_err(|error| unreadable(&error))?;

@@ -80,6 +80,11 @@ pub(crate) fn unsigned(message: Element) -> Response {
     respond(StatusCode::OK, soap::envelope(message))
 }
 
+/// Responds with Keycloak's empty fault for a message that the artifact resolution service does not take.
+pub(crate) fn wrong_message() -> Response {
+    respond(StatusCode::INTERNAL_SERVER_ERROR, soap::fault("SOAP-ENV:Server", "", Some("")))
+}
+
 /// Responds with a fault, whose status is 500 (SOAP 1.1, section 6.2), and emits an error event for a refusal.
 pub(crate) fn fault(core: &Core, req: &RealmRequest, event: EventType, failure: Failure) -> Response {
     match failure {

@@ -94,6 +94,7 @@ async fn invalid_authn_request_gets_an_error_page_and_an_event_with_its_reason()
     }
     let altered = wiki.keys.sign(&plain)?.replace(" Version=", r#" ForceAuthn="false" Version="#);
     assert!(Agent::new(&keyraft).send(&post_form(endpoint, &altered, None)?).await?.body.contains(requester));
+    change(&realm, &wiki, json!({ "attributes": { "saml.allow.ecp.flow": "true" } })).await?;
     let ecp = keyraft.http().post(endpoint).header("content-type", "text/xml");
     let ecp = ecp.body(soap_envelope(&wiki.keys.sign(&plain)?)).send().await?;
     assert!(ecp.status() == 500 && ecp.text().await?.contains("ECP"));
