@@ -21,6 +21,18 @@ use crate::{
 pub(crate) const NAME_ID_FORMATS: [&str; 4] =
     [uri::NAME_ID_PERSISTENT, uri::NAME_ID_TRANSIENT, uri::NAME_ID_UNSPECIFIED, uri::NAME_ID_EMAIL];
 
+/// The children that the schema allows in an `AuthnRequest`.
+const CHILDREN: [&str; 8] = [
+    "Issuer",
+    "Signature",
+    "Extensions",
+    "Subject",
+    "NameIDPolicy",
+    "Conditions",
+    "RequestedAuthnContext",
+    "Scoping",
+];
+
 /// The maximum length of a `Subject` that prefills the username, in bytes. A longer one is ignored.
 const MAX_LOGIN_HINT: usize = 255;
 
@@ -40,6 +52,11 @@ pub(crate) fn plan(
     request: &AuthnRequest,
 ) -> Result<Plan, Refusal> {
     let (realm, client) = (endpoint.realm, &accepted.client.client);
+    // A misspelt `RequestedAuthnContext` must not pass as a request without one.
+    if let Some(child) = accepted.message.element().elements().find(|child| !CHILDREN.contains(&child.name()))
+    {
+        return Err(Refusal::invalid("invalid_token", format!("unknown element {}", quoted(child.name()))));
+    }
     let event = SamlAuthnRequest {
         by_redirect: accepted.binding == Binding::Redirect,
         protocol_binding: request.protocol_binding.as_deref(),
