@@ -142,7 +142,7 @@ fn mapper_types() -> Value {
         let types = TYPES.iter().filter(|name| name.starts_with(prefix));
         types.map(|name| json!({"id": name, "name": name, "category": "Token mapper", "helpText": "", "priority": 0, "properties": []})).collect()
     };
-    json!({"openid-connect": of("oidc-"), "saml": of("saml-"), "docker-v2": of("docker-")})
+    json!({"openid-connect": of("oidc-"), "saml": saml::mapper_types(), "docker-v2": of("docker-")})
 }
 
 fn policies() -> Value {
