@@ -112,6 +112,13 @@ async fn saml_client_registration_obeys_the_policies() -> Result<()> {
     if !keyraft.is_own() {
         return Ok(()); // Keycloak answers 500
     }
+    let named = json!({"protocol": "saml",
+        "attributes": {"saml_idp_initiated_sso_url_name": "wiki", "saml.client.signature": "false"}});
+    let default = format!("{}/clients-registrations/default", realm.issuer());
+    assert_eq!(send(&realm, None, (Method::POST, &default), json_body(&named)).await?.0, 201);
+    let (_, refusal) = send(&realm, None, (Method::POST, &default), json_body(&named)).await?;
+    assert_eq!(refusal["error_description"], "IdP-initiated SSO URL name in use");
+
     let rules = json!({"name": "tls", "profiles": ["saml-security-profile"], "enabled": true,
         "conditions": [{"condition": "any-client", "configuration": {}}]});
     put("/client-policies/policies", json!({"policies": [rules]})).await?;

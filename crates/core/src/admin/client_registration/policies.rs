@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use keyraft_model::{Attributes, Client, Component};
+use keyraft_model::{Attributes, Client, Component, saml_attribute};
 
 use super::RegistrationError;
 use crate::{
@@ -103,6 +103,24 @@ pub(super) async fn check(
             );
             return Err(RegistrationError::Forbidden(message));
         }
+    }
+    check_url_name(core, realm, client, current).await
+}
+
+/// Refuses the URL name of another client, whose IdP-initiated logins could otherwise go to the registrant.
+async fn check_url_name(
+    core: &Core,
+    realm: &RealmView,
+    client: &ClientInput,
+    current: Option<&Client>,
+) -> Result<(), RegistrationError> {
+    let key = saml_attribute::IDP_INITIATED_URL_NAME;
+    let wanted = client.attributes.as_ref().and_then(|attributes| attributes.0.get(key)?.as_deref());
+    let kept = current.and_then(|current| current.attribute(key));
+    if let Some(name) = wanted.filter(|name| !name.is_empty() && wanted != kept)
+        && Box::pin(core.saml_client_with(realm, key, name)).await?.is_some()
+    {
+        return Err(super::invalid_metadata("IdP-initiated SSO URL name in use"));
     }
     Ok(())
 }
