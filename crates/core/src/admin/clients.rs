@@ -203,7 +203,7 @@ impl Core {
         let mut client = new_client(realm, representation, now)?;
         // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
         client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
-        protocol_defaults::apply(&mut client, representation, now).await?;
+        protocol_defaults::apply(&mut client, representation);
         check_in_realm(realm, &client)?;
         self.check_sector(&client, &client.protocol_mappers).await?;
         for mapper in &client.protocol_mappers {
@@ -213,6 +213,7 @@ impl Core {
             return Err(Error::Conflict { what: "client", name: client.client_id });
         }
         authorization::check_reserved(actor, realm, &client)?;
+        protocol_defaults::add_signing_key(&mut client, now).await?;
         let (audit, switch) = (audit(&client.id), Switch::of(actor, realm, None, &client)?);
         let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
         // As in Keycloak, client registration takes no policies.

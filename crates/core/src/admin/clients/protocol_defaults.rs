@@ -30,20 +30,12 @@ const SAML: [(&str, &str); 9] = [
 ];
 
 /// Applies the defaults of the representation's protocol.
-///
-/// # Errors
-/// [`Error::Unavailable`] if key generation fails.
-pub(super) async fn apply(
-    client: &mut Client,
-    representation: &ClientInput,
-    now: UnixMs,
-) -> Result<(), Error> {
+pub(super) fn apply(client: &mut Client, representation: &ClientInput) {
     match representation.protocol.as_deref() {
         Some("openid-connect") => openid_connect(client, representation),
-        Some("saml") => saml(client, representation, now).await?,
+        Some("saml") => saml(client, representation),
         _ => {}
     }
-    Ok(())
 }
 
 /// Applies the OpenID Connect defaults: a public client with direct access grants, and URLs derived from the root URL.
@@ -71,14 +63,24 @@ pub(super) fn openid_connect(client: &mut Client, representation: &ClientInput) 
     }
 }
 
-async fn saml(client: &mut Client, representation: &ClientInput, now: UnixMs) -> Result<(), Error> {
+fn saml(client: &mut Client, representation: &ClientInput) {
     client.standard_flow_enabled |= representation.standard_flow_enabled.is_none();
     for (name, value) in SAML {
         client.attributes.entry(name.to_owned()).or_insert_with(|| value.to_owned());
     }
     super::saml::set_artifact_identifier(client);
+}
+
+/// Generates a key for a SAML client that must sign and has no certificate. This is slow, so validate the client first.
+///
+/// # Errors
+/// [`Error::Unavailable`] if key generation fails.
+pub(super) async fn add_signing_key(client: &mut Client, now: UnixMs) -> Result<(), Error> {
     let certificate = saml_attribute::SIGNING_CERTIFICATE;
-    if client.is_attribute(saml_attribute::CLIENT_SIGNATURE) && client.attribute(certificate).is_none() {
+    if client.is_saml()
+        && client.is_attribute(saml_attribute::CLIENT_SIGNATURE)
+        && client.attribute(certificate).is_none()
+    {
         let made = new_key(&client.client_id, RsaBits::B4096, KEY_LIFETIME, now).await?;
         let parts =
             [(saml_attribute::SIGNING_PRIVATE_KEY, made.private_der()), (certificate, made.certificate())];
