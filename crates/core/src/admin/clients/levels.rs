@@ -10,8 +10,9 @@ use crate::{RealmView, admin::flows::walk};
 
 /// The attribute that maps ACR values to levels. A client without it uses the realm's map.
 const MAP: &str = client_attribute::ACR_LOA_MAP;
-/// The authenticator that sets a level, and the configuration key with that level.
+/// The realm attribute that maps ACR values to the URIs of SAML.
 const URI_MAP: &str = "acr.uri.map";
+/// The authenticator that sets a level, and the configuration key with that level.
 const STEP: &str = "conditional-level-of-authentication";
 const LEVEL: &str = "loa-condition-level";
 

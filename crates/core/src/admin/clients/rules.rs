@@ -179,7 +179,8 @@ fn urls(client: &Client) -> Vec<RuleResult> {
         results.push(url(client.attribute(attribute).unwrap_or_default(), name, false));
     }
     let logo = client.attribute(client_attribute::LOGO_URI).unwrap_or_default();
-    if is_illegal(logo) {
+    // SAML metadata often embeds its logo, and an image element runs no script.
+    if is_illegal(logo) && !logo.starts_with("data:image/") {
         results.push(refuse("logoUri", "Logo URL uses an illegal scheme"));
     } else if !is_uri(logo) {
         results.push(refuse("logoUri", "Logo URL is not a valid URL"));
@@ -347,9 +348,16 @@ mod tests {
             client.attributes.insert("jwks.url".to_owned(), "http://x/##".to_owned());
         };
         assert_eq!(refused(keys).as_deref(), Some("JWKS URL is not a valid URL"));
-        for (logo, is_right) in
-            [("x", true), ("/x", true), ("é", true), ("a b", false), ("::", false), ("x/%zz", false)]
-        {
+        for (logo, is_right) in [
+            ("x", true),
+            ("/x", true),
+            ("é", true),
+            ("a b", false),
+            ("::", false),
+            ("x/%zz", false),
+            ("data:image/png;base64,AA==", true),
+            ("data:text/html,x", false),
+        ] {
             let set =
                 |client: &mut Client| drop(client.attributes.insert("logoUri".to_owned(), logo.to_owned()));
             assert_eq!(refused(set).is_none(), is_right, "{logo}");
