@@ -28,10 +28,8 @@ impl Core {
     ) -> Result<[Finding; 4], Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
-        if keyraft_federation::saml::is_saml(&provider) {
-            return Ok(self
-                .diagnose_saml_provider(view, keyraft_federation::saml::Settings(&provider))
-                .await);
+        if is_saml(&provider) {
+            return Ok(self.diagnose_saml_provider(view, Settings(&provider)).await);
         }
         let connection = Connection::new(self, view, &provider);
         let client = connection.client().map_err(|_| invalid("providerId", "This type signs nobody in"))?;
@@ -51,6 +49,8 @@ impl Core {
         actor.require(view, Permission::ViewIdentityProviders, Resource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound("identity provider"))?;
         if is_saml(&provider) {
+            // As in Keycloak. The provider's logins wait while its metadata is fetched.
+            actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
             let settings = Settings(&provider);
             let is_used = provider.is_enabled() && settings.uses_metadata_url();
             let Some(url) = settings.metadata_url().filter(|_| is_used) else { return Ok(false) };
