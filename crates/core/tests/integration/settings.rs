@@ -259,6 +259,7 @@ async fn saml_clients_are_reported_only_for_what_is_not_built() {
     let mapper = |kind: &str| json!({"name": kind, "protocol": "saml", "protocolMapper": kind});
     let mappers =
         ["saml-javascript-mapper", "saml-audience-resolve-mapper", "saml-role-list-mapper"].map(mapper);
+    let weak = include_str!("../../../wire/src/saml/tests/fixtures/rsa1024.crt");
     let clients = json!([
         signed("RSA_SHA512"), signed("RSA_SHA1"), signed("DSA_SHA1"),
         client("unsigned", json!({"saml.server.signature": "false", "saml.signature.algorithm": "RSA_SHA1"})),
@@ -266,6 +267,7 @@ async fn saml_clients_are_reported_only_for_what_is_not_built() {
         encrypted("tripledes-cbc", "saml.encryption.algorithm"),
         encrypted("rsa-1_5", "saml.encryption.keyAlgorithm"),
         client("keyless", json!({"saml.encrypt": "true"})),
+        client("weak", json!({"saml.encrypt": "true", "saml.encryption.certificate": weak})),
         client("ecp", json!({"saml.allow.ecp.flow": "true"})),
         {"clientId": "mapped", "protocol": "saml", "protocolMappers": mappers},
     ]);
@@ -274,7 +276,11 @@ async fn saml_clients_are_reported_only_for_what_is_not_built() {
 
     let mut refused: Vec<_> = report.unbuilt.iter().filter_map(|line| line.split('"').nth(1)).collect();
     refused.sort_unstable();
-    assert_eq!(refused, ["DSA_SHA1", "RSA_SHA1", "ecp", "keyless", "rsa-1_5", "tripledes-cbc"], "{report}");
+    assert_eq!(
+        refused,
+        ["DSA_SHA1", "RSA_SHA1", "ecp", "keyless", "rsa-1_5", "tripledes-cbc", "weak"],
+        "{report}"
+    );
     assert_eq!(report.ignored.len(), 2, "{report}");
     for part in ["(saml-javascript-mapper) is not built", "does not run: attribute.name is empty"] {
         assert!(report.ignored.iter().any(|line| line.contains(part)), "{report}");

@@ -3,7 +3,12 @@
 use std::collections::HashMap;
 
 use keyraft_model::{Client, saml_attribute as attribute};
-use keyraft_wire::saml::signature::{Certificate, SignatureMethod};
+use keyraft_wire::saml::{
+    Error,
+    encryption::Encryption,
+    signature::{Certificate, SignatureMethod},
+    xml::{Element, SAML},
+};
 
 use crate::{
     admin::flows::providers::{self, Kind},
@@ -45,10 +50,17 @@ fn saml_problems(client: &Client) -> Vec<String> {
     }
     problems.extend(saml_encryption::of(client).err().map(|error| error.to_string()));
     let certificate = client.attribute(attribute::ENCRYPTION_CERTIFICATE).unwrap_or_default();
-    if !client.is_attribute(attribute::USE_METADATA_URL) && Certificate::parse(certificate).is_err() {
+    if !client.is_attribute(attribute::USE_METADATA_URL) && try_encryption(certificate).is_err() {
         problems.push(format!("{} is missing or unusable", attribute::ENCRYPTION_CERTIFICATE));
     }
     problems
+}
+
+/// Encrypts an empty assertion. Not every readable certificate can receive one: old Keycloak keys have 1024 bits.
+fn try_encryption(certificate: &str) -> Result<Element, Error> {
+    let recipient = Certificate::parse(certificate)?;
+    let defaults = Encryption::from_settings(None, None, None, None)?;
+    defaults.encrypt(&Element::new(SAML, "Assertion"), "EncryptedAssertion", &recipient)
 }
 
 /// Reports the admitted roles and groups that the realm does not have.
