@@ -14,4 +14,5 @@ pub use self::{
     delivery::job,
     ending::Logout,
     sequence::{Awaited, FrontChannel, Initiator, LogoutMessage, Sequence, saml_status},
+    steps::VISITOR,
 };

@@ -13,7 +13,7 @@ use keyraft_core::{Error, saml::decryption_keys};
 use keyraft_login::{
     error_pages,
     identity::IDENTITY,
-    logout::{Awaited, Initiator, Logout, Sequence, saml_status},
+    logout::{Awaited, Initiator, Logout, Sequence, VISITOR, saml_status},
     realm_request::RealmRequest,
 };
 use keyraft_model::{DurationMs, Event, EventType, UnixMs};
@@ -161,16 +161,18 @@ async fn consume(saml: &Saml, req: &RealmRequest, accepted: &Accepted) -> Result
     }
 }
 
-/// Returns a page that posts a `LogoutRequest` again from this server's origin, if its browser may have withheld the
-/// session's cookie. Browsers do so for a cross-site POST over plain HTTP, and only they send `Origin`.
+/// Returns a page that posts a logout message again from this server's origin, if its browser may have withheld the
+/// cookie for it. Browsers do so for a cross-site POST over plain HTTP, and only they send `Origin`.
 pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &Received) -> Option<Response> {
     let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
+    let needs = [("LogoutRequest", IDENTITY), ("LogoutResponse", VISITOR)];
+    let (_, cookie) = needs.into_iter().find(|(name, _)| received.document.is(SAMLP, name))?;
     let may_lack_cookie =
-        req.headers.contains_key(ORIGIN) && cookies.get(IDENTITY).is_none() && !req.origin.https;
-    if !may_lack_cookie || form.has(REPOSTED) || !received.document.is(SAMLP, "LogoutRequest") {
+        req.headers.contains_key(ORIGIN) && cookies.get(cookie).is_none() && !req.origin.https;
+    if !may_lack_cookie || form.has(REPOSTED) {
         return None;
     }
-    let known = form.iter().filter(|(name, _)| ["SAMLRequest", "RelayState"].contains(name));
+    let known = form.iter().filter(|(name, _)| ["SAMLRequest", "SAMLResponse", "RelayState"].contains(name));
     let fields: Vec<_> = known.chain([(REPOSTED, "true")]).collect();
     let (t, action) = (error_pages::texts(req, &Fields::default()), descriptor::endpoint(&req.issuer));
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);

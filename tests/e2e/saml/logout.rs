@@ -89,7 +89,7 @@ async fn saml_logout_ends_the_session_then_visits_each_client_and_answers_last()
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
     assert!(frames.body.contains(&format!("<iframe src=\"{REDIRECT}?sid=")), "{frames:?}");
     assert!(agent.cookies().iter().all(|(name, _)| !name.contains("identity")));
-    // The rest needs no cookies.
+    // The rest needs none of the session's cookies.
     let (mut agent, next) = (Agent::new(&keyraft), frames.link("login-actions/logout")?);
     let mut message = Message::of(&agent.open(&next).await?)?;
     assert_eq!(agent.open(&next).await?.status, 400);
@@ -98,6 +98,10 @@ async fn saml_logout_ends_the_session_then_visits_each_client_and_answers_last()
         assert_names(&message, &login);
         assert_eq!((message.is_redirect, &message.relay_state), (sp.id == by_redirect.id, &None));
         assert_eq!(send(&mut agent, &first, &first.logout_response(&message)).await?.status, 400);
+        if !others.is_empty() {
+            // A client that answers without the browser must not get the next client's request.
+            assert_eq!(send(&mut Agent::new(&keyraft), sp, &sp.logout_response(&message)).await?.status, 400);
+        }
         let answer = send(&mut agent, sp, &sp.logout_response(&message)).await?;
         assert_eq!(send(&mut agent, sp, &sp.logout_response(&message)).await?.status, 400);
         message = Message::of(&answer)?;

@@ -35,7 +35,7 @@ impl<'a> Logout<'a> {
         &self.login.services().core
     }
 
-    fn cookies(self) -> CookieJar {
+    pub(super) fn cookies(self) -> CookieJar {
         CookieJar::read(&self.req.headers, &self.req.origin, &self.req.realm.settings)
     }
 

@@ -90,6 +90,8 @@ pub struct Sequence {
     pub(super) upstream: Option<UpstreamVisit>,
     /// The key under which the sequence waits for an OpenID Connect provider, unless its `state` holds all of it.
     pub(super) upstream_key: Option<String>,
+    /// The digest of the cookie with which the browser must return from the current visit to a client.
+    pub(super) visitor: Option<String>,
     pub(super) initiator: Initiator,
     pub(super) is_partial: bool,
     #[serde(skip)]
@@ -104,6 +106,7 @@ impl Sequence {
             visits: VecDeque::new(),
             upstream: None,
             upstream_key: None,
+            visitor: None,
             initiator,
             is_partial: false,
             violation: None,

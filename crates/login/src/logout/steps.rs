@@ -1,7 +1,7 @@
 //! Leads the browser through the rest of a logout: frames, clients one by one, the identity provider, the initiator.
 //!
 //! While the browser is away, the sequence waits in the replicated state under a random key that the awaited party
-//! names in its answer. It needs no cookie, and continues on any node. A step that fails is left out.
+//! names in its answer. It continues on any node. A step that fails is left out.
 
 use axum::{
     extract::State,
@@ -11,20 +11,29 @@ use http::StatusCode;
 use keyraft_core::{Error, broker::UpstreamVisit};
 use keyraft_crypto::random;
 use keyraft_model::{ClientUuid, DurationMs};
-use keyraft_web::{Frame, Page, headers::ContentPolicy, page::redirect};
+use keyraft_web::{
+    Cookie, Frame, Page,
+    cookies::{Lifetime, SameSite},
+    headers::ContentPolicy,
+    page::redirect,
+};
 use keyraft_wire::{oauth::redirect_uri, saml::message::new_id};
 use serde_json::Value;
 
 use super::{Awaited, Initiator, Logout, LogoutMessage, Sequence};
 use crate::{
-    broker::saml_logout, browser_request::BrowserRequest, error_pages, login::Login, pages::SigningOutPage,
-    view,
+    broker::saml_logout, browser_request::BrowserRequest, error_pages, identity::session_digest,
+    login::Login, pages::SigningOutPage, view,
 };
 
 /// The time within which the browser must return from a step.
 pub(super) const RETURN_LIFESPAN: DurationMs = DurationMs::from_secs(1800);
 /// The endpoint below `login-actions` to which the page with the frames leads.
 pub(crate) const ENDPOINT: &str = "logout";
+/// The cookie that binds further visits to the browser. A client that answered from its own server would otherwise get
+/// the next party's message, with the user's name or ID token there.
+pub const VISITOR: Cookie =
+    Cookie { name: "keyraft-logout", scripts: false, same_site: SameSite::None, keycloak: false };
 
 impl Logout<'_> {
     /// Returns the first step of a sequence.
@@ -56,7 +65,7 @@ impl Logout<'_> {
         Ok(Page::new(&page, &t).policy(policy).into_response())
     }
 
-    /// Continues the sequence that waits under `key`, once. `None` if none waits there for this party.
+    /// Continues the sequence that waits under `key`, once. `None` if none waits there for this party and browser.
     ///
     /// # Errors
     /// [`Error::Unavailable`]; the initiator cannot be answered.
@@ -72,6 +81,10 @@ impl Logout<'_> {
         let Some((_, mut sequence)) = waiting.filter(|(awaited, _)| awaited == party) else {
             return Ok(None);
         };
+        let visitor = self.cookies().get(VISITOR).map(session_digest);
+        if sequence.visitor.take().is_some_and(|expected| Some(expected) != visitor) {
+            return Ok(None);
+        }
         if !core.consume_logout_record(realm, &key).await? {
             return Ok(None);
         }
@@ -81,7 +94,7 @@ impl Logout<'_> {
 
     async fn advance(self, mut sequence: Sequence) -> Result<Response, Error> {
         while let Some((client, state)) = sequence.visits.pop_front() {
-            match self.visit_client(&sequence, client, &state).await {
+            match self.visit_client(&mut sequence, client, &state).await {
                 Ok(response) => return Ok(response),
                 Err(error) => leave_out(&mut sequence, &error),
             }
@@ -96,14 +109,26 @@ impl Logout<'_> {
         self.answer(sequence).await
     }
 
-    async fn visit_client(self, rest: &Sequence, id: ClientUuid, state: &Value) -> Result<Response, Error> {
+    async fn visit_client(
+        self,
+        rest: &mut Sequence,
+        id: ClientUuid,
+        state: &Value,
+    ) -> Result<Response, Error> {
         let view = self.core().client_by_id(&self.req.realm, &id).await?.ok_or(Error::NotFound("client"))?;
         let (key, protocol) = (new_id(), self.login.services().protocols.of(&view.client));
         let message = LogoutMessage::Request { id: &key, state };
         let response = protocol.send_logout(self.req, &view.client, message).await?;
-        let response = response.ok_or(Error::NotFound("logout URL"))?;
-        self.wait(&key, Awaited::Client(id), rest).await?;
-        Ok(response)
+        let mut response = response.ok_or(Error::NotFound("logout URL"))?;
+        if !rest.visits.is_empty() || rest.upstream.is_some() {
+            let (secret, mut cookies) = (random::base64url(24), self.cookies());
+            cookies.set(VISITOR, &secret, Lifetime::For(RETURN_LIFESPAN));
+            cookies.apply(response.headers_mut());
+            rest.visitor = Some(session_digest(&secret));
+        }
+        let kept = self.wait(&key, Awaited::Client(id), rest).await;
+        rest.visitor = None;
+        kept.map(|()| response)
     }
 
     async fn visit_provider(self, rest: &Sequence, visit: UpstreamVisit) -> Result<Response, Error> {
