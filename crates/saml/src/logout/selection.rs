@@ -8,7 +8,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::ClientUuid;
-use keyraft_wire::saml::{message::LogoutRequest, uri};
+use keyraft_wire::saml::{binding::Binding, message::LogoutRequest, uri};
 
 use crate::{assertions::noted_name_id, incoming::Accepted};
 
@@ -66,13 +66,15 @@ impl Selection {
         // Prevents logout CSRF: a request that any user can obtain for themselves does not name the browser's user.
         // OneLogin's toolkits name the identity provider if the application passes them no name.
         let names_no_user = is_signed && request.name_id.format.as_deref() == Some(uri::NAME_ID_ENTITY);
+        let is_signed_out = own.is_none() && accepted.binding != Binding::Soap;
         if let Some(own) = own.filter(|own| names_no_user || has_name(own, client, request)) {
             return Ok(Self { sessions: vec![own], refusal: None });
         }
         match (indexes.is_empty(), is_signed && !names_no_user) {
             (true, true) => Self::by_name(core, realm, client, request).await,
-            (true, false) => Ok(Self { sessions: Vec::new(), refusal: Some(UNNAMED) }),
-            (false, _) => Ok(selection),
+            // The browser's session may have expired, and service providers keep their own after any status but `Success`.
+            (true, false) if !is_signed_out => Ok(Self { sessions: Vec::new(), refusal: Some(UNNAMED) }),
+            _ => Ok(selection),
         }
     }
 
