@@ -105,8 +105,13 @@ async fn accept_request(
     let sessions = core.sessions_named_by_saml_provider(realm, alias, &request, message.is_signed()).await?;
     let own = logout.own_session().await?.map(|session| session.sid.clone());
     // Prevents replay. An unsigned request could be written anew, and must create no state.
-    if message.is_signed() && !core.take_saml_id(&realm.id, alias, &request.header.id, valid).await? {
-        return Err(Check::Replay.failed("the LogoutRequest was already used").into());
+    if message.is_signed() {
+        match core.take_saml_id(&realm.id, alias, &request.header.id, valid).await {
+            // A lack of memory must not keep a user signed in.
+            Ok(true) | Err(Error::Busy) => {}
+            Ok(false) => return Err(Check::Replay.failed("the LogoutRequest was already used").into()),
+            Err(error) => return Err(error.into()),
+        }
     }
     let request_id = request.header.id;
     let mut sequence = Sequence::new(Initiator::Provider { alias: alias.clone(), request_id, relay_state });

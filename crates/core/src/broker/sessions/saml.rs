@@ -52,7 +52,7 @@ impl SamlSession {
 
 impl Core {
     /// Returns the active sessions from a provider that its `LogoutRequest` names: by `SessionIndex`, or else all of
-    /// the `NameID`. An unsigned request must have both right.
+    /// the `NameID`. An unsigned request must have the right `NameID` in either case.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -77,12 +77,15 @@ impl Core {
         }
         named.sort();
         named.dedup();
-        let mut sessions = Vec::new();
+        let mut sessions: Vec<Arc<UserSession>> = Vec::new();
         for (sid, kind) in named {
             sessions.extend(self.sessions.find(realm, &sid, kind).await?);
         }
-        sessions
-            .retain(|session| is_signed || SamlSession::of(session).is_some_and(|one| one.name() == name));
+        let has_name = |session: &UserSession| SamlSession::of(session).is_some_and(|one| one.name() == name);
+        // A provider may give many users the same `SessionIndex` (SAML Core, section 2.7.2).
+        let is_one_user =
+            sessions.iter().zip(sessions.iter().skip(1)).all(|(one, next)| one.user == next.user);
+        sessions.retain(|session| (is_signed && is_one_user) || has_name(session));
         Ok(sessions)
     }
 
