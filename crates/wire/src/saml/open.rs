@@ -101,7 +101,7 @@ impl Protection<'_> {
         }
     }
 
-    /// Verifies an assertion's own signature. Without one, it is only as trusted as the response that `covered` is from.
+    /// Verifies an assertion's own signature. Without one, it is `covered`: a part of the response.
     fn check(
         self,
         received: &Document,

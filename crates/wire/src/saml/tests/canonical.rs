@@ -48,7 +48,7 @@ const MARKUP: [&str; 9] = [
 ];
 
 /// Writes a well-formed document from a list of choices. A shorter list gives a simpler document.
-pub(super) struct Generator<'a>(pub(super) std::slice::Iter<'a, u8>);
+struct Generator<'a>(std::slice::Iter<'a, u8>);
 
 impl Generator<'_> {
     fn below(&mut self, bound: usize) -> usize {
@@ -70,11 +70,11 @@ impl Generator<'_> {
         }
     }
 
-    pub(super) fn prefix_list(&mut self) -> Vec<&'static str> {
+    fn prefix_list(&mut self) -> Vec<&'static str> {
         (0..self.below(4)).map(|_| self.pick(&["#default", "a", "b", "é", "absent"])).collect()
     }
 
-    pub(super) fn element(&mut self, mut prefixes: Vec<&'static str>, depth: usize) -> String {
+    fn element(&mut self, mut prefixes: Vec<&'static str>, depth: usize) -> String {
         let mut attributes = Vec::new();
         for prefix in PREFIXES {
             match (self.below(8), prefix) {

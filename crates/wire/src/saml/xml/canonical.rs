@@ -93,7 +93,7 @@ impl<'a> Writer<'a> {
                 Node::Element(child) => self.element(child)?,
                 Node::Text(text) => write::escape(&mut self.out, text, in_text),
                 Node::Comment(comment) if self.method.keeps_comments => {
-                    self.out.extend(["<!--", comment, "-->"])
+                    self.out.extend(["<!--", comment, "-->"]);
                 }
                 Node::Comment(_) => {}
                 Node::Instruction(instruction) => self.out.extend(["<?", instruction, "?>"]),
