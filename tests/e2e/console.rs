@@ -18,6 +18,7 @@ mod provider_connection;
 mod providers;
 mod realms;
 mod roles;
+mod saml;
 mod settings;
 mod sign_in;
 mod sweep;

@@ -20,6 +20,7 @@ mod organizations;
 mod realms;
 mod role_mappings;
 mod roles;
+mod saml;
 mod server;
 mod sessions;
 mod settings;

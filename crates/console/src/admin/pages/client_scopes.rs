@@ -3,10 +3,13 @@
 use keyraft_core::admin::client_scopes::ScopeList;
 use keyraft_model::{ClientScope, ScopeId, scope_attribute, text};
 
-use super::role_mappings::{self, Holder, Tab};
+use super::{
+    role_mappings::{self, Holder, Tab},
+    saml::PROTOCOL as SAML,
+};
 use crate::admin::{history, prelude::*};
 
-/// The only protocol that Keyraft runs.
+/// The protocol of a client scope that names none.
 pub(super) const OPENID_CONNECT: &str = "openid-connect";
 
 pub(super) fn routes() -> Vec<Route> {
@@ -109,10 +112,13 @@ async fn list(cx: Context) -> Result<Page, Error> {
     scopes.sort_by_key(|scope| text::lower(&scope.name));
     let (scopes, pager) = Paging::of(&cx).slice(&cx, scopes);
     let row = |scope: &ClientScope| {
-        let idle = (protocol(scope) != OPENID_CONNECT)
-            .then(|| Text::meta(format!("{}: does not run", protocol(scope))));
+        let note = match protocol(scope) {
+            OPENID_CONNECT => None,
+            SAML => Some(Text::meta("SAML")),
+            other => Some(Text::meta(format!("{other}: does not run"))),
+        };
         let change = cx.link("Change…", &format!("{}/assignment", scope_path(scope)));
-        Row::new(Text::from(cx.link(&scope.name, &scope_path(scope))) + idle)
+        Row::new(Text::from(cx.link(&scope.name, &scope_path(scope))) + note)
             .cell(value_and_label(assignment(&cx, scope)).1)
             .cell(scope.description.as_deref())
             .cell(scope.protocol_mappers.len().to_string())
@@ -146,7 +152,7 @@ pub(super) fn frame(cx: &Context, scope: &ClientScope) -> Page {
     };
     let change =
         Some(cx.link("Change this…", &format!("{base}/assignment")).dialog()).filter(Link::is_allowed);
-    let idle = (protocol(scope) != OPENID_CONNECT).then(|| {
+    let idle = (![OPENID_CONNECT, SAML].contains(&protocol(scope))).then(|| {
         Notice::warning(format!(
             "Keyraft stores this scope, but does not run its protocol, {}.",
             protocol(scope)
@@ -185,7 +191,11 @@ fn with_fields(form: Form<'_>) -> Form<'_> {
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let page = page(&cx, "Create client scope", "Name a set of claims that clients can share.");
-    let form = with_fields(Form::action("Create client scope"))
+    let protocol =
+        Field::radios("protocol", "Protocol", [(OPENID_CONNECT, "OpenID Connect"), (SAML, "SAML")])
+            .hint("Only clients of this protocol can use it. It cannot be changed later.")
+            .required();
+    let form = with_fields(Form::action("Create client scope").field(protocol))
         .initial(json!({"protocol": OPENID_CONNECT}))
         .cancel(cx.link("Cancel", "client-scopes"));
     form.serve(&cx, page, async |submission| {

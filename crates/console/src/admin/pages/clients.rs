@@ -9,6 +9,7 @@ mod credentials;
 mod keys;
 mod kind;
 mod nodes;
+mod saml;
 mod scopes;
 mod settings;
 mod setup;
@@ -47,6 +48,7 @@ pub(super) fn routes() -> Vec<Route> {
         credentials::routes(),
         keys::routes(),
         nodes::routes(),
+        saml::create::routes(),
         scopes::routes(),
         settings::routes(),
         setup::routes(),
@@ -116,24 +118,20 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
         |text: &str, page: &str| cx.link(text, &path!("{}?client={}", page, client.client_id)).button();
     let is_deletable = !is_management && !is_built_in(&client.client_id);
     let scopes = client.default_client_scopes.len() + client.optional_client_scopes.len();
-    let notice = match (is_management, is_oidc) {
-        (true, _) => Some("This client holds admin roles, so it is read-only."),
-        (_, false) => {
-            Some("Keyraft stores this SAML client with all its settings, but cannot sign users in to it.")
-        }
-        _ => None,
-    };
+    let notice = is_management.then_some("This client holds admin roles, so it is read-only.");
     let signs_in = is_oidc && client.standard_flow_enabled && !client.bearer_only;
     Ok(Page::new(name, lede)
         .crumb(cx.link("Clients", "clients"))
         .detail(Text::code(&client.client_id) + " · " + type_name(client) + " · " + Text::id(&client.id))
         .action(tool("Test sign-in", "test-sign-in").only_if(signs_in))
         .action(tool("Inspect a token", "inspector").only_if(is_oidc && !is_management))
+        .action(tool("Example response", "inspector").only_if(client.is_saml()))
+        .action(cx.link("Examine a message", "inspector/saml").button().only_if(client.is_saml()))
         .action(link("Delete…", "/delete").button().dialog().only_if(is_deletable))
         .tabs([
             link("Settings", ""),
             link("Advanced", "/advanced"),
-            link("Branding", "/branding").only_if(is_oidc && !is_management),
+            link("Branding", "/branding").only_if(!is_management),
             link("Credentials", "/credentials"),
             link("Keys", "/keys"),
             link("Roles", "/roles").count(cx.realm.roles.of(Some(&client.id)).count()),
@@ -148,7 +146,7 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
             )),
             management::tab(cx, &client_path(client, "")),
             link("Sessions", "/sessions"),
-            link("Setup", "/setup").only_if(is_oidc && !is_management),
+            link("Setup", "/setup").only_if(!is_management),
             link("History", "/history"),
         ])
         .with_all(notice.map(Notice::warning)))

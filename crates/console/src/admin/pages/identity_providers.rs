@@ -2,6 +2,7 @@
 
 mod create;
 mod mappers;
+mod saml;
 mod test;
 
 use keyraft_core::admin::{
@@ -10,7 +11,7 @@ use keyraft_core::admin::{
 };
 use keyraft_model::{IdentityProvider, JsonObject, secrets::MASKED, text};
 
-use super::authorization::management;
+use super::{authorization::management, saml::PROTOCOL as SAML};
 use crate::admin::{form::provider, history, prelude::*};
 
 const PATH: &str = "identity-providers";
@@ -38,11 +39,12 @@ pub(super) fn routes() -> Vec<Route> {
     ];
     routes.extend(create::routes());
     routes.extend(mappers::routes());
+    routes.extend(saml::routes());
     routes
 }
 
 /// The URL that the provider must accept as redirect URI.
-fn redirect_uri(cx: &Context, alias: &str) -> String {
+pub(super) fn redirect_uri(cx: &Context, alias: &str) -> String {
     format!("{}/{}", cx.origin.issuer(&cx.realm.settings), path!("broker/{}/endpoint", alias))
 }
 
@@ -79,14 +81,17 @@ fn type_name(idp: &IdentityProvider) -> &str {
 /// The head and tabs of a provider's pages.
 fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
     let (base, mappers) = (idp_path(idp), providers::mappers_of(&cx.realm.settings, &idp.alias).count());
+    let is_saml = idp.provider_id == SAML;
     Page::new(&idp.alias, format!("{} is a provider of the type {}.", idp.alias, type_name(idp)))
         .crumb(cx.link("Identity providers", PATH))
         .action(cx.link("Test…", &format!("{base}/test")).button().only_if(signs_in(&idp.provider_id)))
+        .action(cx.link("Examine a response", &format!("{base}/examine")).button().only_if(is_saml))
         .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog())
         .tabs([
             cx.link("Settings", &base),
             cx.link("Mappers", &format!("{base}/mappers")).count(mappers),
             management::tab(cx, &base),
+            cx.link("Setup", &format!("{base}/setup")).only_if(is_saml),
             cx.link("History", &format!("{base}/history")),
         ])
 }
@@ -112,16 +117,24 @@ pub(super) fn undescribed(config: &Value, known: &[Field]) -> Vec<Field> {
     fields.filter(|field| known.iter().all(|own| own.key != field.key)).collect()
 }
 
-/// The fields of `config` that a type of provider has.
-fn config_fields(kind: &Provider) -> Vec<Field> {
+/// The fields of `config` that a type of provider has, under their headings.
+fn config_groups(kind: &Provider, is_new: bool) -> Vec<(&'static str, Vec<Field>)> {
+    if kind.id == SAML {
+        return saml::fields::groups(is_new);
+    }
     let mut fields: Vec<_> = kind.common_properties().map(described).collect();
     fields.extend(kind.properties.iter().map(described));
-    fields
+    vec![("Connection", fields)]
 }
 
 /// Adds the fields of a provider to a form. `config` is the masked configuration that the form starts with.
-fn with_fields<'a>(cx: &'a Context, form: Form<'a>, kind: Option<&Provider>, config: &Value) -> Form<'a> {
-    let known = kind.map(config_fields).unwrap_or_default();
+fn with_fields<'a>(
+    cx: &'a Context,
+    form: Form<'a>,
+    groups: Vec<(&'static str, Vec<Field>)>,
+    config: &Value,
+) -> Form<'a> {
+    let known: Vec<_> = groups.iter().flat_map(|(_, fields)| fields).cloned().collect();
     let other = undescribed(config, &known);
     let flows = FLOWS.map(|(key, label)| {
         let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
@@ -130,10 +143,10 @@ fn with_fields<'a>(cx: &'a Context, form: Form<'a>, kind: Option<&Provider>, con
         Field::select(key, label, [Choice::new("", "Not set")].into_iter().chain(choices))
             .when_empty(Value::Null)
     });
-    form.field(Field::text("displayName", "Display name"))
-        .field(Field::toggle("enabled", "Enabled"))
-        .heading("Connection")
-        .fields(known)
+    let form = form.fields([Field::text("displayName", "Display name"), Field::toggle("enabled", "Enabled")]);
+    groups
+        .into_iter()
+        .fold(form, |form, (heading, fields)| form.heading(heading).fields(fields))
         .heading("Sign-in")
         .fields([
             Field::toggle("trustEmail", "Trust email addresses"),
@@ -203,9 +216,13 @@ async fn list(cx: Context) -> Result<Page, Error> {
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let idp = idp(&cx)?;
     let current = Value::from(providers::shown(&idp, false));
-    let kind = providers::provider(&idp.provider_id);
-    let form = with_fields(&cx, Form::edit(current.clone()), kind, &current["config"]);
-    let page = with_usage(frame(&cx, &idp), &idp.provider_id, redirect_uri(&cx, &idp.alias));
+    let groups = providers::provider(&idp.provider_id).map(|kind| config_groups(kind, false));
+    let form = with_fields(&cx, Form::edit(current.clone()), groups.unwrap_or_default(), &current["config"]);
+    let page = if idp.provider_id == SAML {
+        saml::with_usage(&cx, frame(&cx, &idp), &idp)
+    } else {
+        with_usage(frame(&cx, &idp), &idp.provider_id, redirect_uri(&cx, &idp.alias))
+    };
     form.serve(&cx, page, async |submission| {
         let input = submission.input()?;
         cx.core.update_identity_provider(&cx.actor, &cx.realm, &idp.alias, &input).await.map_err(at_field)?;

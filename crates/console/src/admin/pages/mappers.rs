@@ -1,5 +1,7 @@
 //! The protocol mappers of a client or a client scope.
 
+mod saml;
+
 use keyraft_core::admin::mappers::{self, MapperOwner};
 use keyraft_model::{ProtocolMapper, text};
 use keyraft_oidc::mappers::catalog::{self, MapperType};
@@ -7,6 +9,7 @@ use keyraft_oidc::mappers::catalog::{self, MapperType};
 use super::{
     client_scopes::{self, OPENID_CONNECT},
     clients,
+    saml::PROTOCOL as SAML,
 };
 use crate::admin::{form::provider, history, prelude::*};
 
@@ -37,7 +40,7 @@ struct Owner {
     /// The path of its page, which is also its path in the admin API.
     path: String,
     mappers: Vec<ProtocolMapper>,
-    is_openid_connect: bool,
+    protocol: String,
     is_read_only: bool,
 }
 
@@ -50,7 +53,7 @@ impl Owner {
                 name: scope.name.clone(),
                 path: client_scopes::scope_path(scope),
                 mappers: scope.protocol_mappers.clone(),
-                is_openid_connect: client_scopes::protocol(scope) == OPENID_CONNECT,
+                protocol: client_scopes::protocol(scope).to_owned(),
                 is_read_only: false,
             });
         }
@@ -61,9 +64,18 @@ impl Owner {
             name: client.client_id.clone(),
             path: path!("clients/{}", client.id),
             mappers: client.protocol_mappers.clone(),
-            is_openid_connect: client.is_openid_connect(),
+            protocol: client.protocol.as_deref().unwrap_or(OPENID_CONNECT).to_owned(),
             is_read_only: cx.core.is_management(&cx.realm, &client.id).await?,
         })
+    }
+
+    /// The types of mapper that run for its protocol.
+    fn types(&self) -> &'static [MapperType] {
+        match self.protocol.as_str() {
+            OPENID_CONNECT => catalog::TYPES,
+            SAML => saml::TYPES,
+            _ => &[],
+        }
     }
 
     /// The mapper in the path.
@@ -94,8 +106,17 @@ pub(super) fn display_name(name: &str) -> &str {
     if name.trim().is_empty() { "Unnamed mapper" } else { name }
 }
 
+fn type_of(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
+    MapperType::find(&mapper.protocol_mapper).or_else(|| saml::find(&mapper.protocol_mapper))
+}
+
+/// The name of the claim or SAML attribute that a mapper writes.
+fn target(mapper: &ProtocolMapper) -> Option<&str> {
+    mapper.config("claim.name").or_else(|| mapper.config("attribute.name"))
+}
+
 fn type_name(mapper: &ProtocolMapper) -> &str {
-    MapperType::find(&mapper.protocol_mapper).map_or(&mapper.protocol_mapper, |kind| kind.name)
+    type_of(mapper).map_or(&mapper.protocol_mapper, |kind| kind.name)
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -104,18 +125,23 @@ async fn list(cx: Context) -> Result<Page, Error> {
         MapperOwner::Client(_) => clients::frame(&cx, &*cx.client().await?).await?,
         MapperOwner::Scope(_) => client_scopes::frame(&cx, client_scopes::scope(&cx)?),
     };
-    let may_add = owner.is_openid_connect && !owner.is_read_only;
+    let is_saml = owner.protocol == SAML;
+    let may_add = !owner.types().is_empty() && !owner.is_read_only;
     let add = cx.link("Add mapper", &format!("{}/new", owner.list_path())).only_if(may_add);
     if owner.mappers.is_empty() && !may_add {
         return Ok(page.with(Paragraph::new("It has no mappers, and none can be added.")));
     }
     if owner.mappers.is_empty() {
-        let example = json!({
-            "name": "groups", "protocol": OPENID_CONNECT, "protocolMapper": "oidc-group-membership-mapper",
-            "config": {"claim.name": "groups", "access.token.claim": "true"},
-        });
+        let (kind, config) = if is_saml {
+            ("saml-group-membership-mapper", json!({"attribute.name": "groups", "single": "true"}))
+        } else {
+            ("oidc-group-membership-mapper", json!({"claim.name": "groups", "access.token.claim": "true"}))
+        };
+        let example =
+            json!({"name": "groups", "protocol": owner.protocol, "protocolMapper": kind, "config": config});
         let call = ApiCall::new("POST", format!("{}/protocol-mappers/models", owner.path)).json(&example);
         let purpose = match owner.id {
+            _ if is_saml => "A mapper puts an attribute into SAML assertions.",
             MapperOwner::Client(_) => {
                 "A mapper puts a claim into tokens. This client has only those of its client scopes."
             }
@@ -126,8 +152,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         return Ok(page.with(Empty::new(purpose, add, call.command(&cx))));
     }
     let is_match = |mapper: &&ProtocolMapper| {
-        let texts =
-            [mapper.name.as_str(), type_name(mapper), mapper.config("claim.name").unwrap_or_default()];
+        let texts = [mapper.name.as_str(), type_name(mapper), target(mapper).unwrap_or_default()];
         cx.search().is_none_or(|search| texts.iter().any(|own| text::holds(own, search)))
     };
     let mut mappers: Vec<_> = owner.mappers.iter().filter(is_match).collect();
@@ -140,11 +165,15 @@ async fn list(cx: Context) -> Result<Page, Error> {
         };
         Row::new(cx.link(display_name(&mapper.name), &owner.mapper_path(&mapper.id)))
             .cell(type_name(mapper))
-            .cell(mapper.config("claim.name").map(Text::code))
+            .cell(target(mapper).map(Text::code))
             .cell(state)
     };
-    let columns =
-        [Column::new("Name"), Column::secondary("Type"), Column::secondary("Claim"), Column::new("State")];
+    let columns = [
+        Column::new("Name"),
+        Column::secondary("Type"),
+        Column::secondary(if is_saml { "Attribute" } else { "Claim" }),
+        Column::new("State"),
+    ];
     Ok(page
         .action(add.primary())
         .with(Filters::new(&cx).search("Name, type or claim"))
@@ -158,19 +187,23 @@ fn with_config<'a>(form: Form<'a>, kind: &'static MapperType, is_stored: bool) -
         let is_unset_empty = property["type"] == "boolean" || property["required"] == true;
         if is_stored && is_unset_empty { field.default("") } else { field }
     };
-    form.fields(kind.settings().iter().map(field))
-        .heading("Tokens")
-        .fields(kind.targets().iter().map(field))
-        .map_body(move |body| {
-            let is_empty = |key: &str| body["config"][key].as_str().is_none_or(str::is_empty);
-            if kind.id == catalog::AUDIENCE
-                && is_empty("included.client.audience")
-                && is_empty("included.custom.audience")
-            {
-                return Err(invalid("included.client.audience", "Name a client or another audience."));
-            }
-            Ok(body)
-        })
+    let form = if saml::find(kind.id).is_some() {
+        form.fields(saml::fields(kind.id, is_stored))
+    } else {
+        form.fields(kind.settings().iter().map(field))
+            .heading("Tokens")
+            .fields(kind.targets().iter().map(field))
+    };
+    form.map_body(move |body| {
+        let is_empty = |key: &str| body["config"][key].as_str().is_none_or(str::is_empty);
+        if [catalog::AUDIENCE, saml::AUDIENCE].contains(&kind.id)
+            && is_empty("included.client.audience")
+            && is_empty("included.custom.audience")
+        {
+            return Err(invalid("included.client.audience", "Name a client or another audience."));
+        }
+        Ok(body)
+    })
 }
 
 fn choose_type(cx: &Context, owner: &Owner) -> Page {
@@ -178,20 +211,24 @@ fn choose_type(cx: &Context, owner: &Owner) -> Page {
         Row::new(cx.link(kind.name, &cx.here_with(&[("type", kind.id)])).current(false)).cell(kind.help)
     };
     let table = Table::new("Mapper types", [Column::new("Type"), Column::new("Effect")]);
+    let product = if owner.protocol == SAML { "assertions" } else { "tokens" };
     owner
-        .page(cx, "Add mapper", "Choose what the mapper puts into tokens.")
-        .with(table.rows(catalog::TYPES.iter().map(row)))
+        .page(cx, "Add mapper", format!("Choose what the mapper puts into {product}."))
+        .with(table.rows(owner.types().iter().map(row)))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let owner = Owner::of(&cx).await?;
-    if !owner.is_openid_connect {
-        return Err(invalid("", "Keyraft runs only OpenID Connect mappers, and this uses another protocol."));
+    if owner.types().is_empty() {
+        return Err(invalid(
+            "",
+            "Keyraft runs only OpenID Connect and SAML mappers, and this uses another protocol.",
+        ));
     }
     let Some(id) = cx.query.filled("type") else { return Ok(choose_type(&cx, &owner).into()) };
-    let kind = MapperType::find(id).ok_or(Error::NotFound("mapper type"))?;
+    let kind = owner.types().iter().find(|kind| kind.id == id).ok_or(Error::NotFound("mapper type"))?;
     let form = Form::action("Add mapper")
-        .initial(json!({"protocol": OPENID_CONNECT, "protocolMapper": kind.id}))
+        .initial(json!({"protocol": owner.protocol, "protocolMapper": kind.id}))
         .field(
             Field::text("name", "Name")
                 .hint("Only administrators see it. It cannot be changed later.")
@@ -211,7 +248,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 /// The head and tabs of a mapper's pages.
 fn frame(cx: &Context, owner: &Owner, mapper: &ProtocolMapper) -> Page {
     let (base, idle) = (owner.mapper_path(&mapper.id), catalog::idle_reason(mapper));
-    let running = MapperType::find(&mapper.protocol_mapper).filter(|_| idle.is_none());
+    let running = type_of(mapper).filter(|_| idle.is_none());
     owner
         .page(
             cx,
@@ -229,6 +266,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let mut mapper = owner.mapper(&cx)?.clone();
     let form = if let Some(kind) = MapperType::find(&mapper.protocol_mapper) {
         kind.pin_targets(&mut mapper);
+        with_config(Form::edit(json!(mapper)), kind, true)
+    } else if let Some(kind) = saml::find(&mapper.protocol_mapper) {
         with_config(Form::edit(json!(mapper)), kind, true)
     } else {
         Form::edit(json!(mapper)).field(Field::pairs("config", "Configuration"))

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 
 use keyraft_core::realm::{
-    settings::{Settings, client::ATTRIBUTES},
+    settings::{Settings, client::ATTRIBUTES, saml_client},
     support::Support,
 };
 use keyraft_model::{Client, Flow, JsonObject, client_attribute as names};
 
 use super::{
-    below, client_path, frame, is_management,
+    below, branding, client_path, frame, is_management, saml,
     settings::{self, Groups, algorithm, attribute},
     settings_index,
 };
@@ -41,7 +41,8 @@ async fn advanced(cx: Context) -> Result<Reply, Error> {
     let others = client.attributes.iter().filter(|(name, _)| is_other(name));
     let others: JsonObject = others.map(|(name, value)| (name.clone(), value.as_str().into())).collect();
     let flows: &[Flow] = if cx.has(Permission::ViewFlows) { &cx.realm.flows } else { &[] };
-    let mut groups = if is_openid_connect { groups(flows) } else { Vec::new() };
+    let mut groups =
+        if is_openid_connect { groups(flows) } else { vec![("Authentication", saml_authentication(flows))] };
     let hint = "The attributes that have no field, as name = value on each line. Secrets and private keys are kept, \
                 but not shown.";
     groups.push(("Other attributes", vec![Field::pairs(OTHERS, "Attributes").hint(hint)]));
@@ -66,8 +67,15 @@ async fn advanced(cx: Context) -> Result<Reply, Error> {
 
 /// Returns the test for the attributes that belong in the field [`OTHERS`].
 fn other_attributes(is_openid_connect: bool) -> impl Fn(&str) -> bool + Send + Sync {
-    let fields = settings_index().into_iter().flat_map(|(_, fields)| fields).filter(|_| is_openid_connect);
-    let keys: HashSet<String> = fields.map(|field| field.key).collect();
+    let groups = if is_openid_connect {
+        settings_index()
+    } else {
+        let others = vec![("", saml::key_fields()), ("", saml_authentication(&[]))];
+        [settings::groups(false), branding::groups(&[]), others].concat()
+    };
+    let mut keys: HashSet<String> =
+        groups.into_iter().flat_map(|(_, fields)| fields).map(|field| field.key).collect();
+    keys.extend(saml::MAINTAINED.into_iter().filter(|_| !is_openid_connect).map(attribute));
     move |name| {
         !Client::is_secret_attribute(name) && !MAINTAINED.contains(&name) && !keys.contains(&attribute(name))
     }
@@ -99,8 +107,9 @@ fn with_others(
 
 /// A notice for each stored setting that Keyraft does not run.
 fn unsupported(client: &Client) -> Vec<Notice> {
+    let known = if client.is_saml() { saml_client::ATTRIBUTES } else { ATTRIBUTES };
     let notice = |(name, value): (&String, &String)| {
-        let settings = Settings::find(ATTRIBUTES, name).filter(|settings| settings.is_reported(value))?;
+        let settings = Settings::find(known, name).filter(|settings| settings.is_reported(value))?;
         let sentence = match settings.support {
             Support::Run => return None,
             Support::Harmless(reason) => format!(" has no effect: {reason}."),
@@ -202,16 +211,26 @@ fn requests() -> Vec<Field> {
     ]
 }
 
-fn authentication(flows: &[Flow]) -> Vec<Field> {
-    let flow = |binding: &str, label: &str| {
-        let bindable = flows.iter().filter(|flow| flow.top_level && flow.provider_id == "basic-flow");
-        let choices = bindable.map(|flow| Choice::new(flow.id.as_str(), &flow.alias));
-        let choices = std::iter::once(Choice::new("", "Realm's flow")).chain(choices);
-        Field::select(Field::key_in("authenticationFlowBindingOverrides", binding), label, choices)
-    };
+fn flow(flows: &[Flow], binding: &str, label: &str) -> Field {
+    let bindable = flows.iter().filter(|flow| flow.top_level && flow.provider_id == "basic-flow");
+    let choices = bindable.map(|flow| Choice::new(flow.id.as_str(), &flow.alias));
+    let choices = std::iter::once(Choice::new("", "Realm's flow")).chain(choices);
+    Field::select(Field::key_in("authenticationFlowBindingOverrides", binding), label, choices)
+}
+
+fn saml_authentication(flows: &[Flow]) -> Vec<Field> {
     vec![
-        flow("browser", "Browser flow"),
-        flow("direct_grant", "Direct grant flow"),
+        flow(flows, "browser", "Browser flow"),
+        Field::json(attribute(names::ACR_LOA_MAP), "Levels of authentication context classes")
+            .hint(r#"Such as {"https://refeds.org/profile/mfa": 2}. If empty, the realm's maps apply."#),
+        Field::text(attribute(names::MINIMUM_ACR_VALUE), "Minimum authentication context class"),
+    ]
+}
+
+fn authentication(flows: &[Flow]) -> Vec<Field> {
+    vec![
+        flow(flows, "browser", "Browser flow"),
+        flow(flows, "direct_grant", "Direct grant flow"),
         Field::duration(attribute(names::DEFAULT_MAX_AGE), "Default maximum authentication age")
             .hint("Users sign in again after this time, unless the request has max_age."),
         Field::json(attribute(names::ACR_LOA_MAP), "Levels of ACR values")
@@ -240,11 +259,13 @@ mod tests {
 
     #[test]
     fn every_attribute_that_runs_has_a_field() {
-        let is_other = other_attributes(true);
-        let running = ATTRIBUTES.iter().filter(|settings| settings.support == Support::Run);
-        let missing: Vec<_> =
-            running.flat_map(|settings| settings.names).filter(|name| is_other(name)).collect();
-        assert!(missing.is_empty(), "{missing:?}");
+        for (is_openid_connect, known) in [(true, ATTRIBUTES), (false, saml_client::ATTRIBUTES)] {
+            let is_other = other_attributes(is_openid_connect);
+            let running = known.iter().filter(|settings| settings.support == Support::Run);
+            let missing: Vec<_> =
+                running.flat_map(|settings| settings.names).filter(|name| is_other(name)).collect();
+            assert!(missing.is_empty(), "{missing:?}");
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use keyraft_model::client_attribute::POST_LOGOUT_REDIRECT_URIS;
 
-use super::{client_path, kind::Kind, settings::attribute, title};
+use super::{client_path, kind::Kind, saml, settings::attribute, title};
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -46,6 +46,9 @@ fn choose(cx: &Context) -> Page {
         let link = cx.link("Choose", &path!("clients/new?kind={}", value)).button().current(false);
         rows.with(Text::strong(kind.name()) + " " + Text::meta(description), [link.about(kind.name())])
     });
+    let (name, description) = ("SAML application", "A service provider that signs users in with SAML 2.0.");
+    let link = cx.link("Choose", saml::create::FROM_METADATA).button().about(name);
+    let rows = rows.with(Text::strong(name) + " " + Text::meta(description), [link]);
     Page::new("Add a client", "What kind of application is it?")
         .detail("The answer selects safe settings. You can change each of them later.")
         .crumb(cx.link("Clients", "clients"))

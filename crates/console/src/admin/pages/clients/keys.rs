@@ -6,7 +6,7 @@ use keyraft_model::{Client, JsonObject, client_attribute as names};
 use keyraft_oidc::key_files;
 
 use super::{
-    CLIENT, below, client_path, frame, is_management, operation,
+    CLIENT, below, client_path, frame, is_management, operation, saml,
     settings::{self, attribute},
     subpage, title,
 };
@@ -74,10 +74,9 @@ async fn keys(cx: Context) -> Result<Reply, Error> {
         };
         page = page.with(stored_key(heading, &keys, link));
     }
-    if !client.is_openid_connect() {
-        return Ok(page.into());
-    }
-    let form = settings::form(&cx, client, vec![("JWK Set", fields())], JsonObject::new()).await?;
+    let group =
+        if client.is_openid_connect() { ("JWK Set", fields()) } else { ("Metadata", saml::key_fields()) };
+    let form = settings::form(&cx, client, vec![group], JsonObject::new()).await?;
     settings::serve(&cx, &view, page, form).await
 }
 

@@ -10,7 +10,7 @@ use keyraft_core::{
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{Client, JsonObject, client_attribute as names};
 
-use super::{CLIENT, access, create::at_client_id, frame};
+use super::{CLIENT, access, create::at_client_id, frame, saml};
 use crate::admin::prelude::*;
 
 /// Fields under their headings.
@@ -92,7 +92,7 @@ pub(super) async fn serve(
 }
 
 /// Moves an error to its field where `core` names that field in Keycloak's words.
-fn at_field(error: Error) -> Error {
+pub(super) fn at_field(error: Error) -> Error {
     let Error::Invalid { field, rule } = error else { return at_client_id(error) };
     let key = match field.as_str() {
         "redirectUris" if rule.starts_with("A post-logout") => names::POST_LOGOUT_REDIRECT_URIS,
@@ -104,7 +104,7 @@ fn at_field(error: Error) -> Error {
         "Policy URL" => names::POLICY_URI,
         "Terms of service URL" => names::TOS_URI,
         "JWKS URL" => names::JWKS_URL,
-        other => other,
+        other => return invalid(saml::key_of(other).as_deref().unwrap_or(other), rule),
     };
     invalid(key, rule)
 }
@@ -117,10 +117,14 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     });
     let form = form(&cx, &view.client, groups, JsonObject::new()).await?;
     let unknown = access::unknown_names(&cx, &view.client).await?;
-    serve(&cx, &view, frame(&cx, &view).await?.with_all(unknown), form).await
+    let mut page = frame(&cx, &view).await?.with_all(unknown);
+    if view.client.is_saml() {
+        page = page.with_all(saml::notices(&cx, &view.client)).with(saml::setup::links(&cx, &view.client));
+    }
+    serve(&cx, &view, page, form).await
 }
 
-/// The fields of the Settings tab. A SAML client has only those that do not depend on the protocol.
+/// The fields of the Settings tab.
 pub(super) fn groups(is_openid_connect: bool) -> Groups {
     let general = vec![
         Field::text("clientId", "Client ID")
@@ -140,17 +144,19 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
              less safe.",
         ),
     ];
-    let admin_url = Field::text("adminUrl", "Admin URL");
     if !is_openid_connect {
-        urls.push(admin_url);
-        return vec![("General", general), ("URLs", urls)];
+        let hint = "Responses and logout messages go there if their binding has no URL below.";
+        urls.push(Field::text("adminUrl", "Master SAML processing URL").hint(hint));
+        let shared = vec![(access::HEADING, access::fields()), ("Consent", consent())];
+        return [vec![("General", general), ("URLs", urls)], saml::groups(), shared].concat();
     }
     urls.extend([
         Field::lines(attribute(names::POST_LOGOUT_REDIRECT_URIS), "Post-logout redirect URIs")
             .hint("One on each line. Empty or + stands for the redirect URIs, and - for none."),
         Field::lines("webOrigins", "Web origins")
             .hint("The origins that CORS allows, one on each line. + stands for those of the redirect URIs."),
-        admin_url.hint("Only for Keycloak's adapters, which receive revocations and logouts there."),
+        Field::text("adminUrl", "Admin URL")
+            .hint("Only for Keycloak's adapters, which receive revocations and logouts there."),
     ]);
     vec![
         ("General", general),

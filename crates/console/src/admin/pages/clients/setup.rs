@@ -7,7 +7,7 @@ use keyraft_model::{Client, client_attribute as names};
 use keyraft_oidc::installation::{self, FORMATS};
 
 use self::libraries::{Library, Values};
-use super::{below, client_path, credentials, frame, kind::Kind, operation};
+use super::{below, client_path, credentials, frame, kind::Kind, operation, saml};
 use crate::admin::prelude::*;
 
 /// The text that stands for a secret that is not shown.
@@ -30,7 +30,7 @@ async fn setup(cx: Context) -> Result<Page, Error> {
     let client = &cx.core.view_client(&cx.actor, &cx.realm, &view.client).await?.client;
     let page = frame(&cx, &view).await?;
     if !client.is_openid_connect() {
-        return Ok(page);
+        return Ok(saml::setup::show(&cx, client, page));
     }
     let (secret, notice) = match credentials::readable_secret(&cx, &view.client).await? {
         _ if client.public_client || client.secret.is_none() => (None, None),
@@ -131,10 +131,13 @@ fn redirect_uri(client: &Client, library: &Library) -> (String, bool) {
 
 async fn download(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
+    let visible = cx.core.visible_client(&cx.actor, &cx.realm, &view.client).await?;
+    if view.client.is_saml() {
+        return saml::setup::download(&cx, &visible.client);
+    }
     let format = FORMATS.iter().find(|format| format.id == cx.parameter("providerId"));
     let format = format.ok_or(Error::NotFound("format"))?;
     let (name, media_type, write) = (format.filename, format.media_type, format.write);
-    let visible = cx.core.visible_client(&cx.actor, &cx.realm, &view.client).await?;
     Ok(Reply::download(
         name,
         media_type,

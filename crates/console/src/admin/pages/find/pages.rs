@@ -31,6 +31,7 @@ const MAIN: &[Entry] = &[
 ];
 
 const OTHERS: &[Entry] = &[
+    ("SAML message", "inspector/saml", "decode examine assertion"),
     ("Admin events", "events/admin", "audit log changes"),
     ("Revocation", "sessions/revocation", "not-before push"),
     ("Required actions", "authentication/required-actions", ""),

@@ -1,9 +1,13 @@
 //! Adds an identity provider, by hand or from its discovery document.
 
-use keyraft_core::admin::identity_providers::{self as providers, Provider, discovery};
+use keyraft_core::admin::identity_providers::{
+    self as providers, IdentityProviderInput, Provider, discovery,
+};
 use keyraft_model::JsonObject;
 
-use super::{API, PATH, at_field, is_addressable, redirect_uri, with_fields, with_usage};
+use super::{
+    API, PATH, SAML, at_field, config_groups, is_addressable, redirect_uri, saml, with_fields, with_usage,
+};
 use crate::admin::prelude::*;
 
 /// The configuration key that records the URL of a discovery document.
@@ -24,7 +28,7 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-fn page(cx: &Context, lede: impl Into<String>) -> Page {
+pub(super) fn page(cx: &Context, lede: impl Into<String>) -> Page {
     Page::new("Add an identity provider", lede).crumb(cx.link("Identity providers", PATH))
 }
 
@@ -36,6 +40,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
         Section::new(heading).with(Table::new(heading, [Column::new("Type")]).rows(rows))
     };
     Ok(page(&cx, "Choose the type of provider.")
+        .action(cx.link("Import SAML metadata", saml::FROM_METADATA).button())
         .action(cx.link("Import a discovery document", &format!("{PATH}/new/import")).primary())
         .with(Columns::halves().first(table("Protocols", true)).second(table("Public services", false))))
 }
@@ -50,25 +55,34 @@ fn imported(cx: &Context, kind: &Provider) -> Value {
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let kind = providers::provider(cx.parameter("provider_id")).ok_or(Error::NotFound("provider type"))?;
-    let config = imported(&cx, kind);
+    let is_saml = kind.id == SAML;
+    let config = if is_saml { saml::fields::defaults() } else { imported(&cx, kind) };
     let form = Form::action("Add identity provider")
         .initial(json!({"alias": kind.id, "providerId": kind.id, "enabled": true, "config": config}))
-        .field(Field::text("alias", "Alias").hint("It appears in URLs, and cannot be changed.").required())
+        .field(alias_field())
         .cancel(cx.link("Cancel", PATH));
-    let form = with_fields(&cx, form, Some(kind), &config);
+    let form = with_fields(&cx, form, config_groups(kind, true), &config);
     let lede = format!("Add a provider of the type {}. Its redirect URI contains the alias.", kind.name);
-    let page = with_usage(page(&cx, lede), &kind.id, redirect_uri(&cx, &kind.id));
+    let page = with_usage(page(&cx, lede), &kind.id, redirect_uri(&cx, &kind.id))
+        .action(cx.link("Import SAML metadata", saml::FROM_METADATA).button().only_if(is_saml));
     form.serve(&cx, page, async |submission| {
-        let alias = submission.text("alias").to_owned();
-        cx.core
-            .create_identity_provider(&cx.actor, &cx.realm, &submission.input()?)
-            .await
-            .map_err(at_field)?;
-        let path =
-            if is_addressable(&alias) { path!("identity-providers/{}", alias) } else { PATH.to_owned() };
-        Ok(cx.done(&path, format!("The identity provider {alias} is added.")))
+        if is_saml {
+            saml::fields::check_new(&submission.body["config"])?;
+        }
+        add(&cx, submission.text("alias"), &submission.input()?).await
     })
     .await
+}
+
+pub(super) fn alias_field() -> Field {
+    Field::text("alias", "Alias").hint("It appears in URLs, and cannot be changed.").required()
+}
+
+/// Stores a provider, and redirects to its page.
+pub(super) async fn add(cx: &Context, alias: &str, input: &IdentityProviderInput) -> Result<Reply, Error> {
+    cx.core.create_identity_provider(&cx.actor, &cx.realm, input).await.map_err(at_field)?;
+    let path = if is_addressable(alias) { path!("identity-providers/{}", alias) } else { PATH.to_owned() };
+    Ok(cx.done(&path, format!("The identity provider {alias} is added.")))
 }
 
 async fn import(cx: Context) -> Result<Reply, Error> {

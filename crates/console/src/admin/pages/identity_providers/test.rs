@@ -2,7 +2,7 @@
 
 use keyraft_core::admin::identity_providers::connection::{Finding, Outcome, Step};
 
-use super::{PATH, idp, idp_path, redirect_uri};
+use super::{PATH, SAML, idp, idp_path, redirect_uri};
 use crate::admin::prelude::*;
 
 const TITLE: &str = "Test the connection";
@@ -14,9 +14,11 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
         Page::new(TITLE, lede).crumb(cx.link("Identity providers", PATH)).crumb(cx.link(&idp.alias, &base))
     };
     let form = Form::query(TITLE)
-        .consequence(
-            "Keyraft fetches the provider's keys, and sends a random code with the saved credentials.",
-        )
+        .consequence(if idp.provider_id == SAML {
+            "Keyraft checks the settings and certificates, and fetches the provider's metadata if it has a URL."
+        } else {
+            "Keyraft fetches the provider's keys, and sends a random code with the saved credentials."
+        })
         .consequence("The provider may log this as a failed request. Nobody is signed in.")
         .cancel(cx.link("Cancel", &base));
     form.serve(&cx, page(format!("Test the saved settings of {}?", idp.alias)), async |_| {

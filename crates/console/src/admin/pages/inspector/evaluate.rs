@@ -12,7 +12,7 @@ use keyraft_oidc::{
     tokens::GrantedScopes,
 };
 
-use super::{claims, frame, reasons};
+use super::{claims, frame, reasons, saml_example};
 use crate::admin::prelude::*;
 
 /// The maximum number of client IDs that the form suggests.
@@ -58,7 +58,7 @@ fn parameter<'a>(cx: &'a Context, name: &str) -> Option<&'a str> {
 
 pub(super) async fn show(cx: Context) -> Result<Page, Error> {
     let clients = cx.core.list_clients(&cx.realm, None, 0, Some(MAX_SUGGESTED)).await?;
-    let clients = clients.into_iter().filter(|client| client.is_openid_connect() && !client.bearer_only);
+    let clients = clients.into_iter().filter(|client| !client.bearer_only);
     let chooser = Chooser { cx: cx.clone(), clients: clients.map(|client| client.client_id).collect() };
     let columns = Columns::split().second(chooser);
     let Some(client_id) = parameter(&cx, "client") else {
@@ -68,10 +68,8 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
         return Ok(page.with(columns.first(Paragraph::new(purpose))));
     };
     let client = cx.core.client(&cx.realm, client_id).await?;
-    let Some(client) = client.filter(|view| view.client.is_openid_connect()) else {
-        let problem = Notice::error(format!(
-            "This realm has no OpenID Connect client {client_id}. Check the client ID."
-        ));
+    let Some(client) = client.filter(|view| view.client.is_openid_connect() || view.client.is_saml()) else {
+        let problem = Notice::error(format!("This realm has no client {client_id}. Check the client ID."));
         return Ok(frame(&cx, "There is nothing to evaluate.").with(columns.first(problem)));
     };
     let username = parameter(&cx, "user");
@@ -79,6 +77,9 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
         Some(name) if cx.has(Permission::ViewUsers) => find_user(&cx, &client, name).await?,
         _ => None,
     };
+    if client.client.is_saml() {
+        return saml_example::show(&cx, &client, user.as_deref(), columns).await;
+    }
     let scopes = GrantedScopes::of(&cx.realm, &client, Some(requested_scope(&cx)));
     let (page, columns, scopes) = if let Some(user) = &user {
         let (page, columns) = with_claims(&cx, &client, user, columns).await?;
@@ -106,6 +107,17 @@ async fn find_user(cx: &Context, client: &ClientView, name: &str) -> Result<Opti
     cx.core.example_token_user(&cx.actor, &cx.realm, &client.client, &found.user.id).await
 }
 
+/// Explains why the page lacks `result`, which needs a user.
+pub(super) fn advice_without_user(cx: &Context, result: &str) -> Notice {
+    match parameter(cx, "user") {
+        _ if !cx.has(Permission::ViewUsers) => {
+            Notice::warning(format!("To see {result}, you need the permission to view users."))
+        }
+        Some(name) => Notice::error(format!("This realm has no user {name}. Check the username.")),
+        None => Notice::warning(format!("Name a user to see {result}.")),
+    }
+}
+
 /// Lists the mappers that apply, which needs no user.
 fn without_user(
     cx: &Context,
@@ -124,13 +136,7 @@ fn without_user(
         .collect();
     let lede =
         format!("{} to {}.", count(rows.len(), "mapper applies", "mappers apply"), client.client.client_id);
-    let advice = match parameter(cx, "user") {
-        _ if !cx.has(Permission::ViewUsers) => {
-            Notice::warning("To see claims, you need the permission to view users.")
-        }
-        Some(name) => Notice::error(format!("This realm has no user {name}. Check the username.")),
-        None => Notice::warning("Name a user to see the claims."),
-    };
+    let advice = advice_without_user(cx, "the claims");
     let table = Table::new("Mappers that apply", [Column::new("Mapper"), Column::new("Claim")]);
     let mappers = Section::new("Mappers").with(table.rows(rows).empty("No mapper applies."));
     (frame(cx, lede), columns.first(advice).first(mappers))

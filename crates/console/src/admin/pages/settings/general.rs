@@ -15,12 +15,18 @@ use keyraft_model::{
 };
 
 use super::{Groups, attribute, form, frame, patch, stored};
-use crate::admin::{layout, pages::roles::role_path, prelude::*};
+use crate::admin::{
+    layout,
+    pages::{roles::role_path, saml},
+    prelude::*,
+};
 
 /// The key of the field for the attributes that have no field of their own. It is not part of the representation.
 pub(super) const OTHER_ATTRIBUTES: &str = "otherAttributes";
 
 const USER_MANAGED_ACCESS: &str = "userManagedAccessAllowed";
+
+const ACR_URI_MAP: &str = "acr.uri.map";
 
 const ADMIN_PERMISSIONS: &str = "adminPermissionsEnabled";
 
@@ -54,7 +60,16 @@ pub(super) fn fields() -> Groups {
         Field::pairs(OTHER_ATTRIBUTES, "Other attributes")
             .hint("The attributes that have no field of their own. Write name = value on each line."),
     ];
-    vec![("", realm), ("Advanced", advanced)]
+    let algorithms =
+        std::iter::once(Choice::new("", "Unsigned")).chain(saml::SIGNATURE_ALGORITHMS.map(Choice::from));
+    let of_saml = vec![
+        Field::select(attribute("saml.signature.algorithm"), "Signature of the SAML metadata", algorithms),
+        Field::duration(attribute("saml.descriptor.cache.seconds"), "Cache duration of the SAML metadata"),
+        Field::json(attribute(ACR_URI_MAP), "ACR to authentication context class").hint(
+            r#"Gives ACR values their URIs in SAML, such as {"gold": "https://refeds.org/profile/mfa"}."#,
+        ),
+    ];
+    vec![("", realm), ("SAML", of_saml), ("Advanced", advanced)]
 }
 
 /// The fields, without the switches of features that the server does not run.
@@ -121,6 +136,12 @@ fn check(cx: &Context, patch: &Value) -> Result<(), Error> {
     if patch["attributes"][ACR_LOA_MAP].as_str().is_some_and(|map| !is_level_map(map)) {
         return Err(invalid(ACR_LOA_MAP, "Write a JSON object with a whole number for each ACR value."));
     }
+    let is_uri_map = |text: &str| {
+        serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(Value::is_string))
+    };
+    if patch["attributes"][ACR_URI_MAP].as_str().is_some_and(|map| !is_uri_map(map)) {
+        return Err(invalid(ACR_URI_MAP, "Write a JSON object with a URI for each ACR value."));
+    }
     let refuses_this_request = |required: &str| {
         !cx.origin.is_secure_enough(&Realm { ssl_required: required.to_owned(), ..Realm::default() })
     };
@@ -143,6 +164,7 @@ fn endpoints(cx: &Context) -> Section {
         .with("Default role", default_role.map(|role| cx.link(&role.name, &role_path(role))))
         .with("Issuer", Text::code(&front))
         .with("Discovery document", Text::code(format!("{front}/.well-known/openid-configuration")))
+        .with("SAML metadata", saml::descriptor_link(cx))
         .with("Authorization endpoint", endpoint(&front, "auth"))
         .with("Token endpoint", endpoint(&back, "token"))
         .with("Public keys", endpoint(&back, "certs"))

@@ -1,0 +1,239 @@
+//! The fields and notices of SAML clients.
+
+pub(super) mod create;
+pub(super) mod setup;
+
+use keyraft_core::realm::saml_encryption;
+use keyraft_model::{Client, saml_attribute as names};
+
+use super::settings::{Groups, attribute};
+use crate::admin::{
+    pages::saml::{KEY_NAMES, SIGNATURE_ALGORITHMS},
+    prelude::*,
+};
+
+/// The attributes that the server or the actions of the Keys tab maintain.
+pub(super) const MAINTAINED: [&str; 3] =
+    [names::ARTIFACT_BINDING_IDENTIFIER, names::SIGNING_CERTIFICATE, names::ENCRYPTION_CERTIFICATE];
+
+const CANONICALIZATIONS: [(&str, &str); 4] = [
+    ("http://www.w3.org/2001/10/xml-exc-c14n#", "Exclusive"),
+    ("http://www.w3.org/2001/10/xml-exc-c14n#WithComments", "Exclusive, with comments"),
+    ("http://www.w3.org/TR/2001/REC-xml-c14n-20010315", "Inclusive"),
+    ("http://www.w3.org/TR/2001/REC-xml-c14n-20010315#WithComments", "Inclusive, with comments"),
+];
+
+const CIPHERS: [(&str, &str); 7] = [
+    ("", "Default (AES-256-GCM)"),
+    ("http://www.w3.org/2009/xmlenc11#aes256-gcm", "AES-256-GCM"),
+    ("http://www.w3.org/2009/xmlenc11#aes192-gcm", "AES-192-GCM"),
+    ("http://www.w3.org/2009/xmlenc11#aes128-gcm", "AES-128-GCM"),
+    ("http://www.w3.org/2001/04/xmlenc#aes256-cbc", "AES-256-CBC"),
+    ("http://www.w3.org/2001/04/xmlenc#aes192-cbc", "AES-192-CBC"),
+    ("http://www.w3.org/2001/04/xmlenc#aes128-cbc", "AES-128-CBC"),
+];
+
+const KEY_TRANSPORTS: [(&str, &str); 3] = [
+    ("", "Default (RSA-OAEP with SHA-256)"),
+    ("http://www.w3.org/2009/xmlenc11#rsa-oaep", "RSA-OAEP"),
+    ("http://www.w3.org/2001/04/xmlenc#rsa-oaep-mgf1p", "RSA-OAEP-MGF1P (SHA-1)"),
+];
+
+const DIGESTS: [(&str, &str); 4] = [
+    ("", "Default"),
+    ("http://www.w3.org/2000/09/xmldsig#sha1", "SHA-1"),
+    ("http://www.w3.org/2001/04/xmlenc#sha256", "SHA-256"),
+    ("http://www.w3.org/2001/04/xmlenc#sha512", "SHA-512"),
+];
+
+const MASKS: [(&str, &str); 5] = [
+    ("", "Default (MGF1 with SHA-256)"),
+    ("http://www.w3.org/2009/xmlenc11#mgf1sha1", "MGF1 with SHA-1"),
+    ("http://www.w3.org/2009/xmlenc11#mgf1sha256", "MGF1 with SHA-256"),
+    ("http://www.w3.org/2009/xmlenc11#mgf1sha384", "MGF1 with SHA-384"),
+    ("http://www.w3.org/2009/xmlenc11#mgf1sha512", "MGF1 with SHA-512"),
+];
+
+fn toggle(name: &str, label: &str) -> Field {
+    Field::toggle(attribute(name), label)
+}
+
+fn text(name: &str, label: &str) -> Field {
+    Field::text(attribute(name), label)
+}
+
+/// The fields of the Settings tab that only SAML clients have.
+pub(super) fn groups() -> Groups {
+    vec![
+        ("Responses", responses()),
+        ("Assertions", assertions()),
+        ("Signatures", signatures()),
+        ("Encryption", encryption()),
+        ("IdP-initiated login", idp_initiated()),
+        ("Logout", logout()),
+    ]
+}
+
+/// The fields of the Keys tab.
+pub(super) fn key_fields() -> Vec<Field> {
+    vec![
+        toggle(names::USE_METADATA_URL, "Fetch the certificates from the client's metadata")
+            .hint("The client can then rotate its keys by itself. The stored keys are ignored."),
+        text(names::METADATA_URL, "Metadata descriptor URL"),
+    ]
+}
+
+/// Returns the key of the field that an error of `core` names. The labels of URLs are Keycloak's names for them.
+pub(super) fn key_of(name: &str) -> Option<String> {
+    let mut urls = responses().into_iter().chain(logout()).chain(key_fields());
+    urls.find(|field| field.label.eq_ignore_ascii_case(name)).map(|field| field.key)
+}
+
+fn responses() -> Vec<Field> {
+    vec![
+        Field::toggle("standardFlowEnabled", "Allow sign-in")
+            .hint("While it is off, every request is refused."),
+        text(names::CONSUMER_URL_POST, "Assertion consumer service POST binding URL").hint(
+            "Responses go to the URL of their binding, unless the request names one of the redirect URIs.",
+        ),
+        text(names::CONSUMER_URL_REDIRECT, "Assertion consumer service redirect binding URL"),
+        text(names::CONSUMER_URL_ARTIFACT, "Artifact binding URL"),
+        text(names::ARTIFACT_RESOLUTION_URL, "Artifact resolution service")
+            .hint("The URL at which Keyraft resolves the client's own artifacts."),
+        toggle(names::FORCE_POST_BINDING, "Force POST binding")
+            .hint("Ignores the binding that a request asks for."),
+        toggle(names::ARTIFACT_BINDING, "Force artifact binding")
+            .hint("The browser carries only a reference, and the client fetches the response."),
+    ]
+}
+
+fn assertions() -> Vec<Field> {
+    let formats = [
+        ("username", "Username"),
+        ("email", "Email address"),
+        ("persistent", "Persistent: a random name for each user"),
+        ("transient", "Transient: a random name for each sign-in"),
+    ];
+    vec![
+        Field::select(attribute(names::NAME_ID_FORMAT), "Name ID format", formats).default("username").hint(
+            "The client identifies users by this name. If you change it, the client may not recognize them.",
+        ),
+        toggle(names::FORCE_NAME_ID_FORMAT, "Force name ID format")
+            .hint("Ignores the format that a request asks for."),
+        toggle(names::AUTHN_STATEMENT, "Include AuthnStatement")
+            .hint("Most clients require it, and logout needs its session index."),
+        toggle(names::ONE_TIME_USE, "Include OneTimeUse condition"),
+        Field::duration(attribute(names::ASSERTION_LIFESPAN), "Assertion lifespan")
+            .hint("If empty, the realm's lifespans of codes and access tokens apply."),
+    ]
+}
+
+fn signatures() -> Vec<Field> {
+    vec![
+        toggle(names::CLIENT_SIGNATURE, "Require signed requests")
+            .hint("The client's certificate is under Keys."),
+        toggle(names::SERVER_SIGNATURE, "Sign documents").hint("Signs whole responses and logout messages."),
+        toggle(names::ASSERTION_SIGNATURE, "Sign assertions"),
+        Field::select(attribute(names::SIGNATURE_ALGORITHM), "Signature algorithm", SIGNATURE_ALGORITHMS)
+            .default(SIGNATURE_ALGORITHMS[0]),
+        Field::select(attribute(names::KEY_NAME_TRANSFORMER), "Signature key name", KEY_NAMES)
+            .default("KEY_ID"),
+        Field::select(
+            attribute(names::CANONICALIZATION_METHOD),
+            "Canonicalization method",
+            CANONICALIZATIONS,
+        )
+        .default(CANONICALIZATIONS[0].0),
+        toggle(names::KEY_INFO_EXTENSION, "Name the signing key in redirects")
+            .hint("Only Keycloak's adapters read this extension."),
+    ]
+}
+
+fn encryption() -> Vec<Field> {
+    vec![
+        toggle(names::ENCRYPT, "Encrypt assertions")
+            .hint("It needs the client's encryption key, under Keys."),
+        Field::select(attribute(names::ENCRYPTION_ALGORITHM), "Encryption algorithm", CIPHERS),
+        Field::select(attribute(names::ENCRYPTION_KEY_ALGORITHM), "Key transport algorithm", KEY_TRANSPORTS),
+        Field::select(attribute(names::ENCRYPTION_MASK_FUNCTION), "Mask generation function", MASKS)
+            .hint("It applies if you choose RSA-OAEP."),
+        Field::select(attribute(names::ENCRYPTION_DIGEST_METHOD), "Digest method", DIGESTS)
+            .hint("It is only stored: Keyraft uses the hash of the mask generation function."),
+    ]
+}
+
+fn idp_initiated() -> Vec<Field> {
+    vec![
+        text(names::IDP_INITIATED_URL_NAME, "URL name")
+            .hint("With a name, the client has a link that signs users in without a request from it."),
+        text(names::IDP_INITIATED_RELAY_STATE, "Relay state")
+            .hint("It is sent if the link has no RelayState."),
+    ]
+}
+
+fn logout() -> Vec<Field> {
+    vec![
+        Field::toggle("frontchannelLogout", "Front-channel logout")
+            .hint("The user's browser carries the logout request. Otherwise Keyraft sends it."),
+        text(names::LOGOUT_URL_POST, "Logout service POST binding URL"),
+        text(names::LOGOUT_URL_REDIRECT, "Logout service redirect binding URL"),
+        text(names::LOGOUT_URL_SOAP, "Logout service SOAP binding URL"),
+        text(names::LOGOUT_URL_ARTIFACT, "Logout service artifact binding URL"),
+    ]
+}
+
+/// A notice for each setting that stops every sign-in, or that makes responses forgeable.
+pub(super) fn notices(cx: &Context, client: &Client) -> Vec<Notice> {
+    let signs =
+        client.is_attribute(names::SERVER_SIGNATURE) || client.is_attribute(names::ASSERTION_SIGNATURE);
+    let lacks = |switch: &str, certificate: &str| {
+        client.is_attribute(switch)
+            && client.attribute(certificate).is_none()
+            && !client.is_attribute(names::USE_METADATA_URL)
+    };
+    let faults = [
+        keyraft_saml::client::signer(&cx.realm, client)
+            .err()
+            .filter(|_| signs)
+            .map(|error| error.to_string()),
+        saml_encryption::of(client)
+            .err()
+            .filter(|_| client.is_attribute(names::ENCRYPT))
+            .map(|error| error.to_string()),
+        lacks(names::CLIENT_SIGNATURE, names::SIGNING_CERTIFICATE)
+            .then(|| "it must sign its requests, but has no signing key".to_owned()),
+        lacks(names::ENCRYPT, names::ENCRYPTION_CERTIFICATE)
+            .then(|| "its assertions must be encrypted, but it has no encryption key".to_owned()),
+    ];
+    let unsigned = (!signs).then(|| {
+        Notice::warning(
+            "Neither documents nor assertions are signed, so the client cannot detect a forged response.",
+        )
+    });
+    let errors = faults.into_iter().flatten();
+    errors
+        .map(|fault| Notice::error(format!("Sign-ins to this client fail: {fault}.")))
+        .chain(unsigned)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_wire::saml::{encryption::Encryption, signature::SignatureMethod};
+
+    use super::*;
+
+    #[test]
+    fn every_offered_algorithm_is_supported() {
+        for name in SIGNATURE_ALGORITHMS {
+            assert!(SignatureMethod::for_signing(Some(name)).is_ok(), "{name}");
+        }
+        let oaep = Some(KEY_TRANSPORTS[1].0);
+        let ciphers = CIPHERS.map(|(uri, _)| Encryption::from_settings(Some(uri), None, None, None));
+        let transports =
+            KEY_TRANSPORTS.map(|(uri, _)| Encryption::from_settings(None, Some(uri), None, None));
+        let digests = DIGESTS.map(|(uri, _)| Encryption::from_settings(None, oaep, Some(uri), None));
+        let masks = MASKS.map(|(uri, _)| Encryption::from_settings(None, oaep, None, Some(uri)));
+        assert!(ciphers.iter().chain(&transports).chain(&digests).chain(&masks).all(Result::is_ok));
+    }
+}

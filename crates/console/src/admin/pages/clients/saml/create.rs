@@ -1,0 +1,122 @@
+//! Adds a SAML client, by hand or from its metadata.
+
+use keyraft_core::admin::{clients::ClientInput, input::Input as _};
+use keyraft_model::saml_attribute as names;
+use keyraft_saml::client_description;
+use keyraft_wire::saml::signature::Certificate;
+
+use crate::admin::{
+    pages::{
+        clients::{
+            client_path,
+            settings::{at_field, attribute},
+            title,
+        },
+        saml::{PROTOCOL, given_metadata, metadata_fields},
+    },
+    prelude::*,
+};
+
+/// The path of the form that takes metadata.
+pub(in crate::admin::pages::clients) const FROM_METADATA: &str = "clients/new/saml-metadata";
+
+const BY_HAND: &str = "clients/new/saml";
+
+pub(in crate::admin::pages::clients) fn routes() -> Vec<Route> {
+    vec![
+        Route::action(BY_HAND, Permission::ManageClients, by_hand).fresh().api(["POST clients"]),
+        Route::action(FROM_METADATA, Permission::ManageClients, from_metadata)
+            .fresh()
+            .api(["POST client-description-converter", "POST clients"]),
+    ]
+}
+
+fn page(cx: &Context, lede: &str) -> Page {
+    Page::new("SAML application", lede)
+        .crumb(cx.link("Clients", "clients"))
+        .crumb(cx.link("Add a client", "clients/new"))
+        .tabs([cx.link("From metadata", FROM_METADATA), cx.link("By hand", BY_HAND)])
+}
+
+fn name_field() -> Field {
+    Field::text("name", "Name").hint("Optional. Users see it when they sign in.")
+}
+
+async fn create(cx: &Context, input: &ClientInput) -> Result<Reply, Error> {
+    let client = cx.core.create_client(&cx.actor, &cx.realm, input).await.map_err(at_field)?;
+    let message = format!("The client {} is created. Now configure your application.", title(&client));
+    Ok(cx.done(&client_path(&client, "/setup"), message))
+}
+
+async fn by_hand(cx: Context) -> Result<Reply, Error> {
+    let form = Form::action("Add client")
+        .initial(json!({"protocol": PROTOCOL}))
+        .consequence("It gets signed responses by POST, which name users by their usernames.")
+        .fields([
+            Field::text("clientId", "Entity ID")
+                .hint("The Issuer of its requests. It is the client ID.")
+                .required(),
+            name_field(),
+            Field::text(attribute(names::CONSUMER_URL_POST), "Assertion consumer service URL")
+                .hint("Users return there after signing in.")
+                .required(),
+            Field::toggle(attribute(names::CLIENT_SIGNATURE), "Require signed requests").default("true"),
+            Field::paragraph(attribute(names::SIGNING_CERTIFICATE), "Signing certificate").hint(
+                "As PEM or base64. If requests must be signed and this is empty, Keyraft generates a key.",
+            ),
+        ])
+        .map_body(complete)
+        .cancel(cx.link("Back", "clients/new"));
+    let page = page(&cx, "Add a SAML service provider by its entity ID and URL.");
+    form.serve(&cx, page, async |submission| create(&cx, &submission.input()?).await).await
+}
+
+/// Makes the consumer URL the only redirect URI, and stores the certificate as Keycloak does: in base64.
+fn complete(mut body: Value) -> Result<Value, Error> {
+    if let Some(url) = body["attributes"][names::CONSUMER_URL_POST].as_str().map(str::to_owned) {
+        if url.contains('*') || !(url.starts_with("https://") || url.starts_with("http://")) {
+            return Err(invalid(
+                names::CONSUMER_URL_POST,
+                "Write the URL in full, with https:// or http://.",
+            ));
+        }
+        body["redirectUris"] = json!([url]);
+    }
+    if let Some(text) = body["attributes"][names::SIGNING_CERTIFICATE].as_str() {
+        let base64: String = text.split("-----").nth(2).unwrap_or(text).split_whitespace().collect();
+        Certificate::parse(&base64)
+            .map_err(|error| invalid(names::SIGNING_CERTIFICATE, format!("It cannot be used: {error}.")))?;
+        body["attributes"][names::SIGNING_CERTIFICATE] = base64.into();
+    }
+    Ok(body)
+}
+
+async fn from_metadata(cx: Context) -> Result<Reply, Error> {
+    let form = Form::action("Add client")
+        .consequence("Its entity ID, URLs, certificates and name ID format are taken from the metadata.")
+        .consequence("Its requests must be signed if the metadata has a signing certificate.")
+        .fields(metadata_fields())
+        .field(name_field())
+        .api_calls(|_| {
+            vec![
+                ApiCall::new("POST", "client-description-converter").body("application/xml", "@metadata.xml"),
+                ApiCall::new("POST", "clients").body("application/json", "@converted.json"),
+            ]
+        })
+        .cancel(cx.link("Back", "clients/new"));
+    let page = page(&cx, "Add a SAML service provider from its metadata.");
+    form.serve(&cx, page, async |submission| {
+        let [(key, metadata)] = given_metadata(&submission)[..] else {
+            return Err(invalid("file", "Give either a file or the text."));
+        };
+        let mut client = client_description::convert(metadata)
+            .map_err(|error| invalid(key, format!("The metadata cannot be used: {error}.")))?;
+        if let Some(Value::Object(attributes)) = client.get_mut("attributes") {
+            // The default would generate a key that the service provider does not have.
+            attributes.entry(names::CLIENT_SIGNATURE).or_insert_with(|| "false".into());
+        }
+        client.extend(submission.body.get("name").map(|name| ("name".to_owned(), name.clone())));
+        create(&cx, &ClientInput::from_object(client)?).await
+    })
+    .await
+}

@@ -1,0 +1,56 @@
+//! The Setup tab of a SAML client: the realm's endpoints, and files for the service provider.
+
+use keyraft_model::{Client, saml_attribute as names};
+use keyraft_saml::{
+    descriptor,
+    installation::{FORMATS, Installation},
+};
+use keyraft_web::extract::segment;
+
+use crate::admin::{
+    pages::{
+        clients::client_path,
+        saml::{descriptor_link, url_link},
+    },
+    prelude::*,
+};
+
+/// The realm's metadata, and the link that starts an IdP-initiated login.
+pub(in crate::admin::pages::clients) fn links(cx: &Context, client: &Client) -> Facts {
+    let endpoint = descriptor::endpoint(&cx.origin.issuer(&cx.realm.settings));
+    let name = client.attribute(names::IDP_INITIATED_URL_NAME);
+    Facts::new().with("Identity provider metadata", descriptor_link(cx)).with(
+        "IdP-initiated login",
+        name.map(|name| url_link(&format!("{endpoint}/clients/{}", segment(name)))),
+    )
+}
+
+pub(in crate::admin::pages::clients) fn show(cx: &Context, client: &Client, page: Page) -> Page {
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    let endpoint = descriptor::endpoint(&issuer);
+    let facts = links(cx, client)
+        .with("Identity provider entity ID", Text::code(&issuer))
+        .with("Sign-on and logout URL", Text::code(&endpoint))
+        .with("Artifact resolution URL", Text::code(format!("{endpoint}/resolve")))
+        .with("Service provider entity ID", Text::code(&client.client_id));
+    let files = FORMATS.iter().fold(Rows::default(), |rows, format| {
+        let link = cx.link("Download", &client_path(client, &path!("/setup/{}", format.id)));
+        rows.with(format.name, [link.button().about(format.filename)])
+    });
+    let advice =
+        "Give the application the metadata, which has these URLs and the realm's signing certificates.";
+    page.with_all(super::notices(cx, client))
+        .with(Paragraph::new(advice))
+        .with(facts)
+        .with(Section::new("Files").with(files))
+}
+
+/// Writes the file in the path. `client` has only the private keys that the administrator may read.
+pub(in crate::admin::pages::clients) fn download(cx: &Context, client: &Client) -> Result<Reply, Error> {
+    let format = FORMATS.iter().find(|format| format.id == cx.parameter("providerId"));
+    let format = format.ok_or(Error::NotFound("format"))?;
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    let file = (format.write)(Installation { realm: &cx.realm, issuer: &issuer, client })
+        .map_err(|error| invalid("", format!("The file cannot be written: {error}.")))?;
+    Ok(Reply::download(format.filename, format.media_type, file))
+}

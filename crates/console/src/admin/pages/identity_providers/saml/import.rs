@@ -1,0 +1,105 @@
+//! Adds a SAML identity provider from its metadata. It takes one step, because certificates do not fit into a query.
+
+use keyraft_core::admin::{
+    identity_providers::{IdentityProviderInput, discovery},
+    input::Input as _,
+};
+use keyraft_model::JsonObject;
+use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
+
+use crate::admin::{
+    pages::{
+        identity_providers::{API, PATH, create},
+        saml::{PROTOCOL, given_metadata, metadata_fields},
+    },
+    prelude::*,
+};
+
+/// The path of the form.
+pub(in crate::admin::pages::identity_providers) const FROM_METADATA: &str =
+    "identity-providers/new/saml-metadata";
+
+const IMPORT: &str = "identity-provider/import-config";
+
+pub(super) fn route() -> Route {
+    Route::action(FROM_METADATA, Permission::ManageIdentityProviders, import)
+        .fresh()
+        .api([format!("POST {IMPORT}"), format!("POST {API}")])
+}
+
+async fn import(cx: Context) -> Result<Reply, Error> {
+    let form = Form::action("Add identity provider")
+        .consequence("The provider is enabled, and its responses must be signed by a certificate in the metadata.")
+        .consequence("If the metadata describes several providers, the first is used.")
+        .field(create::alias_field().default(PROTOCOL))
+        .field(Field::text("displayName", "Display name"))
+        .field(Field::text("principalAttribute", "Principal attribute").hint(
+            "Optional. The name of an attribute that identifies users, for a provider that sends only transient \
+             name IDs.",
+        ))
+        .heading("Metadata")
+        .field(Field::text("fromUrl", "Metadata URL").hint("Keyraft keeps fetching the certificates from it."))
+        .fields(metadata_fields())
+        .api_calls(|_| {
+            vec![
+                ApiCall::new("POST", IMPORT).part("providerId=saml").part("file=@metadata.xml"),
+                ApiCall::new("POST", API).body("application/json", "@provider.json"),
+            ]
+        })
+        .cancel(cx.link("Cancel", PATH));
+    let page = create::page(&cx, "Add a SAML provider from its metadata: a URL, a file or text.")
+        .action(cx.link("Enter it by hand", &format!("{PATH}/new/{PROTOCOL}")).button());
+    form.serve(&cx, page, async |submission| {
+        let (key, config) = match (submission.text("fromUrl"), &given_metadata(&submission)[..]) {
+            ("", [(key, metadata)]) => (*key, discovery::parse(PROTOCOL, metadata, cx.now())),
+            (url, []) if !url.is_empty() => {
+                ("fromUrl", cx.core.discover_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await)
+            }
+            _ => return Err(invalid("fromUrl", "Give one of a URL, a file and the text.")),
+        };
+        let config = config.map_err(|error| match error {
+            Error::Invalid { rule, .. } => invalid(key, rule),
+            other => other,
+        })?;
+        let provider = representation(&submission, config).map_err(|fault| invalid(key, fault))?;
+        create::add(&cx, submission.text("alias"), &IdentityProviderInput::from_object(provider)?).await
+    })
+    .await
+}
+
+/// Builds the provider from the form and the configuration that its metadata describes.
+fn representation(submission: &Submission, mut config: JsonObject) -> Result<JsonObject, &'static str> {
+    if !config.contains_key("singleSignOnServiceUrl") {
+        return Err("The metadata has no identity provider with a sign-on URL for POST or redirect.");
+    }
+    if !config.contains_key("signingCertificate") {
+        return Err("The metadata has no signing certificate, so responses could not be verified.");
+    }
+    if config.shift_remove("enabledFromMetadata").is_some_and(|is_valid| is_valid == "false") {
+        return Err("The metadata has expired.");
+    }
+    let is_hidden = config.shift_remove("hideOnLoginPage").is_some();
+    let attribute = submission.text("principalAttribute");
+    if attribute.is_empty() {
+        // A transient name identifies no user, so the default format, persistent, is requested.
+        config.retain(|name, value| name != "nameIDPolicyFormat" || value != NAME_ID_TRANSIENT);
+    }
+    let settings = [
+        ("validateSignature", "true"),
+        ("postBindingResponse", "true"),
+        ("syncMode", "IMPORT"),
+        (
+            "useMetadataDescriptorUrl",
+            if config.contains_key("metadataDescriptorUrl") { "true" } else { "false" },
+        ),
+        ("principalType", if attribute.is_empty() { "SUBJECT" } else { "ATTRIBUTE" }),
+        ("principalAttribute", attribute),
+    ];
+    let settings = settings.into_iter().filter(|(_, value)| !value.is_empty());
+    config.extend(settings.map(|(name, value)| (name.to_owned(), value.into())));
+    let provider = json!({
+        "alias": submission.text("alias"), "displayName": submission.body["displayName"], "providerId": PROTOCOL,
+        "enabled": true, "hideOnLogin": is_hidden, "config": config,
+    });
+    Ok(provider.as_object().cloned().unwrap_or_default())
+}

@@ -1,0 +1,161 @@
+//! Decodes a pasted SAML message, and says why the realm would refuse it.
+//!
+//! Only an administrator who may manage identity providers has anything decrypted. For others, even the reason for a
+//! refusal could reveal something about a ciphertext.
+
+mod pasted;
+
+use keyraft_core::{
+    admin::identity_providers as providers,
+    broker::saml::{Settings, is_saml},
+};
+use keyraft_model::IdentityProvider;
+use keyraft_saml::incoming::{self, Failure};
+use keyraft_wire::saml::binding::Received;
+
+use super::frame;
+use crate::admin::{pages::identity_providers::redirect_uri, prelude::*};
+
+/// The key of the field with the message.
+pub(in crate::admin::pages) const FIELD: &str = "message";
+
+/// The promise above the form.
+pub(in crate::admin::pages) const HARMLESS: &str =
+    "The message is neither stored nor logged, and examining it does not use it up.";
+
+/// The findings about a message.
+#[derive(Default)]
+pub(in crate::admin::pages) struct Report {
+    verdict: String,
+    /// The limits of the verdict.
+    caveat: &'static str,
+    /// The reasons for a refusal after the first.
+    further: Vec<String>,
+    message: Option<Received>,
+    /// The user whom a response names.
+    user: Option<Facts>,
+    /// The XML of the assertion in a response, after decryption.
+    assertion: Option<String>,
+}
+
+impl Report {
+    fn unchecked(reason: &str) -> Self {
+        Self { verdict: format!("This message was not checked: {reason}."), ..Self::default() }
+    }
+
+    /// Renders the report below a head that `head` builds from a lede.
+    pub(in crate::admin::pages) fn into_page(self, cx: &Context, head: impl FnOnce(String) -> Page) -> Page {
+        let message = self.message.map(|received| {
+            Section::new("Message, as its sender wrote it")
+                .with(pasted::facts(&received))
+                .with(Code::new("the message", received.document.to_indented_xml()))
+        });
+        head(self.verdict)
+            .detail(self.caveat)
+            .action(cx.link("Examine another message", &cx.path).primary())
+            .with_all(self.further.iter().map(|reason| Notice::warning(format!("Also: {reason}."))))
+            .with_all(self.user.map(|user| Section::new("User").with(user)))
+            .with_all(message)
+            .with_all(
+                self.assertion.map(|xml| Section::new("Assertion").with(Code::new("the assertion", xml))),
+            )
+    }
+}
+
+/// The form that takes a message.
+pub(in crate::admin::pages) fn form<'a>() -> Form<'a> {
+    let hint =
+        "XML, base64, a URL or a form body. The signature of a redirect is in its URL, so paste all of it.";
+    Form::query("Examine").field(Field::paragraph(FIELD, "SAML message").hint(hint).required().secret())
+}
+
+pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
+    let page = frame(&cx, "Paste a SAML message to see whether this realm accepts it.").detail(HARMLESS);
+    form()
+        .serve(&cx, page, async |submission| {
+            let text = submission.text(FIELD);
+            let received = pasted::decode(text)
+                .map_err(|error| invalid(FIELD, format!("It cannot be decoded: {error}.")))?;
+            let report =
+                Report { message: Some(received.clone()), ..Box::pin(judge(&cx, text, &received)).await? };
+            Ok(report.into_page(&cx, |lede| frame(&cx, lede)).into())
+        })
+        .await
+}
+
+/// Finds the sender of a message, and runs the checks of the endpoint that the sender uses.
+async fn judge(cx: &Context, text: &str, received: &Received) -> Result<Report, Error> {
+    let issuer = received.document.claimed_issuer().unwrap_or_default();
+    let may_decrypt = cx.has(Permission::ManageIdentityProviders);
+    let mut senders = providers::all(&cx.realm.settings);
+    senders.retain(|idp| may_decrypt && is_saml(idp) && Settings(idp).idp_entity_id() == Some(&issuer));
+    if received.document.name() == "Response" {
+        return match senders.as_slice() {
+            [idp] => of_provider(cx, idp, text).await,
+            _ if may_decrypt => Ok(Report::unchecked(
+                "its issuer does not select one identity provider. Use \"Examine a response\" on the provider's page",
+            )),
+            _ => Ok(Report::unchecked("responses need the permission to manage identity providers")),
+        };
+    }
+    match cx.core.client(&cx.realm, &issuer).await? {
+        Some(view) => drop(cx.core.view_client(&cx.actor, &cx.realm, &view.client).await?),
+        None if senders.is_empty() => {}
+        None => {
+            return Ok(Report::unchecked("of an identity provider's messages, only responses are examined"));
+        }
+    }
+    if pasted::has_encrypted_name(&received.document) && !may_decrypt {
+        return Ok(Report::unchecked("an encrypted name needs the permission to manage identity providers"));
+    }
+    of_client(cx, received).await
+}
+
+async fn of_client(cx: &Context, received: &Received) -> Result<Report, Error> {
+    let (issuer, kind) = (cx.origin.issuer(&cx.realm.settings), received.document.name());
+    let (verdict, caveat) = match incoming::examine(&cx.core, (&cx.realm, &issuer), received).await {
+        Ok(client_id) if kind == "AuthnRequest" => {
+            (format!("This {kind} from {client_id} would be accepted."), "")
+        }
+        Ok(client_id) => (
+            format!("This {kind} from {client_id} would be accepted."),
+            "The session, logout or artifact that it refers to was not looked up.",
+        ),
+        Err(Failure::Refused(refusal)) => (format!("This {kind} would be refused: {}.", refusal.reason), ""),
+        Err(Failure::Server(error)) => return Err(error),
+    };
+    Ok(Report { verdict, caveat, ..Report::default() })
+}
+
+/// Runs the checks of a sign-in on a provider's response.
+pub(in crate::admin::pages) async fn of_provider(
+    cx: &Context,
+    idp: &IdentityProvider,
+    text: &str,
+) -> Result<Report, Error> {
+    let (issuer, endpoint) = (cx.origin.issuer(&cx.realm.settings), redirect_uri(cx, &idp.alias));
+    let found =
+        cx.core.examine_saml_response(&cx.actor, &cx.realm, &idp.alias, (&issuer, &endpoint), text).await?;
+    let disabled = (!idp.is_enabled()).then(|| "the provider is disabled".to_owned());
+    let mut reasons = disabled.into_iter().chain(found.refusals.into_iter().map(|refusal| refusal.reason));
+    let verdict = match reasons.next() {
+        Some(reason) => format!("This response from {} would be refused: {reason}.", idp.alias),
+        None => format!("This response from {} would be accepted.", idp.alias),
+    };
+    let user = found.identity.map(|identity| {
+        Facts::new()
+            .with("Id at the provider", Text::code(identity.subject))
+            .with("Username", identity.username)
+            .with("Email address", identity.email)
+            .with("First name", identity.first_name)
+            .with("Last name", identity.last_name)
+    });
+    Ok(Report {
+        verdict,
+        caveat: "A sign-in also requires that the response is unused, and answers the request of the same browser.",
+        further: reasons.collect(),
+        message: pasted::decode(text).ok(),
+        user,
+        assertion: found.assertion_xml,
+    })
+}

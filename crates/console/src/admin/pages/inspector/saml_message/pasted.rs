@@ -1,0 +1,107 @@
+//! Decodes a SAML message from the forms in which people copy one, and lists what it claims.
+
+use keyraft_crypto::encoding;
+use keyraft_web::Fields;
+use keyraft_wire::saml::{
+    Document, Error,
+    binding::{Binding, Received},
+    soap,
+    xml::{Element, SAML, SAMLP},
+};
+use percent_encoding::percent_decode_str;
+
+use crate::admin::prelude::{Facts, Text};
+
+/// The maximum number of values in a pasted form body.
+const MAX_FIELDS: usize = 100;
+
+/// The attributes of a message that are listed, with their labels.
+const ATTRIBUTES: [(&str, &str); 9] = [
+    ("ID", "ID"),
+    ("IssueInstant", "Issued"),
+    ("NotOnOrAfter", "Expiry"),
+    ("Destination", "Destination"),
+    ("InResponseTo", "In response to"),
+    ("AssertionConsumerServiceURL", "Assertion consumer URL"),
+    ("ProtocolBinding", "Requested binding"),
+    ("ForceAuthn", "Forces authentication"),
+    ("IsPassive", "Passive"),
+];
+
+/// Decodes XML, a SOAP envelope, a URL, a query, a form body, or the value of its parameter.
+pub(super) fn decode(text: &str) -> Result<Received, Error> {
+    if text.starts_with('<') {
+        return from_xml(text.as_bytes());
+    }
+    // Text from a log may be wrapped.
+    let text: String = text.split_whitespace().collect();
+    let received = match text.find("SAMLRequest=").or_else(|| text.find("SAMLResponse=")) {
+        Some(start) => match text[..start].find('?') {
+            Some(mark) => Received::from_query(text[mark + 1..].split('#').next().unwrap_or_default())?,
+            None => from_body(&text)?,
+        },
+        None => from_value(&text)?,
+    };
+    received.ok_or_else(|| Error::Malformed("it has no parameter SAMLRequest or SAMLResponse".to_owned()))
+}
+
+fn from_xml(xml: &[u8]) -> Result<Received, Error> {
+    let document = Document::parse(xml)?;
+    Ok(if document.name() == "Envelope" {
+        Received::from_document(Binding::Soap, soap::open(xml)?, None)
+    } else {
+        Received::from_document(Binding::Post, document, None)
+    })
+}
+
+/// A form body and a query differ only in whether the message is compressed.
+fn from_body(text: &str) -> Result<Option<Received>, Error> {
+    let fields = Fields::read_up_to(text.as_bytes(), MAX_FIELDS).ok_or(Error::TooLarge("100 parameters"))?;
+    Received::from_form(fields.iter()).or_else(|error| Received::from_query(text).map_err(|_| error))
+}
+
+fn from_value(text: &str) -> Result<Option<Received>, Error> {
+    let bytes = encoding::from_base64(&percent_decode_str(text).decode_utf8_lossy())
+        .ok_or_else(|| Error::Malformed("it is neither XML, base64, a URL nor a form body".to_owned()))?;
+    let inflated = |name: &str| Received::from_query(&format!("{name}={text}"));
+    from_xml(&bytes)
+        .map(Some)
+        .or_else(|error| inflated("SAMLRequest").or_else(|_| inflated("SAMLResponse")).map_err(|_| error))
+}
+
+/// Whether checking a client's message would use the realm's decryption keys.
+pub(super) fn has_encrypted_name(document: &Document) -> bool {
+    document.children().iter().any(|child| child.name().starts_with("Encrypted"))
+}
+
+/// Lists the main values of a message. They are only shown, so they need no signature.
+pub(super) fn facts(received: &Received) -> Facts {
+    let (document, unverified) = (&received.document, received.document.accept_unsigned());
+    let root = unverified.element();
+    let binding = match received.binding {
+        Binding::Redirect => "Redirect",
+        Binding::Post => "POST",
+        Binding::Artifact => "Artifact",
+        Binding::Soap => "SOAP",
+    };
+    let signature = match (received.has_query_signature(), document.has_signature()) {
+        (true, _) => "In the query",
+        (false, true) => "In the XML",
+        (false, false) => "None",
+    };
+    let facts = Facts::new()
+        .with("Type", Text::code(document.name()))
+        .with("Binding", binding)
+        .with("Issuer", document.claimed_issuer().map(Text::code))
+        .with("Signature of the message", signature);
+    let status = root.all(SAMLP, "Status").flat_map(|status| status.all(SAMLP, "StatusCode"));
+    let status = status.flat_map(|code| std::iter::once(code).chain(code.all(SAMLP, "StatusCode")));
+    let format = root.all(SAMLP, "NameIDPolicy").find_map(|policy| policy.attribute("Format"));
+    ATTRIBUTES
+        .into_iter()
+        .fold(facts, |facts, (name, label)| facts.with(label, root.attribute(name).map(Text::code)))
+        .with("Requested name ID format", format.map(Text::code))
+        .with("Name ID", root.all(SAML, "NameID").next().map(Element::text).map(Text::code))
+        .with("Status", Text::join(status.filter_map(|code| code.attribute("Value")).map(Text::code), " "))
+        .with("Relay state", received.relay_state.as_deref().map(Text::code))
+}
