@@ -139,7 +139,9 @@ impl<'a> Endpoint<'a> {
 
     /// Returns the client that a message names as its issuer, if it may use this endpoint.
     pub(crate) async fn sender(self, document: &Document) -> Result<Arc<ClientView>, Failure> {
-        let unknown = |reason: String| Refusal::invalid("client_not_found", reason);
+        let is_response = document.is(SAMLP, "LogoutResponse");
+        let key = if is_response { "clientNotFoundMessage" } else { "invalidRequestMessage" };
+        let unknown = |reason: String| Refusal::new(key, "client_not_found", reason);
         let issuer = document.claimed_issuer().ok_or_else(|| unknown("the message has no Issuer".into()))?;
         let view = self.core.client(self.realm, &issuer).await?;
         let view = view.ok_or_else(|| unknown(format!("no client has the id {}", quoted(&issuer))))?;

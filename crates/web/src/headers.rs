@@ -1,9 +1,10 @@
 //! Security headers: the realm's, as Keycloak sends them, and a stricter Content Security Policy on our pages.
 //!
 //! Keycloak decides by media type: a JSON request or response gets every header except the policy, a form request or
-//! HTML response gets the policy too, and anything else gets neither the policy nor `X-Frame-Options`. Our pages
-//! replace the realm's policy with one that allows only our own files, keeping its `frame-ancestors`. A realm's invalid
-//! header value is replaced by the default rather than dropped, so that a line break cannot disable a protection.
+//! HTML response gets the policy too, and anything else gets neither the policy nor `X-Frame-Options`. A response in
+//! `application/xml` counts as JSON. Our pages replace the realm's policy with one that allows only our own files,
+//! keeping its `frame-ancestors`. A realm's invalid header value is replaced by the default rather than dropped, so
+//! that a line break cannot disable a protection.
 
 use axum::response::Response;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
@@ -185,7 +186,8 @@ impl BodyKind {
 impl Kind {
     fn of(request: BodyKind, response_headers: &HeaderMap) -> Self {
         let is_page = is(response_headers, "text/html");
-        if is(response_headers, "application/json") || (request == BodyKind::Json && !is_page) {
+        let is_data = is(response_headers, "application/json") || is(response_headers, "application/xml");
+        if is_data || (request == BodyKind::Json && !is_page) {
             Self::Json
         } else if is_page || request == BodyKind::Form {
             Self::Html

@@ -161,12 +161,17 @@ pub(super) fn refuse(
     provider: &IdentityProvider,
     refusal: &Refusal,
 ) -> Response {
-    log(&req.realm, provider, refusal);
-    let (error, details) = (refusal.check.event_error(), details(&provider.alias, refusal));
-    failure::emit_stray(login, req, EventType::IdentityProviderResponseError, error, &details);
+    report(login, req, provider, refusal);
     let key =
         if refusal.check == Check::Connection { failure::UNEXPECTED } else { refusal.check.message_key() };
     view::error_at(req, status(refusal), key)
+}
+
+/// Logs a refused message that belongs to no login, and emits its event.
+pub(super) fn report(login: &Login, req: &BrowserRequest, provider: &IdentityProvider, refusal: &Refusal) {
+    log(&req.realm, provider, refusal);
+    let (error, details) = (refusal.check.event_error(), details(&provider.alias, refusal));
+    failure::emit_stray(login, req, EventType::IdentityProviderResponseError, error, &details);
 }
 
 fn log(realm: &RealmView, provider: &IdentityProvider, refusal: &Refusal) {

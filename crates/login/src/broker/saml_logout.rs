@@ -70,14 +70,19 @@ pub(super) async fn receive(
     let logout = Logout { login, req: &req, query: &browser.query };
     let verified =
         logout.core().verify_saml_provider_message(&req.realm, provider, &received, endpoint).await;
+    let is_request = received.document.is(SAMLP, "LogoutRequest");
     let result = match verified {
         Err(refusal) => Err(refusal.into()),
-        Ok(message) if received.document.is(SAMLP, "LogoutRequest") => {
+        Ok(message) if is_request => {
             Box::pin(accept_request(logout, provider, &message, received.relay_state)).await
         }
         Ok(message) => Box::pin(accept_response(logout, provider, &message)).await,
     };
     result.unwrap_or_else(|failure| match failure {
+        Failure::Refused(refusal) if is_request && refusal.check == Check::Signature => {
+            super::saml::report(login, &browser, provider, &refusal);
+            view::error_at(&browser, StatusCode::BAD_REQUEST, "invalidRequesterMessage")
+        }
         Failure::Refused(refusal) => super::saml::refuse(login, &browser, provider, &refusal),
         Failure::Unexpected => {
             emit_error(logout, provider, "user_session_not_found");
