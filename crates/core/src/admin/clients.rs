@@ -106,9 +106,7 @@ pub(crate) fn preview(
         return changed_client(realm, stored, representation, now);
     }
     let mut client = new_client(realm, representation, now)?;
-    if representation.protocol.as_deref() == Some("openid-connect") {
-        protocol_defaults::openid_connect(&mut client, representation);
-    }
+    protocol_defaults::apply(&mut client, representation);
     Ok(client)
 }
 

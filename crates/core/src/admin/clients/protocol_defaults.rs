@@ -39,7 +39,7 @@ pub(super) fn apply(client: &mut Client, representation: &ClientInput) {
 }
 
 /// Applies the OpenID Connect defaults: a public client with direct access grants, and URLs derived from the root URL.
-pub(super) fn openid_connect(client: &mut Client, representation: &ClientInput) {
+fn openid_connect(client: &mut Client, representation: &ClientInput) {
     client.public_client |= representation.public_client.is_none();
     client.direct_access_grants_enabled |=
         representation.direct_access_grants_enabled.is_none() && representation.direct_grants_only.is_none();
