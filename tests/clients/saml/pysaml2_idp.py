@@ -51,7 +51,6 @@ class IdentityProvider:
         self.realm.update_provider(ALIAS, config)
         descriptor = self.realm.document(f"/broker/{ALIAS}/endpoint/descriptor")
         self.idp = Saml2Server(config=configure(IdPConfig(), ENTITY_ID, self.keys, {"idp": SERVICE}, descriptor))
-        self.idp.sec.encrypt_assertion = partial(self.idp.sec.encrypt_assertion, key_type="aes-128")
 
     def parse(self, parser: Any, message: Message) -> Any:
         fields = message.fields
