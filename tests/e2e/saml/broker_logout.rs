@@ -170,3 +170,37 @@ async fn saml_logout_returns_from_an_openid_connect_provider() -> Result<()> {
     assert_eq!(broker.provider.requests("/logout").len(), 1);
     Ok(())
 }
+
+#[tokio::test]
+async fn saml_provider_logout_with_a_shared_index_ends_only_the_named_user() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("saml-logout-shared", json!({})).await?;
+    let setup = Setup::open(&realm, json!({})).await?;
+    let link = json!({ "identityProvider": "corp", "userId": "bert", "userName": "bert" });
+    let bob = realm.person("bob").await?;
+    let path = realm.path(&format!("/users/{}/federated-identity/corp", bob.id));
+    keyraft.admin(Method::POST, &path, Some(link)).await?;
+    let idp = &setup.idp;
+
+    // The sessions of `anna` and `bert` after each request. A long index that only one user has needs no name.
+    for (index, steps) in [
+        ("1", [("carl", [1, 1]), ("anna", [0, 1]), ("anna", [0, 1]), ("bert", [0, 0])]),
+        ("a-long-index", [("carl", [1, 1]), ("anna", [0, 1]), ("other", [0, 0]), ("bert", [0, 0])]),
+    ] {
+        for name in ["anna", "bert"] {
+            let mut agent = Agent::new(&keyraft);
+            let request =
+                Message::of(&agent.open(&setup.shop.authorize(&[("kc_idp_hint", "corp")])?).await?)?;
+            let id = request.id();
+            let assertion = idp.assertion(Some(&id), name, &[]).replace(&format!("session-{name}"), index);
+            let response = idp.keys.sign(&idp.response(Some(&id), &assertion))?;
+            agent.send(&post_form(&idp.endpoint, &response, request.relay_state.as_deref())?).await?;
+        }
+        for (name, expected) in steps {
+            setup.send(&mut Agent::new(&keyraft), &setup.request("", name, Some(index))).await?;
+            let left = [sessions(&realm, &setup.alice).await?, sessions(&realm, &bob).await?];
+            assert_eq!(left, expected, "{index} {name}");
+        }
+    }
+    Ok(())
+}

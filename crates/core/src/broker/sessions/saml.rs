@@ -20,6 +20,9 @@ use crate::{
     services::outbound::{OutboundError, UrlSource},
 };
 
+/// The length from which a `SessionIndex` is taken to be unique, and not a small number that many users share.
+const MIN_UNIQUE_INDEX: usize = 8;
+
 /// A SAML provider's name for a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SamlSession {
@@ -52,7 +55,7 @@ impl SamlSession {
 
 impl Core {
     /// Returns the active sessions from a provider that its `LogoutRequest` names: by `SessionIndex`, or else all of
-    /// the `NameID`. An unsigned request must have the right `NameID` in either case.
+    /// the `NameID`. Only a signed request with a unique `SessionIndex` may have another `NameID`.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -85,7 +88,10 @@ impl Core {
         // A provider may give many users the same `SessionIndex` (SAML Core, section 2.7.2).
         let is_one_user =
             sessions.iter().zip(sessions.iter().skip(1)).all(|(one, next)| one.user == next.user);
-        sessions.retain(|session| (is_signed && is_one_user) || has_name(session));
+        // One user's sessions do not prove that the index is theirs alone: the named user may have none here.
+        let is_unique =
+            is_one_user && request.session_indexes.iter().all(|index| index.len() >= MIN_UNIQUE_INDEX);
+        sessions.retain(|session| (is_signed && is_unique) || has_name(session));
         Ok(sessions)
     }
 
