@@ -6,6 +6,7 @@ mod broker;
 mod broker_logout;
 mod broker_mappers;
 mod broker_refusals;
+mod flows;
 mod logout;
 mod mappers;
 mod name_ids;

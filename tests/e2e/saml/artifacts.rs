@@ -16,7 +16,7 @@ use super::sso::change;
 use crate::{commands::Counted, keyraft, shop::parameter};
 
 /// Sends an `ArtifactResolve`, and returns the envelope with the response.
-async fn resolve(
+pub(super) async fn resolve(
     keyraft: &Keyraft,
     from: &ServiceProvider,
     artifact: &str,

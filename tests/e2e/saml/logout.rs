@@ -1,6 +1,7 @@
 //! Single logout across SAML and OpenID Connect, through the browser.
 
 mod back_channel;
+mod bindings;
 mod guards;
 
 use std::time::Duration;
