@@ -13,6 +13,7 @@ pub enum AdminPermissions {
 
 /// The state of the features that change what operations do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each feature is switched separately")]
 pub struct Features {
     /// `authorization`: authorization services and UMA.
     pub authorization: bool,
@@ -22,6 +23,8 @@ pub struct Features {
     pub legacy_token_exchange: bool,
     /// `token-exchange-standard`.
     pub standard_token_exchange: bool,
+    /// `resource-indicators`: the `resource` parameter restricts the audience of access tokens.
+    pub resource_indicators: bool,
 }
 
 impl Default for Features {
@@ -31,6 +34,7 @@ impl Default for Features {
             admin_permissions: Some(AdminPermissions::V2),
             legacy_token_exchange: false,
             standard_token_exchange: true,
+            resource_indicators: false,
         }
     }
 }

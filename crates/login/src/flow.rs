@@ -15,6 +15,7 @@ mod facts;
 pub mod first_login;
 mod interpreter;
 pub mod levels;
+pub mod references;
 pub mod review;
 mod second_factors;
 mod selection;

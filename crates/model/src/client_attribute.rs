@@ -58,6 +58,7 @@ crate::names::attribute_keys! {
     REQUEST_OBJECT_SIGNATURE_ALG = "request.object.signature.alg",
     REQUEST_URIS = "request.uris",
     REQUIRE_PUSHED_AUTHORIZATION_REQUESTS = "require.pushed.authorization.requests",
+    RESOURCE_URL = "resource_url",
     SECRET_AUTHENTICATION_ALLOWED_METHOD = "client.secret.authentication.allowed.method",
     SECRET_CREATION_TIME = "client.secret.creation.time",
     SECRET_EXPIRATION_TIME = "client.secret.expiration.time",

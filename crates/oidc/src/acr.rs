@@ -7,6 +7,7 @@ use indexmap::IndexMap;
 use keyraft_login::protocol::Finished;
 use keyraft_model::{Client, Realm, client_attribute, realm_attribute};
 use keyraft_wire::oauth::AuthorizationRequest;
+use keyraft_wire::oidc::claims_request;
 use serde::Deserialize;
 
 use crate::authorize::checks::AuthorizeError;
@@ -107,8 +108,9 @@ pub(crate) fn requested_level(
     request: &AuthorizationRequest,
 ) -> Result<RequestedLevel, AuthorizeError> {
     let known = LevelNames::of(realm, client);
+    let parameter = request.claims.as_deref().filter(|text| claims_request::fits(text));
     let claims: ClaimsRequest =
-        request.claims.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        parameter.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let claim = claims.id_token.acr.unwrap_or_default();
     let mut names: Vec<String> = claim.value.into_iter().chain(claim.values).collect();
     let least = minimum(realm, client);
@@ -159,8 +161,22 @@ pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
 /// Returns the `acr` for a finished login. If the flow has no levels, authentication is level 1 and single sign-on is
 /// level 0.
 pub(crate) fn reached(realm: &Realm, client: &Client, requested: &[String], finished: &Finished) -> String {
-    let level = finished.level.unwrap_or_else(|| i64::from(finished.is_fresh));
-    LevelNames::of(realm, client).name_of(level, requested)
+    LevelNames::of(realm, client).name_of(level_of(finished), requested)
+}
+
+/// Returns the essential `acr` value that a finished login satisfies. Without one, the login has failed (OpenID Connect
+/// Core 5.5.1.1).
+pub(crate) fn satisfied(
+    realm: &Realm,
+    client: &Client,
+    essential: &[String],
+    finished: &Finished,
+) -> Option<String> {
+    LevelNames::of(realm, client).best(essential.iter(), level_of(finished)).cloned()
+}
+
+fn level_of(finished: &Finished) -> i64 {
+    finished.level.unwrap_or_else(|| i64::from(finished.is_fresh))
 }
 
 /// Returns the `acr` for a direct grant that reached this level.

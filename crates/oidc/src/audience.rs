@@ -20,7 +20,7 @@ impl Bearer {
     pub async fn is_for(&self, oidc: &Oidc, origin: &RequestOrigin, client_id: &str) -> Result<bool, Error> {
         let Self { realm, client, user, token, .. } = self;
         let is_named = token.texts("aud").contains(&client_id);
-        if is_named || !token.is_lightweight() {
+        if is_named || !token.is_lightweight() || crate::resource::is_restricted(&oidc.core, token) {
             return Ok(is_named);
         }
         let now = oidc.core.sessions.view().await?.now();
@@ -34,6 +34,7 @@ impl Bearer {
             session_notes: self.session.as_ref().map_or(&none, |session| &session.notes),
             acr: None,
             nonce: None,
+            requested_claims: None,
             now,
         });
         let mut claims = Claims::default();

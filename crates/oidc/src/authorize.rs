@@ -225,6 +225,7 @@ async fn prepare(
     let continuation = Continuation::new(&request, &validated, &scopes)
         .with_acr(wanted.names)
         .with_pushed(ticket)
+        .with_resource(request.resource.clone().filter(|_| oidc.core.features().resource_indicators))
         .with_policies(req.realm.client_policies(), check.effects.browser_flow);
     let login = LoginRequest {
         client_id: client_id.to_owned(),

@@ -103,7 +103,8 @@ pub(crate) async fn authenticate(
             }
         }
     };
-    let notes = second_factor::notes(&run.progress).collect();
+    let references = flow::references::notes(&completion, cx.req.origin.at);
+    let notes = second_factor::notes(&run.progress).chain(references).collect();
     let user = run.finish(&completion).await?;
     if completion.requires_membership {
         organization::check_membership(realm, &user, &[]).map_err(|refusal| refused(&refusal, alias))?;

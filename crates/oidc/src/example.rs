@@ -77,6 +77,7 @@ async fn with_builder<T>(
         session_notes: &notes,
         acr: Some("1"),
         nonce: None,
+        requested_claims: None,
         now,
     };
     let context = subject.context(moment);

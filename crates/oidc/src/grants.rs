@@ -152,6 +152,10 @@ pub enum GrantError {
     CodeWithoutProof,
     #[error("DPoP Proof public key thumbprint does not match dpop_jkt")]
     CodeOfOtherKey,
+    #[error("{}", crate::resource::INVALID)]
+    ResourceInvalid,
+    #[error("The requested resource is not matching the original request.")]
+    ResourceMismatch,
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
     #[error(transparent)]
@@ -212,6 +216,7 @@ impl GrantError {
             }
             Self::ConsentRequired => ErrorCode::InvalidClient,
             Self::OfflineNotAllowed => ErrorCode::NotAllowed,
+            Self::ResourceInvalid | Self::ResourceMismatch => ErrorCode::InvalidTarget,
             Self::ConsentGone | Self::Scope(_) => ErrorCode::InvalidScope,
             Self::Exchange(error) => return error.error_response(),
             Self::Failure(error) => return ErrorResponse::failure(error),

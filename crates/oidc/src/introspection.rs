@@ -248,12 +248,15 @@ impl Introspection<'_> {
             session_notes: session.map_or(&none, |session| &session.notes),
             acr: held.and_then(|held| held.notes.get(notes::ACR)).map_or(Some("1"), |acr| Some(acr)),
             nonce: None,
+            requested_claims: None,
             now: self.view.now(),
         });
         let mut claims = self.claims();
         mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
+        let is_resource = self.is_resource_server(&claims);
         self.restrict_audience(&mut claims);
         let is_addressed = is_refresh_token
+            || is_resource
             || self.client.client.is_attribute(client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK)
             || self.is_for_client(&claims);
         if !is_addressed {
@@ -276,10 +279,25 @@ impl Introspection<'_> {
         }
     }
 
-    /// Removes the audiences that an exchange excluded, and their roles, because a gateway that introspects for others
-    /// trusts `aud`.
+    /// Whether the token is restricted to this client's resource URL. Any client can claim a URL, so mappers must also
+    /// name the client as an audience.
+    fn is_resource_server(&self, mapped: &Claims<'_>) -> bool {
+        let client = &self.client.client;
+        crate::resource::is_restricted(&self.oidc.core, self.token)
+            && client
+                .attribute(client_attribute::RESOURCE_URL)
+                .is_some_and(|url| self.token.texts("aud").contains(&url))
+            && mapped.aud.iter().any(|audience| *audience == client.client_id)
+    }
+
+    /// Removes the audiences that a resource or an exchange excluded, and for an exchange their roles,
+    /// because a gateway that introspects for others trusts `aud`.
     fn restrict_audience(&self, mapped: &mut Claims<'_>) {
         let named = self.token.texts("aud");
+        if crate::resource::is_restricted(&self.oidc.core, self.token) {
+            mapped.aud.retain(|audience| named.contains(&&**audience));
+            return;
+        }
         if !self.token.is_exchanged() || self.token.is_lightweight() || named.is_empty() {
             return;
         }

@@ -44,6 +44,7 @@ mod pages;
 mod par;
 mod protection;
 mod realm_info;
+mod resource;
 mod revocation;
 mod router;
 pub mod server_info;

@@ -10,11 +10,13 @@ mod claim_path;
 mod compile;
 mod convert;
 pub(crate) mod organizations;
+mod requested;
 mod roles;
 pub(crate) mod subject;
 mod user;
 
 use keyraft_core::{UserRecord, admin::mappers::pairwise, realm::user_values};
+use keyraft_login::flow::references;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::tokens::TokenContext;
@@ -95,6 +97,8 @@ enum Source {
     AllowedOrigins,
     Acr,
     Amr,
+    RequestedProfile,
+    RequestedValue(String),
     Sub,
     PairwiseSub { salt: String, list: Option<String> },
     SessionState,
@@ -224,7 +228,9 @@ impl Mapper {
                 claims.allowed_origins = has_some.then(|| context.web_origins());
             }
             Source::Acr => claims.acr = context.acr.map(Into::into),
-            Source::Amr => claims.other.put("amr", Claim::List(Vec::new())),
+            Source::Amr => claims.other.put("amr", method_references(context)),
+            Source::RequestedProfile => requested::put_profile(context, target, claims),
+            Source::RequestedValue(name) => self.put(claims, requested::value(context, name)),
             Source::Sub => claims.sub = Some(record.user.id.as_str().into()),
             Source::PairwiseSub { salt, list } => {
                 let sector = subject::sector(&context.client.client, context.base_url, list.as_deref());
@@ -279,6 +285,12 @@ fn added<'a>(known: Option<&Claim<'a>>, claim: Claim<'a>) -> Claim<'a> {
         }
         (_, claim) => claim,
     }
+}
+
+/// Returns the `amr` claim, which may be an empty list.
+fn method_references<'a>(context: &TokenContext<'a>) -> Claim<'a> {
+    let values = references::current(context.realm, context.session_notes, context.now);
+    Claim::List(values.into_iter().map(|value| Claim::Text(value.into())).collect())
 }
 
 /// Returns a list claim, or `None` if it is empty.

@@ -2,6 +2,10 @@
 
 /// Client session: the `acr` value for tokens.
 pub(crate) const ACR: &str = "acr";
+/// Client session: the parts of the `claims` parameter that mappers read.
+pub(crate) const REQUESTED_CLAIMS: &str = "requested_claims";
+/// Code: `resource` of the authorization request (RFC 8707).
+pub(crate) const RESOURCE: &str = "resource";
 /// Code: the granted scope.
 pub(crate) const SCOPE: &str = "scope";
 /// Code: `nonce` of the authorization request.

@@ -49,6 +49,7 @@ pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
             "AUTHORIZATION" => switches.authorization,
             "ADMIN_FINE_GRAINED_AUTHZ" => switches.admin_permissions == Some(AdminPermissions::V1),
             "ADMIN_FINE_GRAINED_AUTHZ_V2" => switches.admin_permissions == Some(AdminPermissions::V2),
+            "RESOURCE_INDICATORS" => switches.resource_indicators,
             "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
             "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
             _ => is_built,

@@ -188,14 +188,21 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     let (key, mut check) = admit(grant, cx).await?;
     let cx = grants::GrantContext { key: key.as_deref(), ..cx };
     let mut permissions = None;
+    // A token exchange selects its audiences with `audience`.
+    let mut resource =
+        if grant == GrantType::TokenExchange { None } else { crate::resource::requested(&cx)? };
     let mut authorization = match grant {
         // These grants have large futures. Boxing them keeps the future of every token request small.
-        GrantType::AuthorizationCode => Box::pin(grants::authorization_code::redeem(cx)).await?,
+        GrantType::AuthorizationCode => {
+            let (authorization, of_code) = Box::pin(grants::authorization_code::redeem(cx)).await?;
+            resource = of_code;
+            authorization
+        }
         GrantType::Password => Box::pin(grants::password::redeem(cx)).await?,
         GrantType::ClientCredentials => grants::client_credentials::redeem(cx).await?,
         GrantType::RefreshToken => {
-            let (authorization, of_rpt) = grants::refresh_token::redeem(cx).await?;
-            permissions = of_rpt;
+            let (authorization, of_rpt, of_token) = grants::refresh_token::redeem(cx).await?;
+            (permissions, resource) = (of_rpt, of_token);
             authorization
         }
         GrantType::UmaTicket => return Err(ParseError::GrantTypeUnsupported.into()),
@@ -212,11 +219,22 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     protection::check_mappers(&req.realm, target, Some(&authorization.scope))?;
     let reloaded = cx.request_for(&authorization.user).await?;
     let req = reloaded.as_deref().unwrap_or(req);
-    match issue::issue(oidc, req, client, authorization, &check.effects, permissions.as_ref()).await {
+    match issue::issue(
+        oidc,
+        req,
+        client,
+        authorization,
+        &check.effects,
+        permissions.as_ref(),
+        resource.as_deref(),
+    )
+    .await
+    {
         Ok(tokens) => Ok(tokens),
         Err(IssueError::Audience(missing)) => {
             Err(TokenError::Grant(GrantError::Exchange(ExchangeError::Audience(missing))))
         }
+        Err(IssueError::Resource) => Err(GrantError::ResourceInvalid.into()),
         Err(IssueError::Failure(error)) => Err(error.into()),
     }
 }

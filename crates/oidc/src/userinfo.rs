@@ -288,6 +288,7 @@ async fn claims_response(
     let subject = Subject::gather(oidc.sources(), realm, client, &live.user, scopes).await?;
     let none = Notes::new();
     let session = live.session.as_deref();
+    let held = session.and_then(|session| session.clients.get(&client.client.id));
     let context = subject.context(RequestValues {
         issuer: &req.issuer,
         base_url: req.base_url(),
@@ -295,6 +296,9 @@ async fn claims_response(
         session_notes: session.map_or(&none, |session| &session.notes),
         acr: None,
         nonce: None,
+        requested_claims: held
+            .and_then(|held| held.notes.get(crate::notes::REQUESTED_CLAIMS))
+            .map(String::as_str),
         now,
     });
     let mut claims = TokenBuilder::new(context).userinfo();

@@ -2,4 +2,5 @@
 
 pub mod claim_order;
 pub mod claims;
+pub mod claims_request;
 pub mod discovery;

@@ -302,5 +302,6 @@ pub fn session_notes(
 fn is_server_note(name: &str) -> bool {
     ["", "AUTH_TIME", "loa-map", "device"].contains(&name)
         || ["IMPERSONATOR_", "identity_provider", "SAML_"].iter().any(|prefix| name.starts_with(prefix))
+        || name.starts_with(crate::admin::flows::providers::COMPLETED_NOTE)
         || name.ends_with("-given")
 }

@@ -233,7 +233,6 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
     let ignored = [
         "logoUri of \"c\": pages show no client logo",
         "\"acme-on\" is not built; it is never triggered",
-        "(oidc-amr-mapper): the amr claim",
         "(acme-mapper) is not built; tokens lack its claims",
         "setting loginTheme: pages",
         "attribute cibaInterval: applies only",

@@ -20,7 +20,7 @@ use keyraft_web::device;
 use crate::{
     auth_context::{AuthContext, facts},
     authenticators::{spnego, webauthn},
-    flow::levels,
+    flow::{levels, references},
     identity::{self, REMEMBER_ME},
     protocol::{AbortReason, EventDetails, Finished, Grant, Granted},
     second_factor, view,
@@ -145,6 +145,7 @@ impl AuthContext {
         let remember_me = self.auth_session.remember_me && realm.remember_me;
         let mut notes = grant.notes;
         notes.extend(self.brokered_notes());
+        notes.extend(references::notes(&self.completion, self.now));
         let device = device::name(self.browser.origin.user_agent.as_ref());
         if !device.is_empty() {
             notes.insert(device::NOTE.into(), device);
@@ -170,6 +171,7 @@ impl AuthContext {
     fn join(&self, sid: &str, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
         let mut notes = grant.notes;
         notes.extend(self.brokered_notes());
+        notes.extend(references::notes(&self.completion, self.now));
         if finished.is_fresh {
             notes.insert("AUTH_TIME".into(), finished.auth_time.secs().to_string());
             notes.extend(self.levels_to_note().map(|levels| (levels::NOTE.to_owned(), levels)));

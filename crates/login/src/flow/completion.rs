@@ -1,6 +1,7 @@
 //! The result of a flow that has succeeded.
 
 use keyraft_core::realm::required_actions::Action;
+use keyraft_model::FlowId;
 
 use super::first_login::FirstLoginResult;
 use crate::authenticators::session_limits::SessionLimits;
@@ -17,6 +18,8 @@ pub struct Completion {
     pub level: Option<i64>,
     /// The levels that were reached in this login, to be noted in the session.
     pub new_levels: Vec<i64>,
+    /// The executions that succeeded and have a value for the `amr` claim.
+    pub referenced: Vec<FlowId>,
     /// The actions that enrol a credential which a required step found missing.
     pub enrolments: Vec<Action>,
     /// The actions that `reset-password` and `reset-otp` ask for, once.

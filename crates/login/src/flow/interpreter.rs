@@ -5,7 +5,9 @@
 //! continues, then the flows around it.
 
 use keyraft_core::{
-    admin::flows::providers::{Authenticator, Config, Configured, EMAIL, KERBEROS, NEW_ACCOUNT, Provider},
+    admin::flows::providers::{
+        Authenticator, Config, Configured, EMAIL, KERBEROS, NEW_ACCOUNT, Provider, REFERENCE_VALUE,
+    },
     directory::kerberos,
     realm::required_actions::Action,
 };
@@ -409,6 +411,11 @@ impl<'a> Context<'a> {
         // The provider's answer backs level 1, so that a later step-up does not ask for a password.
         if is_brokered && self.completion.level >= Some(1) && !self.completion.new_levels.contains(&1) {
             self.completion.new_levels.push(1);
+        }
+        for (node, status) in self.tree.nodes.iter().zip(&self.status) {
+            if !node.is_flow && *status == Status::Success && node.config.filled(REFERENCE_VALUE).is_some() {
+                self.completion.referenced.push(node.id.clone());
+            }
         }
         Ok(self.completion)
     }

@@ -10,15 +10,16 @@ use keyraft_cluster::{
 use keyraft_core::{Error, realm::client_policies::ClientPolicies};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
-use keyraft_model::client_attribute;
+use keyraft_model::{UserId, client_attribute};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::Method};
+use keyraft_wire::oidc::claims_request::RequestedClaims;
 use serde::{Deserialize, Serialize};
 
 use super::{
     checks::{self, RedirectTarget, ValidatedRequest},
     respond::AuthorizationResponse,
 };
-use crate::{acr, notes, par::Ticket, tokens::GrantedScopes};
+use crate::{acr, mappers::subject, notes, par::Ticket, tokens::GrantedScopes};
 
 /// A validated authorization request whose login is in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +47,10 @@ pub struct Continuation {
     policies: Option<[u8; 8]>,
     /// The pushed request that the end of the login consumes.
     pub(crate) pushed: Option<Ticket>,
+    /// The parts of the `claims` parameter that the client session keeps.
+    pub(crate) claims: Option<String>,
+    /// The resource that the access tokens are restricted to.
+    pub(crate) resource: Option<String>,
 }
 
 /// Returns the SHA-256 that a PKCE verifier must have; `None` if no verifier can match.
@@ -109,6 +114,8 @@ impl Continuation {
             acr: Vec::new(),
             device: None,
             key: request.dpop_jkt.clone(),
+            claims: request.claims.as_deref().and_then(|text| RequestedClaims::parse(text).to_note()),
+            resource: None,
             pushed: None,
             flow: None,
             policies: None,
@@ -133,6 +140,21 @@ impl Continuation {
         Self { pushed, ..self }
     }
 
+    /// Sets the requested resource.
+    #[must_use]
+    pub(crate) fn with_resource(self, resource: Option<String>) -> Self {
+        Self { resource, ..self }
+    }
+
+    /// Whether the `claims` parameter names subjects, none of which is this user (OpenID Connect Core 5.5.1).
+    pub(crate) fn names_other_user(&self, browser: &Browser, user: &UserId) -> bool {
+        let requested = self.claims.as_deref().and_then(RequestedClaims::from_note);
+        requested.and_then(|requested| requested.subjects).is_some_and(|subjects| {
+            let issuer = browser.origin.issuer(&browser.realm.settings);
+            !subjects.contains(&subject::at_client(&browser.realm, &issuer, &browser.client, user))
+        })
+    }
+
     /// Creates the state of a login that no client started. It ends at one of our pages, with a code that is never
     /// redeemed.
     pub fn to_page(redirect_uri: String, scope: String) -> Self {
@@ -148,6 +170,8 @@ impl Continuation {
             acr: Vec::new(),
             device: None,
             key: None,
+            claims: None,
+            resource: None,
             pushed: None,
             flow: None,
             policies: None,
@@ -175,8 +199,10 @@ impl Continuation {
 
     /// Reads what [`Self::to_bytes`] wrote.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        // Earlier releases sealed no key, flow, policies or pushed request; a zero byte reads as `None`.
-        postcard::from_bytes(bytes).or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0, 0]].concat())).ok()
+        // Earlier releases sealed none of the fields after `device`; a zero byte reads as `None`.
+        postcard::from_bytes(bytes)
+            .or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0, 0, 0, 0]].concat()))
+            .ok()
     }
 
     /// Whether a client's authorization request started the login, rather than a device or one of our pages.
@@ -244,7 +270,13 @@ impl Continuation {
     pub fn code_notes(&self) -> Notes {
         let nonce = self.nonce.clone().map(|nonce| (notes::NONCE.to_owned(), nonce));
         let key = self.key.clone().map(|key| (notes::KEY.to_owned(), key));
-        nonce.into_iter().chain([(notes::SCOPE.to_owned(), self.scope.clone())]).chain(key).collect()
+        let resource = self.resource.clone().map(|uri| (notes::RESOURCE.to_owned(), uri));
+        nonce
+            .into_iter()
+            .chain([(notes::SCOPE.to_owned(), self.scope.clone())])
+            .chain(key)
+            .chain(resource)
+            .collect()
     }
 
     fn mode(&self) -> ResponseMode {

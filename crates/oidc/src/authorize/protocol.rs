@@ -26,7 +26,7 @@ use crate::pages::{self, ErrorMessage};
 use crate::realm_request::RealmRequest;
 use crate::tokens::front_channel::{self, FrontChannelRequest, FrontChannelTokens};
 use crate::tokens::{GrantedScopes, Plans, Sources};
-use crate::{acr, backchannel, code, device, logout, notes};
+use crate::{acr, backchannel, code, device, logout, notes, resource};
 
 /// OpenID Connect as a login protocol.
 #[derive(Debug)]
@@ -66,8 +66,15 @@ impl Protocol for OpenIdConnect {
             let checked = browser.realm.client_policies().run(&cx, &mut Effects::default());
             checked.map_err(|_| AbortReason::AccessDenied)?;
         }
+        if continuation.names_other_user(browser, &finished.user.user.id) {
+            return Err(AbortReason::LoginRequired);
+        }
+        let acr = if request.demands_level {
+            acr::satisfied(realm, client, &continuation.acr, finished).ok_or(AbortReason::AccessDenied)?
+        } else {
+            acr::reached(realm, client, &continuation.acr, finished)
+        };
         let (secret, hash) = code::new(sid, &client.id);
-        let acr = acr::reached(realm, client, &continuation.acr, finished);
         let challenge = continuation.challenge();
         let code = continuation.kind().code.then(|| NewCode {
             hash,
@@ -175,7 +182,12 @@ impl Protocol for OpenIdConnect {
             let mut details = EventDetails::new();
             if continuation.kind().is_front_channel() {
                 match self.tokens(browser, &continuation, finished, &granted).await {
-                    Ok(tokens) => {
+                    Ok(None) => {
+                        answer = continuation
+                            .error(browser, ErrorCode::InvalidTarget)
+                            .with_description(Some(resource::INVALID));
+                    }
+                    Ok(Some(tokens)) => {
                         details.extend([("token_id", tokens.id.clone()), ("scope", tokens.scope.clone())]);
                         answer = with_tokens(answer, continuation.kind(), &tokens);
                     }
@@ -252,7 +264,7 @@ impl OpenIdConnect {
         continuation: &Continuation,
         finished: &Finished,
         granted: &Granted<'_>,
-    ) -> Result<FrontChannelTokens, Error> {
+    ) -> Result<Option<FrontChannelTokens>, Error> {
         let realm = &browser.realm;
         let wanted = FrontChannelRequest {
             realm,
@@ -265,6 +277,7 @@ impl OpenIdConnect {
             kind: continuation.kind(),
             nonce: continuation.nonce(),
             state: continuation.state(),
+            resource: continuation.resource.as_deref(),
             code: continuation.kind().code.then_some(granted.secret),
             now: granted.now,
         };
@@ -336,12 +349,13 @@ fn client_session(
     continuation: &Continuation,
     acr: String,
 ) -> NewClientSession {
+    let claims = continuation.claims.clone().map(|claims| (notes::REQUESTED_CLAIMS.to_owned(), claims));
     NewClientSession {
         client: client.id.clone(),
         limits: limits::of_client_session(realm, client, Kind::Online),
         scope: continuation.scope.clone(),
         redirect_uri: Some(continuation.redirect_uri.clone()),
-        notes: [(notes::ACR.to_owned(), acr)].into_iter().collect(),
+        notes: [(notes::ACR.to_owned(), acr)].into_iter().chain(claims).collect(),
     }
 }
 

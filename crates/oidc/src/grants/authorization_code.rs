@@ -11,15 +11,15 @@ use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{GrantContext, GrantError, permit::Permit};
 use crate::code::Code;
-use crate::notes;
 use crate::tokens::issue::Authorization;
+use crate::{notes, resource};
 
-/// Redeems the grant.
+/// Redeems the grant. The second value is the resource that the code was issued for.
 ///
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
+pub async fn redeem(cx: GrantContext<'_>) -> Result<(Authorization, Option<String>), GrantError> {
     let code = cx.params.standard("code").ok_or(GrantError::CodeMissing)?;
     let code = Code::parse(code).ok_or(GrantError::CodeNotValid)?;
     let verifier = cx.params.standard("code_verifier");
@@ -51,7 +51,8 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         None => permit(&cx, &session.realm, &session.user, &notes).await?,
     };
     let nonce = notes.get(notes::NONCE).cloned();
-    permit.authorize(&cx, GrantType::AuthorizationCode, (session, now), nonce).await
+    let resource = resource::continued(&cx, notes.get(notes::RESOURCE).map(String::as_str))?;
+    Ok((permit.authorize(&cx, GrantType::AuthorizationCode, (session, now), nonce).await?, resource))
 }
 
 /// Evaluates the code in advance, if possible. A denial is deferred until after the command, which invalidates the code
@@ -91,5 +92,7 @@ async fn permit(
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::CodeOfOtherKey),
         _ => {}
     }
+    // Checked here too, so that a mismatch starts no offline session.
+    resource::continued(cx, notes.get(notes::RESOURCE).map(String::as_str))?;
     Permit::of(cx, user, notes.get(notes::SCOPE).cloned().unwrap_or_default()).await
 }

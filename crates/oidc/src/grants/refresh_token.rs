@@ -11,6 +11,7 @@ use keyraft_wire::oauth::token_request::GrantType;
 use serde_json::Value;
 
 use super::{GrantContext, GrantError, permit::check_consent};
+use crate::resource;
 use crate::tokens::GrantedScopes;
 use crate::tokens::issue::{Authorization, Rotated, not_before};
 use crate::tokens::verify::{self, Invalid, Token};
@@ -18,12 +19,14 @@ use crate::tokens::verify::{self, Invalid, Token};
 /// Redeems the grant. A `scope` parameter narrows this response, except for an offline token; the new refresh token
 /// keeps the full scope.
 ///
-/// The second value is the `authorization` claim if the token came with an RPT.
+/// The second value is the `authorization` claim if the token came with an RPT, and the third its resource.
 ///
 /// # Errors
 ///
 /// See [`GrantError`].
-pub async fn redeem(cx: GrantContext<'_>) -> Result<(Authorization, Option<Value>), GrantError> {
+pub async fn redeem(
+    cx: GrantContext<'_>,
+) -> Result<(Authorization, Option<Value>, Option<String>), GrantError> {
     let presented = cx.params.standard("refresh_token").ok_or(GrantError::RefreshTokenMissing)?;
     let narrowed = cx.params.standard("scope");
     GrantedScopes::request(&cx.req.realm, cx.client, narrowed)?;
@@ -34,6 +37,7 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<(Authorization, Option<Value
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::RefreshByOtherKey),
         _ => {}
     }
+    let resource = resource::continued(&cx, token.text(resource::CLAIM))?;
     let kind = if token.is_offline() { Kind::Offline } else { Kind::Online };
     let session = find(&cx, &token, kind).await?;
     let user = cx.enabled_user(&session.user).await?;
@@ -79,7 +83,7 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<(Authorization, Option<Value
         now,
     };
     let permissions = token.claims.get("authorization").filter(|_| cx.oidc.core.features().authorization);
-    Ok((authorization, permissions.cloned()))
+    Ok((authorization, permissions.cloned(), resource))
 }
 
 fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Token>, GrantError> {

@@ -75,6 +75,21 @@ pub const TYPES: &[MapperType] = &[
         "Authentication context class reference",
         "Writes the level of authentication as the acr claim.",
     ),
+    described(
+        "oidc-amr-mapper",
+        "Authentication method reference",
+        "Writes the reference values of the steps that the user completed as the amr claim.",
+    ),
+    described(
+        "oidc-claims-param-token-mapper",
+        "Claims parameter",
+        "Writes the names and email address that the claims parameter requests as essential.",
+    ),
+    described(
+        "oidc-claims-param-value-idtoken-mapper",
+        "Claims parameter with value",
+        "Copies the value of one essential claim from the claims parameter into the ID token.",
+    ),
     described("oidc-sub-mapper", "Subject", "Writes the user's id as the sub claim."),
     described(
         pairwise::KIND,
@@ -250,6 +265,11 @@ pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
         Some(Support::Run) if mapper.protocol == "openid-connect" => {
             if Mapper::compile(mapper).is_some() {
                 return None;
+            }
+            if matches!(compile::source(mapper), Some(Source::RequestedValue(_)))
+                && bounds::excess(mapper).is_none()
+            {
+                return Some("A request cannot choose the value of this claim.".to_owned());
             }
             bounds::excess(mapper).unwrap_or_else(|| "A required setting is empty".to_owned())
         }

@@ -11,7 +11,7 @@ use crate::notes;
 
 use super::organizations::Details;
 use super::user::AddressNames;
-use super::{ClaimPath, JsonType, Mapper, Source, Targets};
+use super::{ClaimPath, JsonType, Mapper, Reserved, Source, Targets};
 
 /// Extends the organization claim.
 const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
@@ -42,10 +42,15 @@ impl Mapper {
                 | Source::Organizations(_)
                 | Source::HardcodedClaim(_)
                 | Source::SessionNote(_)
+                | Source::RequestedValue(_)
                 | Source::RealmRoles { .. }
                 | Source::ClientRoles { .. }
         );
         if needs_claim && !(1..=MAX_DEPTH).contains(&claim.segments().len()) {
+            return None;
+        }
+        // Prevents forgery: the request would choose a claim such as `auth_time` or `aud`.
+        if matches!(source, Source::RequestedValue(_)) && Reserved::of(claim.segments()).is_some() {
             return None;
         }
         Some(Self {
@@ -127,6 +132,8 @@ pub(super) fn source(mapper: &ProtocolMapper) -> Option<Source> {
         "oidc-allowed-origins-mapper" => Source::AllowedOrigins,
         "oidc-acr-mapper" => Source::Acr,
         "oidc-amr-mapper" => Source::Amr,
+        "oidc-claims-param-token-mapper" => Source::RequestedProfile,
+        "oidc-claims-param-value-idtoken-mapper" => Source::RequestedValue(text("claim.name")?),
         "oidc-sub-mapper" => Source::Sub,
         pairwise::KIND => Source::PairwiseSub {
             salt: text(pairwise::SALT).unwrap_or_default(),
@@ -185,6 +192,8 @@ pub(super) fn targets(mapper: &ProtocolMapper, source: &Source) -> Targets {
         }
         Source::Acr | Source::Audience(_) => Targets { userinfo: false, ..all },
         Source::Amr => Targets { userinfo: false, introspection: false, ..all },
+        Source::RequestedProfile => Targets { id, userinfo: all.userinfo, ..Targets::default() },
+        Source::RequestedValue(_) => Targets { id, ..Targets::default() },
         Source::SessionState => Targets { introspection: is("introspection.token.claim"), ..all },
         // It has no options: a single token with the real subject would defeat pairwise subjects.
         Source::PairwiseSub { .. } => Targets {

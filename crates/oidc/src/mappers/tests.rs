@@ -44,6 +44,7 @@ fn tokens(mappers: Vec<ProtocolMapper>, change: impl Fn(&mut keyraft_model::Clie
         session_notes: &notes,
         acr: Some("1"),
         nonce: Some("nn"),
+        requested_claims: None,
         now: NOON,
     });
     let kind = AccessTokenType { session: "on", grant: "ac" };
@@ -329,6 +330,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
         session_notes: &notes,
         acr: None,
         nonce: None,
+        requested_claims: None,
         now: NOON,
     });
     let claims = builder.access_token(AccessTokenType { session: "on", grant: "ac" }, "ID", "", NOON);

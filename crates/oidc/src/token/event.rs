@@ -220,6 +220,8 @@ fn has_reason(error: &TokenError) -> bool {
                     | GrantError::CodeMissing
                     | GrantError::DeviceCodeOfOtherClient
                     | GrantError::Exchange(_)
+                    | GrantError::ResourceInvalid
+                    | GrantError::ResourceMismatch
             )
     )
 }
@@ -282,6 +284,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::ConsentRequired => "consent_denied",
         GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
         GrantError::Scope(_) => "invalid_request",
+        GrantError::ResourceInvalid | GrantError::ResourceMismatch => "invalid_target",
         GrantError::Exchange(error) => error.event_error(),
         GrantError::RefreshWithoutProof
         | GrantError::RefreshByOtherKey

@@ -39,6 +39,8 @@ pub struct TokenContext<'a> {
     pub acr: Option<&'a str>,
     /// `nonce` of the authorization request; only the first tokens after it carry it.
     pub nonce: Option<&'a str>,
+    /// The client session's note of the `claims` parameter.
+    pub requested_claims: Option<&'a str>,
     /// `iat`.
     pub now: UnixMs,
 }

@@ -17,6 +17,7 @@ use super::{
     sign,
 };
 use crate::notes;
+use crate::resource::Resource;
 
 /// A request for front-channel tokens.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +42,8 @@ pub struct FrontChannelRequest<'a> {
     pub nonce: Option<&'a str>,
     /// `state` of its request.
     pub state: Option<&'a str>,
+    /// `resource` of its request.
+    pub resource: Option<&'a str>,
     /// The authorization code that accompanies the tokens.
     pub code: Option<&'a str>,
     /// The current time by the cluster's clock.
@@ -64,7 +67,7 @@ pub struct FrontChannelTokens {
     pub id: String,
 }
 
-/// Issues the tokens.
+/// Issues the tokens; `None` if the access token cannot be for the requested resource.
 ///
 /// # Errors
 ///
@@ -72,27 +75,39 @@ pub struct FrontChannelTokens {
 pub async fn issue(
     sources: Sources<'_>,
     request: FrontChannelRequest<'_>,
-) -> Result<FrontChannelTokens, Error> {
+) -> Result<Option<FrontChannelTokens>, Error> {
     let FrontChannelRequest { client, user, session, kind, now, .. } = request;
     let realm = &signing_realm(sources.core, request.realm, client).await?;
     let scopes = GrantedScopes::of(realm, client, Some(request.scope)).permitted(realm, user);
     let subject = Subject::gather(sources, realm, client, user, scopes).await?;
     let held = session.clients.get(&client.client.id);
-    let builder = TokenBuilder::new(subject.context(RequestValues {
+    let context = subject.context(RequestValues {
         issuer: request.issuer,
         base_url: request.base_url,
         sid: Some(&session.sid),
         session_notes: &session.notes,
         acr: held.and_then(|held| held.notes.get(notes::ACR)).map(String::as_str),
         nonce: request.nonce,
+        requested_claims: held.and_then(|held| held.notes.get(notes::REQUESTED_CLAIMS)).map(String::as_str),
         now,
-    }));
+    });
+    let builder = TokenBuilder::new(context);
+    let mut resource = None;
+    if let Some(uri) = request.resource.filter(|_| kind.token) {
+        resource = Resource::find(sources.core, &context, builder.is_lightweight, uri).await?;
+        if resource.is_none() {
+            return Ok(None);
+        }
+    }
     let life = if kind.code { limits::access_token_end } else { limits::implicit_token_end };
     let end = life(&realm.settings, &client.client, held.map(|held| (session, held)), now);
     let scope = subject.scopes().visible();
     // Always online, whatever the scope: no offline session starts without a refresh token.
     let named = AccessTokenType { session: "on", grant: "na" };
-    let claims = builder.access_token(named, &random::uuid(), &scope, end);
+    let mut claims = builder.access_token(named, &random::uuid(), &scope, end);
+    if let Some(resource) = resource {
+        resource.restrict(&mut claims);
+    }
     let id = claims.jti.as_deref().unwrap_or_default().to_owned();
     let access_token =
         kind.token.then(|| sign(Use::AccessToken, realm, &client.client, &claims)).transpose()?;
@@ -114,5 +129,5 @@ pub async fn issue(
         None
     };
     let (token_type, expires_in) = (bearer_type(client), end.secs() - now.secs());
-    Ok(FrontChannelTokens { id_token, access_token, token_type, expires_in, scope, id })
+    Ok(Some(FrontChannelTokens { id_token, access_token, token_type, expires_in, scope, id }))
 }

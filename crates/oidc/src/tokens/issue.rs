@@ -20,6 +20,7 @@ use super::{
 use crate::Oidc;
 use crate::notes;
 use crate::realm_request::RealmRequest;
+use crate::resource::Resource;
 
 /// The result of redeeming a grant.
 #[derive(Debug)]
@@ -103,6 +104,9 @@ pub enum IssueError {
     /// The tokens would not include this requested audience.
     #[error("requested audience is not available: {0}")]
     Audience(String),
+    /// The requested resource is not among the audiences of the access token.
+    #[error("requested resource is not available")]
+    Resource,
     /// An internal error.
     #[error("internal error")]
     Failure(#[from] Error),
@@ -179,7 +183,7 @@ pub(crate) struct IssuedDetails {
 }
 
 /// Issues the tokens, applying the `effects` of client policies. `permissions` is the `authorization` claim of an RPT
-/// that is refreshed.
+/// that is refreshed, and `resource` restricts the access token's audience.
 ///
 /// # Errors
 ///
@@ -191,6 +195,7 @@ pub async fn issue(
     authorization: Authorization,
     effects: &Effects,
     permissions: Option<&Value>,
+    resource: Option<&str>,
 ) -> Result<TokenSet, IssueError> {
     let (requester, client) = (client, authorization.target().unwrap_or(client));
     let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
@@ -221,13 +226,22 @@ pub async fn issue(
             .or(authorization.acr.as_ref())
             .map(String::as_str),
         nonce: authorization.nonce.as_deref(),
+        requested_claims: held.and_then(|held| held.notes.get(notes::REQUESTED_CLAIMS)).map(String::as_str),
         now: authorization.now,
     };
     let visible = subject.scopes().visible();
     let expiries = Expiries::new(realm, client, session, authorization.now);
     let access_key = authorization.key.as_deref().filter(|_| !effects.bind_refresh_token_only);
-    let mut builder = TokenBuilder::new(subject.context(moment)).bound_to(access_key);
+    let context = subject.context(moment);
+    let mut builder = TokenBuilder::new(context).bound_to(access_key);
     builder.is_lightweight |= effects.lightweight_access_token;
+    let resource = match resource {
+        Some(uri) => {
+            let found = Resource::find(&oidc.core, &context, builder.is_lightweight, uri).await?;
+            Some(found.ok_or(IssueError::Resource)?)
+        }
+        None => None,
+    };
     let tokens = TokenFactory {
         realm,
         client,
@@ -236,6 +250,7 @@ pub async fn issue(
         is_openid,
         omits_refresh_token: effects.omit_refresh_token,
         permissions,
+        resource,
         builder,
     };
     let beside = match serde_json::to_value(tokens.builder.response_fields()) {
@@ -326,6 +341,7 @@ struct TokenFactory<'a> {
     is_openid: bool,
     omits_refresh_token: bool,
     permissions: Option<&'a Value>,
+    resource: Option<Resource<'a>>,
     builder: TokenBuilder<'a>,
 }
 
@@ -353,6 +369,9 @@ impl<'a> TokenFactory<'a> {
             }
         }
         restrict(&mut claims, &self.authorization.audience)?;
+        if let Some(resource) = self.resource {
+            resource.restrict(&mut claims);
+        }
         let access_token = sign(Use::AccessToken, self.realm, &self.client.client, &claims)?;
         let mut made = IssuedDetails {
             access: claims.jti.as_deref().unwrap_or_default().to_owned(),
@@ -376,6 +395,9 @@ impl<'a> TokenFactory<'a> {
                 let mut claims = builder.refresh_token(self.requester, &claims, refresh, expiries.refresh);
                 claims.req_aud =
                     self.authorization.audience.iter().map(|client| client.as_str().into()).collect();
+                if let Some(resource) = self.resource {
+                    resource.record(&mut claims);
+                }
                 Some(sign(Use::RefreshToken, self.realm, &self.client.client, &claims)?)
             }
             _ => None,

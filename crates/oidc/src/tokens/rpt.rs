@@ -84,6 +84,7 @@ impl Rpt<'_> {
             session_notes: session.as_ref().map_or(&none, |session| &session.notes),
             acr: Some(acr.map_or("1", String::as_str)),
             nonce: None,
+            requested_claims: None,
             now: self.now,
         });
         let mut builder = TokenBuilder::new(context).bound_to(self.key);

@@ -45,6 +45,8 @@ pub struct RequestValues<'a> {
     pub acr: Option<&'a str>,
     /// The `nonce`, if these are the first tokens after its request.
     pub nonce: Option<&'a str>,
+    /// The client session's note of the `claims` parameter.
+    pub requested_claims: Option<&'a str>,
     /// The current time.
     pub now: UnixMs,
 }
@@ -110,6 +112,7 @@ impl<'a> Subject<'a> {
             session_notes: values.session_notes,
             acr: values.acr,
             nonce: values.nonce,
+            requested_claims: values.requested_claims,
             now: values.now,
         }
     }

@@ -2,7 +2,8 @@
 
 use super::{Params, Prompt};
 
-/// The parameters of an authorization request, as received. Over-long values count as absent.
+/// The parameters of an authorization request, as received. Over-long values count as absent,
+/// except for `claims` and `resource`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the parameters of the specifications by name")]
 pub struct AuthorizationRequest {
@@ -79,7 +80,8 @@ impl AuthorizationRequest {
             id_token_hint: text("id_token_hint"),
             ui_locales: text("ui_locales"),
             acr_values: text("acr_values"),
-            claims: text("claims"),
+            // Dropping a long value would drop its essential `acr` and `sub`, so validation rejects it instead.
+            claims: params.get("claims").map(str::to_owned),
             // An empty value is invalid rather than absent.
             resource: params.get("resource").map(str::to_owned),
             code_challenge: text("code_challenge"),

@@ -1,7 +1,9 @@
 //! Resource indicators (RFC 8707 section 2), which name where a client will use its token.
 
+use super::params::MAX_VALUE;
+
 /// Whether a value may name a resource: a URN, or an absolute URI with a host, in either case without query and
-/// fragment.
+/// fragment, of at most [`MAX_VALUE`] bytes.
 pub fn is_resource(uri: &str) -> bool {
     let is_plain = |c: char| !c.is_whitespace() && !c.is_control() && !"?#\\\"<>^`{|}".contains(c);
     let Some((scheme, rest)) = uri.split_once(':').filter(|_| uri.chars().all(is_plain)) else {
@@ -14,7 +16,7 @@ pub fn is_resource(uri: &str) -> bool {
         Some(rest) => !rest.is_empty() && !rest.starts_with(['/', ':']),
         None => scheme.eq_ignore_ascii_case("urn") && !rest.is_empty(),
     };
-    is_scheme && names_something && super::is_well_escaped(uri)
+    is_scheme && names_something && uri.len() <= MAX_VALUE && super::is_well_escaped(uri)
 }
 
 #[cfg(test)]
@@ -28,6 +30,7 @@ mod tests {
         {
             assert!(is_resource(good), "{good}");
         }
+        assert!(!is_resource(&format!("urn:x:{}", "y".repeat(MAX_VALUE))));
         for bad in [
             "",
             "x",

@@ -154,7 +154,7 @@ impl<'a> Discovery<'a> {
             authorization_signing_alg_values_supported: metadata.signing,
             claims_supported: CLAIMS,
             claim_types_supported: ["normal"],
-            claims_parameter_supported: false,
+            claims_parameter_supported: true,
             scopes_supported: ["openid"].into_iter().chain(metadata.scopes.iter().copied()).collect(),
             request_parameter_supported: true,
             request_uri_parameter_supported: true,
@@ -201,7 +201,7 @@ mod tests {
         assert_eq!(document["scopes_supported"], serde_json::json!(["openid", "profile"]));
         assert_eq!(document["prompt_values_supported"][3], "create");
         assert_eq!(document["grant_types_supported"][2], "implicit");
-        assert_eq!(document["claims_parameter_supported"], false);
+        assert_eq!(document["claims_parameter_supported"], true);
         assert!(document.get("backchannel_authentication_endpoint").is_none());
     }
 }

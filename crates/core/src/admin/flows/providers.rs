@@ -300,8 +300,12 @@ pub static PROVIDERS: &[Provider] = {
     ]
 };
 
-/// The keys that Keycloak reads from any execution's configuration for the `amr` claim. They restrict nothing.
-pub const AMR_KEYS: [&str; 2] = ["default.reference.value", "default.reference.maxAge"];
+/// The key of any execution's configuration that holds its value in the `amr` claim.
+pub const REFERENCE_VALUE: &str = "default.reference.value";
+/// The key that holds the seconds for which [`REFERENCE_VALUE`] applies after a login.
+pub const REFERENCE_MAX_AGE: &str = "default.reference.maxAge";
+/// The prefix of the session notes that hold the time at which an execution with a reference was completed.
+pub const COMPLETED_NOTE: &str = "authenticator-completed:";
 
 /// The row of a provider id; `None` for a third-party provider.
 pub fn find(id: &str) -> Option<&'static Provider> {

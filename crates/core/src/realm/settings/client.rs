@@ -178,11 +178,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         IF_SET,
         "pages show no client logo from a URL; upload one to its branding",
     ),
-    Settings::harmless(
-        &["resource_url"],
-        IF_SET,
-        "as in Keycloak without its experimental resource-indicators feature, the resource parameter does not change a token's audience",
-    ),
+    Settings::run(&[client_attribute::RESOURCE_URL]),
     Settings::harmless(
         &["security.admin.console"],
         IfTrue,

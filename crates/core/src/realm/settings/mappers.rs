@@ -20,8 +20,6 @@ const TYPED_CLAIM: Keys = &[("claim.name", Run), ("jsonType.label", Run)];
 const SAML_ATTRIBUTE: Keys =
     &[("attribute.name", Run), ("friendly.name", Run), ("attribute.nameformat", Run)];
 
-const CLAIMS_PARAMETER: &str = "tokens lack the claims that a client requests in the claims parameter";
-
 /// The mappers, sorted by id.
 pub const MAPPERS: &[Provider] = &[
     Provider::refuses("docker-v2-allow-all-mapper"),
@@ -41,9 +39,9 @@ pub const MAPPERS: &[Provider] = &[
         ],
     ),
     Provider::run("oidc-allowed-origins-mapper", &[ACCESS_TOKENS]),
-    Provider::harmless(
+    Provider::run(
         "oidc-amr-mapper",
-        "the amr claim is always an empty list, so it asserts no authentication method",
+        &[&[("access.token.claim", Run), ("lightweight.claim", Run), ("id.token.claim", Run)]],
     ),
     Provider::run(
         "oidc-audience-mapper",
@@ -53,8 +51,14 @@ pub const MAPPERS: &[Provider] = &[
         ],
     ),
     Provider::run("oidc-audience-resolve-mapper", &[ACCESS_TOKENS]),
-    Provider::harmless("oidc-claims-param-token-mapper", CLAIMS_PARAMETER),
-    Provider::harmless("oidc-claims-param-value-idtoken-mapper", CLAIMS_PARAMETER),
+    Provider::run(
+        "oidc-claims-param-token-mapper",
+        &[&[("id.token.claim", Run), ("userinfo.token.claim", Run)]],
+    ),
+    Provider::run(
+        "oidc-claims-param-value-idtoken-mapper",
+        &[&[("claim.name", Run), ("id.token.claim", Run)]],
+    ),
     Provider::run("oidc-full-name-mapper", &[ALL_TOKENS]),
     Provider::run("oidc-group-membership-mapper", &[ALL_TOKENS, &[("claim.name", Run), ("full.path", Run)]]),
     Provider::run(

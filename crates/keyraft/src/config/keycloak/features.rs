@@ -9,7 +9,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, device-flow, impersonation, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, device-flow, impersonation, resource-indicators, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -18,8 +18,10 @@ const AUTHORIZATION: &str = "authorization";
 const ADMIN_PERMISSIONS: &str = "admin-fine-grained-authz";
 const LEGACY_EXCHANGE: &str = "token-exchange";
 const STANDARD_EXCHANGE: &str = "token-exchange-standard";
+const RESOURCE_INDICATORS: &str = "resource-indicators";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 4] = [AUTHORIZATION, ADMIN_PERMISSIONS, LEGACY_EXCHANGE, STANDARD_EXCHANGE];
+const OF_CORE: [&str; 5] =
+    [AUTHORIZATION, RESOURCE_INDICATORS, ADMIN_PERMISSIONS, LEGACY_EXCHANGE, STANDARD_EXCHANGE];
 
 /// Returns the option that switches a feature on (`true`) or off, if there is one.
 pub(super) fn switch<'a>(options: &'a [Ignored], feature: &str) -> Option<(&'a Ignored, bool)> {
@@ -57,6 +59,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         admin_permissions: admin_permissions.filter(|_| authorization),
         legacy_token_exchange,
         standard_token_exchange: state(STANDARD_EXCHANGE).unwrap_or(true),
+        resource_indicators: state(RESOURCE_INDICATORS).unwrap_or(false),
     }
 }
 
@@ -69,6 +72,7 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (ADMIN_PERMISSIONS, "v1", version == Some(AdminPermissions::V1)),
         (LEGACY_EXCHANGE, "enabled", features.legacy_token_exchange),
         (STANDARD_EXCHANGE, "disabled", !features.standard_token_exchange),
+        (RESOURCE_INDICATORS, "enabled", features.resource_indicators),
     ];
     let set = values.into_iter().filter(|(_, _, is_set)| *is_set);
     set.map(|(name, value, _)| format!("--feature-{name}={value}")).collect()

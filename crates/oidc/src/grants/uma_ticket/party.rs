@@ -227,6 +227,7 @@ async fn access_claims<'a>(
         session_notes,
         acr: Some(held.and_then(|held| held.notes.get(notes::ACR)).map_or("1", String::as_str)),
         nonce: None,
+        requested_claims: None,
         now,
     });
     let kind = AccessTokenType { session: "tr", grant: GrantType::UmaTicket.short_code() };

@@ -27,7 +27,7 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
-/// The fields that the step's provider describes.
+/// The fields that the step's provider describes, and those for the `amr` claim.
 fn fields(placed: &PlacedStep<'_>) -> Vec<Field> {
     let Some(described) = placed.provider() else { return Vec::new() };
     let keys = providers::find(&described.id).map_or(&[][..], |row| row.keys);
@@ -35,7 +35,19 @@ fn fields(placed: &PlacedStep<'_>) -> Vec<Field> {
         let support = keys.iter().find(|(key, _)| property["name"] == *key).map(|(_, support)| *support);
         with_support(provider::field("config", property), support)
     };
-    described.properties.iter().map(field).collect()
+    let mut fields: Vec<Field> = described.properties.iter().map(field).collect();
+    if placed.takes_reference() {
+        fields.extend([
+            Field::text(Field::key_in("config", providers::REFERENCE_VALUE), "Authenticator reference")
+                .hint("The value of this step in the amr claim, such as pwd or otp."),
+            Field::text(
+                Field::key_in("config", providers::REFERENCE_MAX_AGE),
+                "Authenticator reference maximum age",
+            )
+            .hint("The seconds after the login for which tokens have the value. If empty, it is 0."),
+        ]);
+    }
+    fields
 }
 
 async fn configure(cx: Context) -> Result<Reply, Error> {

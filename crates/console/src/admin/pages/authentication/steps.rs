@@ -72,8 +72,17 @@ impl PlacedStep<'_> {
         cx.realm.configs.iter().find(|config| config.id == *id)
     }
 
+    /// Whether the step is an authenticator, which can have a value for the `amr` claim.
+    pub(super) fn takes_reference(&self) -> bool {
+        use keyraft_core::admin::flows::providers::{Kind, find};
+        let row = self.step.execution.authenticator.as_deref().and_then(find);
+        row.is_some_and(|row| matches!(row.kind, Kind::Authenticator(_)))
+    }
+
     pub(super) fn is_configurable(&self) -> bool {
-        self.step.execution.config.is_some() || self.provider().is_some_and(|provider| provider.configurable)
+        self.step.execution.config.is_some()
+            || self.takes_reference()
+            || self.provider().is_some_and(|provider| provider.configurable)
     }
 
     fn allows(&self, requirement: &str) -> bool {

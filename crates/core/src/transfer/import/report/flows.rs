@@ -99,8 +99,5 @@ impl FlowReport<'_> {
         if name == "reset-otp" && config.get("action_on_otp_reset_flag") == Some("Remove one") {
             self.unbuilt.push(format!("{subject}: \"Remove one\" refuses users with several OTP devices"));
         }
-        for key in providers::AMR_KEYS.into_iter().filter(|key| config.filled(key).is_some()) {
-            self.ignored.push(format!("{subject}: {key} has no effect; the amr claim stays empty"));
-        }
     }
 }

@@ -1,0 +1,38 @@
+//! Authentication method references (RFC 8176): the values that executions contribute to the `amr` claim.
+//!
+//! A session notes when it last completed each execution that has a reference. The value and its maximum age are read
+//! from the execution's configuration whenever a token is built.
+
+use keyraft_cluster::session::Notes;
+use keyraft_core::{
+    RealmView,
+    admin::flows::providers::{COMPLETED_NOTE, REFERENCE_MAX_AGE, REFERENCE_VALUE},
+};
+use keyraft_model::UnixMs;
+
+use super::{Completion, Flows};
+
+/// Returns the session notes for a flow that succeeded at `now`.
+pub fn notes(completion: &Completion, now: UnixMs) -> Vec<(String, String)> {
+    let executions = completion.referenced.iter();
+    executions.map(|id| ([COMPLETED_NOTE, id.as_str()].concat(), now.secs().to_string())).collect()
+}
+
+/// Returns the references that a session with these notes has at `now`, sorted and without repetitions.
+pub fn current<'a>(realm: &'a RealmView, notes: &Notes, now: UnixMs) -> Vec<&'a str> {
+    let mut values: Vec<&str> =
+        notes.iter().filter_map(|(name, completed)| reference(realm, name, completed, now)).collect();
+    values.sort_unstable();
+    values.dedup();
+    values
+}
+
+/// Returns the reference that one note stands for, unless it has expired. The default maximum age is 0, as in Keycloak.
+fn reference<'a>(realm: &'a RealmView, name: &str, completed: &str, now: UnixMs) -> Option<&'a str> {
+    let id = name.strip_prefix(COMPLETED_NOTE)?;
+    let execution = realm.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id.as_str() == id)?;
+    let config = Flows::of(realm).config(execution);
+    let max_age: i64 = config.filled(REFERENCE_MAX_AGE).unwrap_or("0").parse().ok()?;
+    let end = completed.parse::<i64>().ok()?.saturating_add(max_age);
+    config.filled(REFERENCE_VALUE).filter(|_| now.secs() <= end)
+}
