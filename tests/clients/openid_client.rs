@@ -111,3 +111,50 @@ async fn openid_client_registers_itself() -> Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test]
+async fn openid_client_requests_claims_and_a_resource() -> Result<()> {
+    let Some(mut application) = program("openid_client_claims.js")? else { return Ok(()) };
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev", "--features=resource-indicators"], &[]).await?;
+    let realm = keyraft.realm("requested", json!({})).await?;
+    let (alice, resource) = (realm.person("alice").await?, "https://tools.example/mcp");
+    realm.client("tools", json!({ "attributes": { "resource_url": resource } })).await?;
+    let mappers = [
+        (
+            "oidc-claims-param-token-mapper",
+            json!({ "id.token.claim": "true", "userinfo.token.claim": "true" }),
+        ),
+        (
+            "oidc-claims-param-value-idtoken-mapper",
+            json!({ "id.token.claim": "true", "claim.name": "intent" }),
+        ),
+        (
+            "oidc-audience-mapper",
+            json!({ "access.token.claim": "true", "included.client.audience": "tools" }),
+        ),
+    ];
+    let mappers = mappers.map(|(kind, config)| {
+        json!({ "name": kind, "protocol": "openid-connect", "protocolMapper": kind, "config": config })
+    });
+    let client = json!({
+        "secret": SECRET, "redirectUris": [CALLBACK], "serviceAccountsEnabled": true,
+        "defaultClientScopes": ["basic"], "protocolMappers": mappers,
+    });
+    realm.client("shop", client).await?;
+    application.say(&json!({
+        "issuer": realm.issuer(), "id": "shop", "secret": SECRET, "redirect": CALLBACK, "resource": resource,
+    }))?;
+
+    let identified = json!(["alice@example.com", "pay-7", null]);
+    let expected = json!({
+        "supported": true, "identified": [identified, identified], "info": [null, "alice"],
+        "audiences": [resource, resource, resource], "refused": ["invalid_target", "invalid_target"],
+    });
+    let mut browser = Agent::new(&keyraft);
+    for request in ["plain", "pushed"] {
+        let callback = browser.sign_in(&application.hear_url()?, &alice).await?;
+        application.say(&json!({ "callback": callback }))?;
+        assert_eq!(application.hear()?, expected, "{request}");
+    }
+    Ok(())
+}

@@ -88,6 +88,7 @@ mod refresh;
 mod registration;
 mod released;
 mod request_ids;
+mod requested_claims;
 mod required_actions;
 mod reset_links;
 mod saml;
