@@ -158,3 +158,45 @@ async fn openid_client_requests_claims_and_a_resource() -> Result<()> {
     }
     Ok(())
 }
+
+/// Keycloak gives the same answers, except that SPIFFE was not compared.
+#[tokio::test]
+async fn openid_client_presents_assertions_as_grants_and_as_credentials() -> Result<()> {
+    let Some(mut application) = program("openid_client_assertions.js")? else { return Ok(()) };
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev", "--features=spiffe"], &[]).await?;
+    let mut wanted = application.hear()?;
+    let realm = keyraft.realm("assertions", wanted["realm"].take()).await?;
+    let providers = realm.path("/identity-provider/instances");
+    keyraft.admin(Method::POST, &providers, Some(wanted["spiffe"].take())).await?;
+
+    application.say(&json!({ "issuer": realm.issuer() }))?;
+
+    let expected = json!({
+        "grant": ["alice", false, true],
+        "replayed": "invalid_grant: Token reuse detected",
+        "foreign key": "invalid_grant: Invalid signature",
+        "other audience": "invalid_grant: Invalid token audience",
+        "own audience": ["alice", false, true],
+        "expired": "invalid_grant: Token is not active",
+        "old": "invalid_grant: Token was issued too far in the past to be used now",
+        "no jti": "invalid_grant: Token jti claim is required",
+        "disabled provider": "invalid_grant: No Identity Provider for provided issuer",
+        "provider without grants": "invalid_grant: No Identity Provider for provided issuer",
+        "unlisted provider": "invalid_grant: Identity Provider is not allowed for the client",
+        "username": "invalid_grant: User not found",
+        "disabled user": "invalid_grant: User is not enabled",
+        "required action": "invalid_grant: Account is not fully set up",
+        "client without the grant": "invalid_grant: JWT Authorization Grant is not supported for the requested client",
+        "no consent": "invalid_scope: Missing consents for the client asking",
+        "job": ["job", "400 invalid_client"],
+        "pod": ["pod", "pod"],
+        "pod with a foreign key": "401 invalid_client",
+        "pod for another audience": "400 invalid_client",
+        "pod as another client": "400 invalid_client",
+        "pod of another provider": "401 invalid_client",
+        "spiffe": "mesh",
+        "spiffe type for a pod": "401 invalid_client",
+    });
+    assert_eq!(application.hear()?, expected);
+    Ok(())
+}

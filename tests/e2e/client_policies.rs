@@ -2,6 +2,7 @@
 
 mod authorization;
 mod conditions;
+mod jwt_grant;
 mod registration;
 mod tokens;
 mod unsupported;

@@ -60,6 +60,7 @@ mod ids;
 mod import_migrations;
 mod imported_hashes;
 mod invitations;
+mod jwt_grant;
 mod keys;
 #[path = "../fixtures/leaves.rs"]
 mod leaves;

@@ -153,9 +153,11 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
     let idp = find_provider(&cx)?;
     match idp.provider_id.as_str() {
-        "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" => Ok(Reply::Json(
-            cx.core.reload_identity_provider_keys(&cx.actor, &cx.realm, &idp.alias).await?.into(),
-        )),
+        "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" | "spiffe" => {
+            Ok(Reply::Json(
+                cx.core.reload_identity_provider_keys(&cx.actor, &cx.realm, &idp.alias).await?.into(),
+            ))
+        }
         _ => Err(Error::malformed()),
     }
 }

@@ -1,5 +1,6 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
+pub mod assertions;
 pub mod exchange;
 pub mod existing;
 pub mod links;

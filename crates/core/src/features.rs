@@ -25,6 +25,14 @@ pub struct Features {
     pub standard_token_exchange: bool,
     /// `resource-indicators`: the `resource` parameter restricts the audience of access tokens.
     pub resource_indicators: bool,
+    /// `jwt-authorization-grant`.
+    pub jwt_authorization_grant: bool,
+    /// `client-auth-federated`: the client authenticator `federated-jwt`.
+    pub federated_client_authentication: bool,
+    /// `kubernetes-service-accounts`: identity providers of the type `kubernetes`.
+    pub kubernetes_service_accounts: bool,
+    /// `spiffe`: identity providers of the type `spiffe`.
+    pub spiffe: bool,
 }
 
 impl Default for Features {
@@ -35,6 +43,10 @@ impl Default for Features {
             legacy_token_exchange: false,
             standard_token_exchange: true,
             resource_indicators: false,
+            jwt_authorization_grant: true,
+            federated_client_authentication: true,
+            kubernetes_service_accounts: true,
+            spiffe: false,
         }
     }
 }

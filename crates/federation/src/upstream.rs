@@ -3,6 +3,7 @@
 //! The `openidconnect` and `oauth2` crates build the requests and verify ID tokens. Signatures are checked by
 //! `keyraft-crypto`, and every request goes through the caller's [`Host`]. The configuration keys are Keycloak's.
 
+mod assertions;
 mod authorize;
 mod cache;
 mod client_auth;
@@ -20,6 +21,7 @@ mod social;
 mod tests;
 mod token;
 mod transport;
+mod trust;
 
 use futures::future::BoxFuture;
 use keyraft_crypto::keys::{Algorithm, SigningKey};
@@ -34,6 +36,7 @@ pub use self::{
     logout::{LogoutRequest, logout_url},
     settings::check_settings,
     transport::ProviderState,
+    trust::{AssertionRules, AssertionUse, KUBERNETES, SPIFFE, assertion_issuer, trust_domain},
 };
 use self::{kinds::Kind, settings::Settings};
 use crate::identity::{BrokeredIdentity, Claims};
@@ -46,6 +49,14 @@ pub trait Host: Sync {
         request: HttpRequest,
         origin: UrlOrigin,
     ) -> BoxFuture<'_, Result<HttpResponse, UpstreamError>>;
+
+    /// Requests the JWK Set of the Kubernetes cluster that this server runs in, if that cluster has this issuer.
+    fn own_cluster_keys<'a>(
+        &'a self,
+        _issuer: &'a str,
+    ) -> BoxFuture<'a, Result<Option<HttpResponse>, UpstreamError>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
 
     /// Returns the Unix time in seconds.
     fn now(&self) -> i64;

@@ -4,7 +4,9 @@
 //! and malformed client ids all get the same error.
 
 mod assertion;
+mod federated;
 mod flow;
+pub(crate) mod issued;
 mod secret;
 
 use std::sync::Arc;
@@ -143,6 +145,11 @@ pub async fn authenticate(
         // Boxed: keys may have to be fetched, and few clients use assertions.
         return Box::pin(assertion::authenticate(oidc, req, params, assertion)).await;
     }
+    if let Some(assertion) = params.get("client_assertion")
+        && params.get("client_assertion_type") == Some(federated::JWT_SPIFFE)
+    {
+        return Box::pin(federated::authenticate(oidc, req, params, assertion)).await;
+    }
     let basic = match req.header(header::AUTHORIZATION) {
         Ok(value) => value.and_then(secret::Basic::parse),
         Err(_) => return Err(ClientAuthError::NoClient),
@@ -185,7 +192,7 @@ fn verify(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result
         match client.client_authenticator_type.as_str() {
             "client-secret" | "" => secret::verify(client, presented).and(secret::check_age(client, now))?,
             "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
-            // X.509 certificates and federated client authentication are not supported.
+            // X.509 certificates are not supported, and `federated-jwt` accepts no secret.
             other => return Err(ClientAuthError::NotServed(other.to_owned())),
         }
     }

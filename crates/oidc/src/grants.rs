@@ -3,6 +3,7 @@
 pub mod authorization_code;
 pub mod client_credentials;
 pub mod device_code;
+pub mod jwt_bearer;
 pub mod password;
 mod permit;
 pub mod refresh_token;
@@ -25,6 +26,7 @@ use crate::Oidc;
 use crate::error_response::ErrorResponse;
 use crate::realm_request::RealmRequest;
 use crate::tokens::{GrantedScopes, InvalidScope};
+use jwt_bearer::JwtGrantError;
 use token_exchange::ExchangeError;
 
 /// The input of a grant: an authenticated client and its request.
@@ -93,6 +95,8 @@ pub enum GrantError {
     OfflineNotAllowed,
     #[error("Client no longer has requested consent from user")]
     ConsentGone,
+    #[error("Missing consents for the client {0}")]
+    ConsentMissing(String),
     #[error("User disabled")]
     UserDisabled,
     /// The client with this id, which made the request or is its audience, does not admit the user. The event says why.
@@ -159,6 +163,8 @@ pub enum GrantError {
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
     #[error(transparent)]
+    Jwt(#[from] JwtGrantError),
+    #[error(transparent)]
     Scope(#[from] InvalidScope),
     #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
@@ -209,6 +215,7 @@ impl GrantError {
             | Self::AccountDisabled
             | Self::AccountIncomplete
             | Self::DeviceGrantOff
+            | Self::Jwt(_)
             | Self::DeviceCodeNotValid
             | Self::DeviceCodeOfOtherClient => ErrorCode::InvalidGrant,
             Self::DirectGrantOff | Self::PublicServiceAccount | Self::ServiceAccountOff => {
@@ -217,7 +224,7 @@ impl GrantError {
             Self::ConsentRequired => ErrorCode::InvalidClient,
             Self::OfflineNotAllowed => ErrorCode::NotAllowed,
             Self::ResourceInvalid | Self::ResourceMismatch => ErrorCode::InvalidTarget,
-            Self::ConsentGone | Self::Scope(_) => ErrorCode::InvalidScope,
+            Self::ConsentGone | Self::ConsentMissing(_) | Self::Scope(_) => ErrorCode::InvalidScope,
             Self::Exchange(error) => return error.error_response(),
             Self::Failure(error) => return ErrorResponse::failure(error),
         };

@@ -126,7 +126,7 @@ pub(crate) async fn check(
             let session = find(oidc, realm, view, (&client, token, sid)).await?;
             (oidc.core.user(realm, &session.user).await?, Some(session))
         }
-        // An exchange passed a service account's token to another client; this server wrote its `sub`.
+        // An exchange or a JWT authorization grant issued it without a session; this server wrote its `sub`.
         None if token.is_exchanged() => {
             let id = UserId::from(token.text("sub").unwrap_or_default());
             (oidc.core.user(realm, &id).await?, None)

@@ -52,6 +52,10 @@ pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
             "RESOURCE_INDICATORS" => switches.resource_indicators,
             "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
             "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
+            "JWT_AUTHORIZATION_GRANT" => switches.jwt_authorization_grant,
+            "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
+            "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
+            "SPIFFE" => switches.spiffe,
             _ => is_built,
         };
         Some(Feature { is_enabled, name, kind, dependencies: words.collect() })
@@ -128,10 +132,11 @@ pub fn providers() -> Vec<Spi> {
     ]
 }
 
-/// Lists the social identity providers, or the others.
+/// Lists the social identity providers, or the others. As in a stock Keycloak, the preview type `spiffe` is left out.
 pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::Provider> {
     identity_providers::providers()
         .iter()
+        .filter(|provider| provider.id != "spiffe")
         .filter(move |provider| USER_DEFINED.contains(&provider.id.as_str()) != is_social)
 }
 

@@ -207,6 +207,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         }
         GrantType::UmaTicket => return Err(ParseError::GrantTypeUnsupported.into()),
         GrantType::DeviceCode => Box::pin(grants::device_code::redeem(cx)).await?,
+        GrantType::JwtBearer => Box::pin(grants::jwt_bearer::redeem(cx, &mut check)).await?,
         GrantType::TokenExchange => Box::pin(grants::token_exchange::redeem(cx)).await?,
     };
     authorization.key.clone_from(&key);

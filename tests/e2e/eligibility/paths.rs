@@ -16,6 +16,7 @@ use crate::{
     authorization::uma_grant::{GRANT, ask},
     device,
     exchange::{exchange, service},
+    jwt_grant::Partner,
     keyraft,
     shop::{Reply, Shop, parameter, reply},
 };
@@ -93,6 +94,7 @@ struct Held {
     offline: Reply,
     code: String,
     device_code: String,
+    partner: Partner,
     initial_access: Reply,
     account_browser: Agent,
     sso_browser: Agent,
@@ -122,6 +124,7 @@ impl Held {
             offline: password_grant(shop, alice, "offline_access").await?,
             code: shop.code(&mut browser(), alice).await?,
             device_code,
+            partner: Partner::trust(shop, &alice.id).await?,
             initial_access: admin(realm, Method::POST, "/clients-initial-access", json!({ "count": 1 }))
                 .await?,
             account_browser,
@@ -150,6 +153,7 @@ impl Held {
             ("refresh", shop.refresh(refresh).await?),
             ("offline refresh", shop.refresh(self.offline.text("refresh_token")?).await?),
             ("exchange", exchange(api, access, &[]).await?),
+            ("JWT grant", self.partner.redeem(shop, json!({}), "openid").await?),
             ("userinfo", shop.userinfo(access).await?),
             ("account API", reply(account.bearer_auth(access)).await?),
             ("admin API", call(realm, access, Method::GET, "/users", Value::Null).await?),

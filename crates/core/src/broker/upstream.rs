@@ -53,6 +53,10 @@ impl<'a> Connection<'a> {
     pub(crate) fn client(&self) -> Result<Upstream<'_>, UpstreamError> {
         Upstream::new(self.provider, &self.state, self)
     }
+
+    pub(crate) fn assertions(&self) -> Upstream<'_> {
+        Upstream::for_assertions(self.provider, &self.state, self)
+    }
 }
 
 impl Host for Connection<'_> {
@@ -69,6 +73,15 @@ impl Host for Connection<'_> {
         Box::pin(async move {
             self.core.outbound.exchange(request, source).await.map_err(|error| failure(&error))
         })
+    }
+
+    fn own_cluster_keys<'a>(
+        &'a self,
+        issuer: &'a str,
+    ) -> BoxFuture<'a, Result<Option<HttpResponse>, UpstreamError>> {
+        Box::pin(
+            async move { self.core.outbound.own_cluster_keys(issuer).await.map_err(|error| failure(&error)) },
+        )
     }
 
     fn now(&self) -> i64 {

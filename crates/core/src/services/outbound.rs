@@ -7,6 +7,7 @@
 
 mod address;
 mod guard;
+mod kubernetes;
 mod proxy;
 mod source;
 pub(crate) mod tunnel;

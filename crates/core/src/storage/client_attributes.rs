@@ -1,8 +1,8 @@
-//! Looks up a SAML client by an attribute that names it, such as its URL name.
+//! Looks up a client by an attribute that names it, such as its SAML URL name or its federated subject.
 
 use std::sync::Arc;
 
-use keyraft_model::Client;
+use keyraft_model::{Client, client_attribute};
 use keyraft_store::clients;
 
 use crate::{ClientView, Core, Error, RealmView, storage::read::is_unstorable};
@@ -42,5 +42,47 @@ impl Core {
         let Some(client) = best else { return Ok(None) };
         hints.insert(key, client.id.clone());
         self.client_by_id(realm, &client.id).await
+    }
+
+    /// Returns the enabled client that authenticates as this subject of an identity provider; `None` if several do.
+    ///
+    /// Only the first lookup of such a client on each node searches the database.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn federated_client(
+        &self,
+        realm: &RealmView,
+        alias: &str,
+        subject: &str,
+    ) -> Result<Option<Arc<ClientView>>, Error> {
+        if subject.len() > MAX_VALUE || is_unstorable(subject) {
+            return Ok(None);
+        }
+        let name = client_attribute::JWT_CREDENTIAL_SUB;
+        let fits = |client: &Client| {
+            client.enabled
+                && !client.public_client
+                && client.client_authenticator_type == "federated-jwt"
+                && client.attribute(client_attribute::JWT_CREDENTIAL_ISSUER) == Some(alias)
+                && client.attribute(name) == Some(subject)
+        };
+        let hints = &self.caches.clients_by_attribute;
+        let key = (realm.id.clone(), name, format!("{alias} {subject}"));
+        if let Some(id) = hints.get(&key)
+            && let Some(view) = self.client_by_id(realm, &id).await?
+            && fits(&view.client)
+        {
+            return Ok(Some(view));
+        }
+        let field = format!("\"{name}\":{}", serde_json::Value::from(subject));
+        let mut found = clients::containing(&self.store, &realm.id, &field).await?;
+        found.retain(fits);
+        if found.len() > 1 {
+            tracing::warn!(alias, subject, "refused an assertion because several clients have its subject");
+        }
+        let [client] = found.as_slice() else { return Ok(None) };
+        hints.insert(key, client.id.clone());
+        Ok(self.client_by_id(realm, &client.id).await?.filter(|view| fits(&view.client)))
     }
 }

@@ -124,7 +124,6 @@ async fn import_reports_the_identity_providers_that_sign_nobody_in() {
         [
             r#"identity provider "b" (twitter) is not built; it signs nobody in"#,
             r#"identity provider "c" (github) signs nobody in: clientAuthMethod "other" is not supported"#,
-            r#"identity provider "d" (google): jwtAuthorizationGrantEnabled is not built; its assertions are refused"#,
             r#"identity provider "e" (github) signs nobody in: mapper "m" cannot run: the type "acme" is not available in this release"#,
             r#"identity provider "e" (github): doNotStoreUsers is not built; its users are stored"#,
             r#"identity provider "e" (github): storeTokenInSession is not built; its tokens can be read only with storeToken"#,

@@ -32,21 +32,34 @@ impl<'a> KeySource<'a> {
         settings: Settings<'_>,
         endpoints: &'a Endpoints,
     ) -> Result<Self, UpstreamError> {
-        const STORED: &str = "publicKeySignatureVerifier";
         if kind.is_social() || settings.is_on("useJwksUrl") {
             return endpoints.jwks.as_ref().map(Self::Url).ok_or_else(|| misconfigured("jwksUrl is not set"));
         }
-        let text = settings.required(STORED)?;
-        let kid = || settings.text("publicKeySignatureVerifierKeyId").map(str::to_owned);
-        let keys = if text.starts_with('{') {
-            parse_key_set(text.as_bytes())
-        } else {
-            let key = VerifyingKey::from_public_key(text, kid());
-            key.or_else(|_| VerifyingKey::from_certificate(text, kid())).ok().map(|key| vec![key])
-        };
-        let keys = keys.filter(|keys| !keys.is_empty());
-        keys.map(Self::Stored).ok_or_else(|| misconfigured(format!("{STORED} has no usable signature key")))
+        stored_keys(settings).map(Self::Stored)
     }
+}
+
+/// Reads the keys in a provider's settings.
+pub(super) fn stored_keys(settings: Settings<'_>) -> Result<Vec<VerifyingKey>, UpstreamError> {
+    const STORED: &str = "publicKeySignatureVerifier";
+    let text = settings.required(STORED)?;
+    let kid = || settings.text("publicKeySignatureVerifierKeyId").map(str::to_owned);
+    let keys = if text.starts_with('{') {
+        parse_key_set(text.as_bytes())
+    } else {
+        let key = VerifyingKey::from_public_key(text, kid());
+        key.or_else(|_| VerifyingKey::from_certificate(text, kid())).ok().map(|key| vec![key])
+    };
+    let keys = keys.filter(|keys| !keys.is_empty());
+    keys.ok_or_else(|| misconfigured(format!("{STORED} has no usable signature key")))
+}
+
+/// Whether fetching the keys again could not help to verify `token`.
+pub(super) fn suffice(keys: &[VerifyingKey], token: &str) -> bool {
+    !matches!(
+        jose::verify(keys, &Algorithm::ASYMMETRIC, token),
+        Err(Error::NoKeyFits | Error::SignatureInvalid)
+    )
 }
 
 impl Upstream<'_> {
@@ -65,11 +78,7 @@ impl Upstream<'_> {
         match KeySource::of(self.kind, self.settings, endpoints)? {
             KeySource::Stored(keys) => Ok(keys.into()),
             KeySource::Url(url) => {
-                let suffices = |keys: &Arc<[VerifyingKey]>| {
-                    let verified = jose::verify(keys.iter(), &Algorithm::ASYMMETRIC, token);
-                    !matches!(verified, Err(Error::NoKeyFits | Error::SignatureInvalid))
-                };
-                self.state.keys.get(url, suffices, self.fetch_keys(url)).await
+                self.state.keys.get(url, |keys| suffice(keys, token), self.fetch_keys(url)).await
             }
         }
     }
@@ -117,7 +126,7 @@ impl Upstream<'_> {
 }
 
 /// Reads a JWK Set. As in Keycloak, its numbers may be padded or in standard base64.
-fn parse_key_set(json: &[u8]) -> Option<Vec<VerifyingKey>> {
+pub(super) fn parse_key_set(json: &[u8]) -> Option<Vec<VerifyingKey>> {
     let mut set = jose::parse_object(json)?;
     for key in set.get_mut("keys")?.as_array_mut()? {
         for name in ["n", "e", "x", "y"] {

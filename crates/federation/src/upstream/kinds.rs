@@ -184,6 +184,11 @@ impl Kind {
         Self::find(id).ok_or_else(|| misconfigured(format!("the type {id:?} is not supported for sign-in")))
     }
 
+    /// Returns the type `oidc`.
+    pub(super) fn generic() -> &'static Self {
+        &KINDS[0]
+    }
+
     pub(super) fn is_social(&self) -> bool {
         self.name.is_some()
     }

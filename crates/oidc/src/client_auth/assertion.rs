@@ -14,7 +14,7 @@ use keyraft_model::{Client, DurationMs, UnixMs, client_attribute};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
-use super::{ClientAuthError, find, secret};
+use super::{ClientAuthError, federated, find, secret};
 use crate::Oidc;
 use crate::client_keys::{self, SYMMETRIC};
 use crate::client_times::Times;
@@ -70,6 +70,12 @@ pub enum AssertionError {
     FromTheFuture,
     #[error("Token expiration is too far in the future and iat claim not present in token")]
     TooLong,
+    #[error("Token was issued too far in the past to be used now")]
+    TooOld,
+    #[error("Token is a security event token")]
+    SecurityEvent,
+    #[error("client_id parameter does not match authenticated client")]
+    OtherClient,
     #[error("Token reuse detected")]
     Reused,
 }
@@ -89,6 +95,9 @@ impl AssertionError {
             | Self::NotActive
             | Self::FromTheFuture
             | Self::TooLong
+            | Self::TooOld
+            | Self::SecurityEvent
+            | Self::OtherClient
             | Self::Reused => ErrorCode::InvalidClient,
         }
     }
@@ -108,7 +117,10 @@ pub(super) async fn authenticate(
     };
     let text =
         |name: &str| unverified.claims.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
-    let client_id = text("sub").filter(|sub| text("iss") == Some(*sub)).ok_or(ClientAuthError::NoClient)?;
+    if text("iss") != text("sub") {
+        return Box::pin(federated::authenticate(oidc, req, params, assertion)).await;
+    }
+    let client_id = text("sub").ok_or(ClientAuthError::NoClient)?;
     let client = find(oidc, req, client_id).await?;
     if params.get("client_id").is_some_and(|named| named != client_id) {
         return Err(ClientAuthError::WrongCredentials);
@@ -184,7 +196,7 @@ fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Valu
 }
 
 /// Requires this server as the only audience, because another audience could replay the assertion here.
-fn check_audience(claims: &Map<String, Value>, expected: &[&str]) -> Result<(), AssertionError> {
+pub(super) fn check_audience(claims: &Map<String, Value>, expected: &[&str]) -> Result<(), AssertionError> {
     let audience = match claims.get("aud") {
         Some(Value::String(one)) => one.as_str(),
         Some(Value::Array(list)) => match &list[..] {

@@ -301,7 +301,11 @@ async fn audience(cx: &GrantContext<'_>) -> Result<Vec<String>, GrantError> {
 }
 
 /// Requires prior consent, because the user cannot be asked here.
-async fn check_consent(cx: &GrantContext<'_>, user: &UserRecord, scope: &str) -> Result<(), GrantError> {
+pub(super) async fn check_consent(
+    cx: &GrantContext<'_>,
+    user: &UserRecord,
+    scope: &str,
+) -> Result<(), GrantError> {
     let (realm, client) = (&cx.req.realm, &cx.client.client);
     if !client.consent_required {
         return Ok(());

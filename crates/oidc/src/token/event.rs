@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use keyraft_core::ClientView;
+use keyraft_core::broker::assertions::AssertionUse;
 use keyraft_crypto::jose;
 use keyraft_model::{Attributes, Event, EventType, UserId};
 use keyraft_wire::oauth::Params;
@@ -16,6 +17,9 @@ use crate::events::{self, client_auth_method};
 use crate::grants::GrantError;
 use crate::realm_request::RealmRequest;
 use crate::tokens::issue::{Issued, TokenSet};
+
+/// The maximum length of an unverified claim in an event, in bytes.
+const MAX_CLAIM: usize = 255;
 
 /// Emits the events of one token request.
 #[derive(Clone, Copy)]
@@ -61,7 +65,7 @@ impl GrantEvents<'_> {
                 details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
             }
             GrantType::Password => self.of_password(&mut details, true),
-            GrantType::ClientCredentials | GrantType::UmaTicket => {
+            GrantType::ClientCredentials | GrantType::JwtBearer | GrantType::UmaTicket => {
                 details.insert("username".to_owned(), made.username.clone());
             }
             GrantType::RefreshToken => {
@@ -135,6 +139,7 @@ impl GrantEvents<'_> {
             GrantType::Password => EventType::Login,
             GrantType::RefreshToken => EventType::RefreshToken,
             GrantType::DeviceCode => EventType::Oauth2DeviceCodeToToken,
+            GrantType::JwtBearer => EventType::JwtAuthorizationGrant,
             GrantType::TokenExchange => EventType::TokenExchange,
             GrantType::UmaTicket => EventType::PermissionToken,
         }
@@ -143,7 +148,30 @@ impl GrantEvents<'_> {
     /// Returns the details of every event: the grant type and the client authentication method.
     fn details(&self, client: Option<&ClientView>) -> Attributes {
         let grant = self.params.standard("grant_type").map(|grant| ("grant_type", grant));
-        events::details(grant.into_iter().chain(client.map(|client| client_auth_method(&client.client))))
+        let mut details =
+            events::details(grant.into_iter().chain(client.map(|client| client_auth_method(&client.client))));
+        if self.grant == GrantType::JwtBearer && client.is_some() {
+            details.extend(self.of_assertion());
+        }
+        details
+    }
+
+    /// Returns the issuer and subject that the assertion of a JWT authorization grant claims, and the issuer's provider.
+    fn of_assertion(&self) -> Attributes {
+        let presented = self.params.get("assertion").unwrap_or_default();
+        let Ok(token) = jose::decode_unverified(presented) else { return Attributes::default() };
+        let claim = |name: &str| {
+            client_auth::issued::text(&token.claims, name).filter(|text| text.len() <= MAX_CLAIM)
+        };
+        let provider = claim("iss").and_then(|issuer| {
+            self.oidc.core.assertion_provider(&self.req.realm, AssertionUse::Grant, issuer)
+        });
+        let details = [
+            ("identity_provider_issuer", claim("iss")),
+            ("identity_provider_user_id", claim("sub")),
+            ("identity_provider", provider.as_ref().map(|provider| provider.alias.as_str())),
+        ];
+        events::details(details.into_iter().filter_map(|(name, value)| Some((name, value?))))
     }
 
     /// Returns the details of the presented refresh token, which must have been verified.
@@ -222,6 +250,8 @@ fn has_reason(error: &TokenError) -> bool {
                     | GrantError::Exchange(_)
                     | GrantError::ResourceInvalid
                     | GrantError::ResourceMismatch
+                    | GrantError::Jwt(_)
+                    | GrantError::ConsentMissing(_)
             )
     )
 }
@@ -281,9 +311,9 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
             "user_not_found"
         }
         GrantError::AccountIncomplete | GrantError::ActionNotBuilt(_) => "resolve_required_actions",
-        GrantError::ConsentRequired => "consent_denied",
+        GrantError::ConsentRequired | GrantError::ConsentMissing(_) => "consent_denied",
         GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
-        GrantError::Scope(_) => "invalid_request",
+        GrantError::Jwt(_) | GrantError::Scope(_) => "invalid_request",
         GrantError::ResourceInvalid | GrantError::ResourceMismatch => "invalid_target",
         GrantError::Exchange(error) => error.event_error(),
         GrantError::RefreshWithoutProof

@@ -23,7 +23,7 @@ pub(crate) fn before_grant(
         GrantType::Password => Event::PasswordGrant,
         GrantType::RefreshToken => Event::Refresh,
         GrantType::TokenExchange => Event::TokenExchange,
-        GrantType::DeviceCode | GrantType::UmaTicket => return Ok(()),
+        GrantType::DeviceCode | GrantType::JwtBearer | GrantType::UmaTicket => return Ok(()),
     };
     check.run(event, scope).map_err(|violation| match disabled(grant, client) {
         Some(error) => error.into(),
@@ -51,7 +51,7 @@ pub(crate) fn after_grant(
         GrantType::ClientCredentials => (None, Event::TokenResponse),
         GrantType::Password => (None, Event::PasswordOrDeviceResponse),
         GrantType::RefreshToken => (None, Event::RefreshResponse),
-        GrantType::TokenExchange | GrantType::UmaTicket => return Ok(()),
+        GrantType::JwtBearer | GrantType::TokenExchange | GrantType::UmaTicket => return Ok(()),
     };
     if let Some(event) = redeemed {
         // Keycloak answers `invalid_grant` here, whatever the executor's error code.
@@ -62,7 +62,8 @@ pub(crate) fn after_grant(
     check.run(response, Some(scope)).map_err(refused)
 }
 
-fn refused(violation: Violation) -> TokenError {
+/// Returns the error for a violation, with its own error code.
+pub(crate) fn refused(violation: Violation) -> TokenError {
     TokenError::Policy(error_code(&violation), violation)
 }
 

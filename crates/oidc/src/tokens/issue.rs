@@ -230,7 +230,8 @@ pub async fn issue(
         now: authorization.now,
     };
     let visible = subject.scopes().visible();
-    let expiries = Expiries::new(realm, client, session, authorization.now);
+    let mut expiries = Expiries::new(realm, client, session, authorization.now);
+    expiries.access = expiries.access.min(effects.expires_by.unwrap_or(expiries.access));
     let access_key = authorization.key.as_deref().filter(|_| !effects.bind_refresh_token_only);
     let context = subject.context(moment);
     let mut builder = TokenBuilder::new(context).bound_to(access_key);
@@ -441,6 +442,7 @@ impl<'a> TokenFactory<'a> {
             GrantType::ClientCredentials => {
                 client.is_attribute(client_attribute::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN)
             }
+            GrantType::JwtBearer => false,
             GrantType::TokenExchange => self.issued() == Some(Issued::RefreshToken),
             GrantType::AuthorizationCode
             | GrantType::Password

@@ -217,9 +217,9 @@ impl Token {
         self.text("jti").and_then(|jti| jti.get(2..4)) == Some("lt")
     }
 
-    /// Whether it was issued by a token exchange.
+    /// Whether it was issued in exchange for another token: by a token exchange or a JWT authorization grant.
     pub fn is_exchanged(&self) -> bool {
-        self.text("jti").and_then(|jti| jti.get(4..7)) == Some("te:")
+        matches!(self.text("jti").and_then(|jti| jti.get(4..7)), Some("te:" | "ag:"))
     }
 
     /// Whether the token is valid at this time. Only offline refresh tokens may lack `exp`.

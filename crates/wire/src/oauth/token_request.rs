@@ -11,18 +11,20 @@ pub enum GrantType {
     Password,
     RefreshToken,
     DeviceCode,
+    JwtBearer,
     TokenExchange,
     UmaTicket,
 }
 
 impl GrantType {
     /// Every grant, in the order of the discovery document.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::AuthorizationCode,
         Self::ClientCredentials,
         Self::Password,
         Self::RefreshToken,
         Self::DeviceCode,
+        Self::JwtBearer,
         Self::TokenExchange,
         Self::UmaTicket,
     ];
@@ -40,6 +42,7 @@ impl GrantType {
             Self::Password => "password",
             Self::RefreshToken => "refresh_token",
             Self::DeviceCode => "urn:ietf:params:oauth:grant-type:device_code",
+            Self::JwtBearer => "urn:ietf:params:oauth:grant-type:jwt-bearer",
             Self::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
             Self::UmaTicket => "urn:ietf:params:oauth:grant-type:uma-ticket",
         }
@@ -53,6 +56,7 @@ impl GrantType {
             Self::Password => "ro",
             Self::RefreshToken => "rt",
             Self::DeviceCode => "dg",
+            Self::JwtBearer => "ag",
             Self::TokenExchange => "te",
             Self::UmaTicket => "pg",
         }

@@ -52,6 +52,8 @@ pub(super) fn redirect_uri(cx: &Context, alias: &str) -> String {
 fn with_usage(page: Page, provider_id: &str, redirect_uri: String) -> Page {
     if signs_in(provider_id) {
         page.with(Facts::new().with("Redirect URI", Text::code(redirect_uri)))
+    } else if matches!(provider_id, "jwt-authorization-grant" | "kubernetes" | "spiffe") {
+        page
     } else {
         page.with(Notice::warning("Providers of this type are stored, but sign nobody in."))
     }

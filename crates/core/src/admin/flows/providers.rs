@@ -261,7 +261,7 @@ pub static PROVIDERS: &[Provider] = {
         client("client-jwt"),
         client("client-secret-jwt"),
         not_built("client-x509"),
-        not_built("federated-jwt"),
+        client("federated-jwt"),
 
         step("webauthn-authenticator", A::WebAuthn, &[]).checking(credential_type::WEBAUTHN).enrolled_by(action_id::WEBAUTHN_REGISTER),
         step("webauthn-authenticator-passwordless", A::WebAuthnPasswordless, &[]).on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),

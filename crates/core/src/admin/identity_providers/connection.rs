@@ -56,9 +56,13 @@ impl Core {
             let Some(url) = settings.metadata_url().filter(|_| is_used) else { return Ok(false) };
             return Ok(self.saml_metadata(&view.id, url, Freshness::Reloaded).await.is_ok());
         }
-        match Connection::new(self, view, &provider).client() {
-            Ok(client) if provider.is_enabled() => Ok(client.reload_keys().await),
-            _ => Ok(false),
+        if !provider.is_enabled() {
+            return Ok(false);
+        }
+        let connection = Connection::new(self, view, &provider);
+        match connection.client() {
+            Ok(client) => Ok(client.reload_keys().await),
+            Err(_) => Ok(connection.assertions().reload_assertion_keys().await),
         }
     }
 }

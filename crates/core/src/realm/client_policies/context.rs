@@ -1,6 +1,6 @@
 //! The events on which client policies run, the facts that come with them, and the effects that executors ask for.
 
-use keyraft_model::Client;
+use keyraft_model::{Client, UnixMs};
 
 use super::Updater;
 use crate::RealmView;
@@ -120,6 +120,8 @@ pub enum Event<'a> {
     RefreshResponse,
     /// A token exchange.
     TokenExchange,
+    /// A JWT authorization grant with a valid assertion of the identity provider with this alias.
+    JwtGrant(&'a str),
     /// A revocation request.
     Revocation,
     /// An introspection request.
@@ -209,6 +211,8 @@ pub struct Effects {
     pub keep_registration_token: bool,
     /// The only client scopes that the tokens may have.
     pub allowed_scopes: Option<Vec<String>>,
+    /// The latest expiry of the access token, which the grant sets from its assertion.
+    pub expires_by: Option<UnixMs>,
     /// The alias of the browser flow to use.
     pub browser_flow: Option<String>,
 }

@@ -9,7 +9,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, device-flow, impersonation, resource-indicators, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -19,9 +19,22 @@ const ADMIN_PERMISSIONS: &str = "admin-fine-grained-authz";
 const LEGACY_EXCHANGE: &str = "token-exchange";
 const STANDARD_EXCHANGE: &str = "token-exchange-standard";
 const RESOURCE_INDICATORS: &str = "resource-indicators";
+const JWT_GRANT: &str = "jwt-authorization-grant";
+const FEDERATED_CLIENTS: &str = "client-auth-federated";
+const KUBERNETES: &str = "kubernetes-service-accounts";
+const SPIFFE: &str = "spiffe";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 5] =
-    [AUTHORIZATION, RESOURCE_INDICATORS, ADMIN_PERMISSIONS, LEGACY_EXCHANGE, STANDARD_EXCHANGE];
+const OF_CORE: [&str; 9] = [
+    JWT_GRANT,
+    FEDERATED_CLIENTS,
+    KUBERNETES,
+    SPIFFE,
+    RESOURCE_INDICATORS,
+    AUTHORIZATION,
+    ADMIN_PERMISSIONS,
+    LEGACY_EXCHANGE,
+    STANDARD_EXCHANGE,
+];
 
 /// Returns the option that switches a feature on (`true`) or off, if there is one.
 pub(super) fn switch<'a>(options: &'a [Ignored], feature: &str) -> Option<(&'a Ignored, bool)> {
@@ -60,6 +73,10 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         legacy_token_exchange,
         standard_token_exchange: state(STANDARD_EXCHANGE).unwrap_or(true),
         resource_indicators: state(RESOURCE_INDICATORS).unwrap_or(false),
+        jwt_authorization_grant: state(JWT_GRANT).unwrap_or(true),
+        federated_client_authentication: state(FEDERATED_CLIENTS).unwrap_or(true),
+        kubernetes_service_accounts: state(KUBERNETES).unwrap_or(true),
+        spiffe: state(SPIFFE).unwrap_or(is_preview),
     }
 }
 
@@ -73,6 +90,10 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (LEGACY_EXCHANGE, "enabled", features.legacy_token_exchange),
         (STANDARD_EXCHANGE, "disabled", !features.standard_token_exchange),
         (RESOURCE_INDICATORS, "enabled", features.resource_indicators),
+        (JWT_GRANT, "disabled", !features.jwt_authorization_grant),
+        (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),
+        (KUBERNETES, "disabled", !features.kubernetes_service_accounts),
+        (SPIFFE, "enabled", features.spiffe),
     ];
     let set = values.into_iter().filter(|(_, _, is_set)| *is_set);
     set.map(|(name, value, _)| format!("--feature-{name}={value}")).collect()

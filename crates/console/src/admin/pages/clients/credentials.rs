@@ -10,10 +10,11 @@ use super::{
 use crate::admin::prelude::*;
 
 /// The client authenticators that Keyraft runs.
-const AUTHENTICATORS: [(&str, &str); 3] = [
+const AUTHENTICATORS: [(&str, &str); 4] = [
     ("client-secret", "Client secret"),
     ("client-jwt", "JWT signed with a private key (private_key_jwt)"),
     ("client-secret-jwt", "JWT signed with the secret (client_secret_jwt)"),
+    ("federated-jwt", "JWT of an identity provider, Kubernetes or SPIFFE"),
 ];
 
 pub(super) fn routes() -> Vec<Route> {
@@ -53,6 +54,8 @@ pub(super) fn fields() -> Vec<Field> {
         Field::select(attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD), "Accept the secret in", methods),
         algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Signature of the JWT", "Any"),
         Field::duration(attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP), "Maximum lifespan of the JWT"),
+        Field::text(attribute(names::JWT_CREDENTIAL_ISSUER), "Identity provider of the JWT").hint("Its alias."),
+        Field::text(attribute(names::JWT_CREDENTIAL_SUB), "Federated subject").hint("The sub claim of that provider's JWT, such as system:serviceaccount:shop:api."),
     ]
 }
 

@@ -185,6 +185,10 @@ fn grants() -> Vec<Field> {
         .hint("Users enter a code on another device."),
         Field::toggle(attribute(names::STANDARD_TOKEN_EXCHANGE_ENABLED), "Token exchange")
             .hint("A confidential client exchanges a user's token for another one (RFC 8693)."),
+        Field::toggle(attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED), "JWT authorization grant")
+            .hint("A confidential client presents an identity provider's assertion about a user (RFC 7523)."),
+        Field::text(attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP), "Identity providers of assertions")
+            .hint("Their aliases. Separate several with ##."),
         Field::toggle("directAccessGrantsEnabled", "Password grant")
             .hint("Direct access grants: the application sees the user's password. RFC 9700 forbids it."),
         Field::toggle("implicitFlowEnabled", "Implicit flow")

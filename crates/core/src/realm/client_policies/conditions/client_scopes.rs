@@ -41,6 +41,7 @@ impl Condition for ClientScopes {
                 | Event::Refresh
                 | Event::RefreshResponse
                 | Event::TokenExchange
+                | Event::JwtGrant(_)
                 | Event::Userinfo
         );
         let Some(client) = cx.client.filter(|_| has_scope) else { return Vote::Abstain };

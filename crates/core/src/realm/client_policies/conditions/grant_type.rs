@@ -31,6 +31,7 @@ impl Condition for GrantTypes {
             Event::PasswordGrant => "password",
             Event::ClientCredentialsGrant => "client_credentials",
             Event::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
+            Event::JwtGrant(_) => "urn:ietf:params:oauth:grant-type:jwt-bearer",
             Event::DeviceGrant => "urn:ietf:params:oauth:grant-type:device_code",
             _ => return Vote::Abstain,
         };

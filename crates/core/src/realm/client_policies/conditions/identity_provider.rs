@@ -1,24 +1,24 @@
-//! `identity-provider-alias`: Keycloak lets it vote only on requests that Keyraft does not serve.
+//! `identity-provider-alias`: the assertion of a JWT authorization grant is from one of the given providers.
 
 use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::realm::{client_policies::Context, support::Support};
-
-const NOT_SERVED: Support = Support::Harmless(
-    "it votes only on the JWT authorization grant and the broker token API, which are not served",
-);
+use crate::realm::{
+    client_policies::{Context, Event},
+    support::Support,
+};
 
 pub(super) const PROVIDER: Row = Row {
     id: "identity-provider-alias",
-    support: NOT_SERVED,
-    keys: &[NEGATIVE_LOGIC, ("identity_provider_aliases", NOT_SERVED)],
-    build: |_| Ok(Box::new(IdentityProvider)),
+    support: Support::Run,
+    keys: &[NEGATIVE_LOGIC, ("identity_provider_aliases", Support::Run)],
+    build: |config| Ok(Box::new(IdentityProviders(config.list("identity_provider_aliases")?))),
 };
 
 #[derive(Debug)]
-struct IdentityProvider;
+struct IdentityProviders(Vec<String>);
 
-impl Condition for IdentityProvider {
-    fn vote(&self, _: &Context<'_>) -> Vote {
-        Vote::Abstain
+impl Condition for IdentityProviders {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let Event::JwtGrant(alias) = cx.event else { return Vote::Abstain };
+        Some(self.0.iter().any(|listed| listed == alias)).into()
     }
 }

@@ -76,5 +76,5 @@ impl Executor for Algorithm {
 
 fn uses_assertions(cx: &Context<'_>) -> bool {
     let authenticator = cx.confidential_client().map(|client| client.client_authenticator_type.as_str());
-    matches!(authenticator, Some("client-jwt" | "client-secret-jwt"))
+    matches!(authenticator, Some("client-jwt" | "client-secret-jwt" | "federated-jwt"))
 }

@@ -1,4 +1,5 @@
-//! Executors that check the subject token of a token exchange. The grant verifies the token's signature afterwards.
+//! Executors that check the subject token of a token exchange, or the assertion of a JWT authorization grant. The
+//! grant verifies the signature.
 
 use keyraft_crypto::jose;
 use keyraft_model::JsonObject;
@@ -34,17 +35,21 @@ pub(super) const CLAIM: Row = Row {
     },
 };
 
-/// The claims of the subject token, if the event is a token exchange.
+/// The claims of the subject token or assertion, if the event has one.
 fn subject_claims(cx: &Context<'_>, malformed: &str) -> Result<Option<JsonObject>, Violation> {
-    if !matches!(cx.event, Event::TokenExchange) {
-        return Ok(None);
-    }
+    let name = match cx.event {
+        Event::TokenExchange => "subject_token",
+        Event::JwtGrant(_) => "assertion",
+        _ => return Ok(None),
+    };
     require(
-        cx.parameters.get("subject_token_type") == Some("urn:ietf:params:oauth:token-type:access_token"),
+        name == "assertion"
+            || cx.parameters.get("subject_token_type")
+                == Some("urn:ietf:params:oauth:token-type:access_token"),
         "invalid_request",
         "Parameter 'subject_token' should be access_token for the executor",
     )?;
-    let token = jose::decode_unverified(cx.parameters.get("subject_token").unwrap_or_default());
+    let token = jose::decode_unverified(cx.parameters.get(name).unwrap_or_default());
     token.map(|token| Some(token.claims)).map_err(|_| Violation::request(malformed))
 }
 

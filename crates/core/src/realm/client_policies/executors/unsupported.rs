@@ -99,6 +99,7 @@ impl Executor for HolderOfKey {
             | Event::DeviceGrant
             | Event::Refresh
             | Event::TokenExchange
+            | Event::JwtGrant(_)
             | Event::Revocation
             | Event::Userinfo
             | Event::Logout => Err(Violation::unsupported(HOLDER_OF_KEY.id)),

@@ -3,7 +3,7 @@
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_federation::{
     saml,
-    upstream::{self, UpstreamError},
+    upstream::{self, AssertionUse, UpstreamError},
 };
 use keyraft_model::{IdentityProvider, Realm, component::KEY_PROVIDER};
 
@@ -18,9 +18,7 @@ use crate::{
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
 
 /// The options of an identity provider that are not built, with their effects.
-const PROVIDER_OPTIONS: [(&str, &str); 4] = [
-    ("jwtAuthorizationGrantEnabled", "its assertions are refused"),
-    ("supportsClientAssertions", "its assertions are refused"),
+const PROVIDER_OPTIONS: [(&str, &str); 2] = [
     ("doNotStoreUsers", "its users are stored"),
     ("storeTokenInSession", "its tokens can be read only with storeToken"),
 ];
@@ -66,6 +64,9 @@ pub(super) fn unverified_providers(data: &RealmData, ignored: &mut Vec<String>) 
 fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
     let name = format!("identity provider {:?} ({})", idp.alias, idp.provider_id);
     if !upstream::signs_in(&idp.provider_id) {
+        if AssertionUse::Grant.is_allowed_by(idp) || AssertionUse::Client.is_allowed_by(idp) {
+            return;
+        }
         return unbuilt.push(format!("{name} is not built; it signs nobody in"));
     }
     if saml::is_saml(idp) {

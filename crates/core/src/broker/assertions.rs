@@ -1,0 +1,79 @@
+//! Finds the identity provider of an assertion (RFC 7523) and verifies its signature.
+
+pub use keyraft_federation::upstream::{AssertionRules, AssertionUse};
+use keyraft_federation::upstream::{KUBERNETES, UpstreamError, assertion_issuer, trust_domain};
+use keyraft_model::{IdentityProvider, JsonObject};
+
+use super::upstream::Connection;
+use crate::{Core, RealmView};
+
+impl Core {
+    /// Returns the enabled provider that accepts assertions of this issuer for a use; `None` if there are several.
+    pub fn assertion_provider(
+        &self,
+        realm: &RealmView,
+        usage: AssertionUse,
+        issuer: &str,
+    ) -> Option<IdentityProvider> {
+        let has_kubernetes = self.features().kubernetes_service_accounts;
+        let mut found = realm.identity_providers().filter(|provider| {
+            provider.is_enabled()
+                && usage.is_allowed_by(provider)
+                && assertion_issuer(provider) == Some(issuer)
+                && (has_kubernetes || provider.provider_id != KUBERNETES)
+        });
+        let first = found.next()?;
+        if found.next().is_some() {
+            tracing::warn!(issuer, "refused an assertion because several identity providers have its issuer");
+            return None;
+        }
+        Some(first)
+    }
+
+    /// Returns the enabled providers whose trust domain contains a SPIFFE ID.
+    pub fn spiffe_providers(&self, realm: &RealmView, id: &str) -> Vec<IdentityProvider> {
+        if !self.features().spiffe {
+            return Vec::new();
+        }
+        let contains = |provider: &IdentityProvider| {
+            trust_domain(provider)
+                .and_then(|domain| id.strip_prefix(domain))
+                .is_some_and(|path| path.starts_with('/'))
+        };
+        realm.identity_providers().filter(|provider| provider.is_enabled() && contains(provider)).collect()
+    }
+
+    /// Whether one of the provider's keys has signed an assertion. It has not if the keys cannot be fetched.
+    pub async fn is_signed_by(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        assertion: &str,
+    ) -> bool {
+        let connection = Connection::new(self, realm, provider);
+        let verified = connection.assertions().verify_assertion(assertion).await;
+        passed(provider, verified)
+    }
+
+    /// Whether the claims of a grant pass the provider's hosted domain and essential claim.
+    pub fn admits_assertion(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        claims: &JsonObject,
+    ) -> bool {
+        passed(provider, Connection::new(self, realm, provider).assertions().admit_assertion(claims))
+    }
+}
+
+fn passed(provider: &IdentityProvider, result: Result<(), UpstreamError>) -> bool {
+    let alias = provider.alias.as_str();
+    match result {
+        Ok(()) => return true,
+        Err(UpstreamError::Misconfigured(reason)) => {
+            tracing::warn!(alias, %reason, "refused an assertion because its identity provider is misconfigured");
+        }
+        Err(error) => tracing::debug!(alias, %error, "refused an assertion"),
+    }
+    false
+}

@@ -1,0 +1,108 @@
+//! Reads from a provider's settings which of its assertions (RFC 7523) are accepted.
+
+use keyraft_model::IdentityProvider;
+
+use super::settings::Settings;
+
+/// The provider type that only issues authorization grants.
+const GRANTS_ONLY: &str = "jwt-authorization-grant";
+/// The provider type of a Kubernetes cluster.
+pub const KUBERNETES: &str = "kubernetes";
+/// The provider type of a SPIFFE trust domain.
+pub const SPIFFE: &str = "spiffe";
+
+/// The maximum clock skew, and the maximum age of a single-use assertion, in seconds.
+const DAY: i64 = 24 * 60 * 60;
+
+/// The purpose for which an assertion is presented.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AssertionUse {
+    /// An authorization grant (RFC 7523 section 2.1).
+    Grant,
+    /// Client authentication (RFC 7523 section 2.2).
+    Client,
+}
+
+/// The rules for a provider's assertions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AssertionRules<'a> {
+    /// The allowed clock skew in seconds.
+    pub skew: i64,
+    /// The maximum seconds since `iat` or, without it, until `exp`.
+    pub max_age: i64,
+    /// Whether an assertion may be presented more than once.
+    pub is_reusable: bool,
+    /// The only signature algorithm, if there is one.
+    pub algorithm: Option<&'a str>,
+    /// The audience that replaces the realm's own.
+    pub audience: Option<&'a str>,
+    /// Whether the access token expires with the assertion at the latest.
+    pub limits_access_token: bool,
+}
+
+impl AssertionUse {
+    /// Whether the provider's type and settings allow this use. The provider may be disabled.
+    pub fn is_allowed_by(self, provider: &IdentityProvider) -> bool {
+        let settings = Settings(provider);
+        match (self, provider.provider_id.as_str()) {
+            (Self::Grant, GRANTS_ONLY) | (Self::Client, KUBERNETES | SPIFFE) => true,
+            (Self::Grant, "oidc" | "keycloak-oidc" | "google") => {
+                settings.is_on("jwtAuthorizationGrantEnabled")
+            }
+            (Self::Client, "oidc" | "keycloak-oidc") => settings.is_on("supportsClientAssertions"),
+            _ => false,
+        }
+    }
+
+    /// Returns the provider's rules for this use, with Keycloak's defaults.
+    pub fn rules(self, provider: &IdentityProvider) -> AssertionRules<'_> {
+        let (settings, kind) = (Settings(provider), provider.provider_id.as_str());
+        let number = |key: &str| settings.text(key).and_then(|text| text.parse::<i64>().ok());
+        let is_grant = self == Self::Grant;
+        let is_workload = matches!(kind, KUBERNETES | SPIFFE);
+        let (max_age, is_reusable) = if is_grant {
+            (
+                number("jwtAuthorizationGrantMaxAllowedAssertionExpiration"),
+                settings.is_on("jwtAuthorizationGrantAssertionReuseAllowed"),
+            )
+        } else {
+            (
+                number("fedClientAssertionMaxExp").filter(|secs| *secs != 0),
+                is_workload || settings.is_on("supportsClientAssertionReuse"),
+            )
+        };
+        let max_age = max_age.unwrap_or(if matches!(kind, "google" | KUBERNETES) { 3600 } else { 300 });
+        let skew = match kind {
+            GRANTS_ONLY => number("jwtAuthorizationGrantAllowedClockSkew").unwrap_or(0).clamp(0, DAY),
+            _ => settings.skew(),
+        };
+        let is_for_client_id =
+            !is_workload && kind != GRANTS_ONLY && settings.is_on("allowClientIdAsAudience");
+        AssertionRules {
+            skew,
+            max_age: if is_reusable { max_age } else { max_age.min(DAY) },
+            is_reusable,
+            algorithm: settings.text("jwtAuthorizationGrantAssertionSignatureAlg").filter(|_| is_grant),
+            audience: settings.text("clientId").filter(|_| is_for_client_id),
+            limits_access_token: is_grant && settings.is_on("jwtAuthorizationGrantLimitAccessTokenExp"),
+        }
+    }
+}
+
+/// Returns the `iss` of a provider's assertions. A SPIFFE trust domain has none.
+pub fn assertion_issuer(provider: &IdentityProvider) -> Option<&str> {
+    let configured = Settings(provider).text("issuer");
+    match provider.provider_id.as_str() {
+        "google" => Some("https://accounts.google.com"),
+        KUBERNETES => configured.or(Some("https://kubernetes.default.svc.cluster.local")),
+        SPIFFE => None,
+        _ => configured,
+    }
+}
+
+/// Returns the trust domain of a SPIFFE provider, such as `spiffe://example.org`, if it is valid.
+pub fn trust_domain(provider: &IdentityProvider) -> Option<&str> {
+    let domain = provider.config("trustDomain").filter(|_| provider.provider_id == SPIFFE)?;
+    let name = domain.strip_prefix("spiffe://").filter(|name| !name.is_empty())?;
+    name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-' | b'_')).then_some(domain)
+}

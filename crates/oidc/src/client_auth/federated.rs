@@ -1,0 +1,66 @@
+//! `federated-jwt`: client authentication with a JWT of an identity provider, a Kubernetes cluster or a SPIFFE trust
+//! domain.
+//!
+//! The signature is verified before the client is looked up, so an unauthenticated caller causes no search.
+
+use std::sync::Arc;
+
+use keyraft_core::ClientView;
+use keyraft_core::broker::assertions::AssertionUse;
+use keyraft_crypto::jose;
+use keyraft_model::IdentityProvider;
+use keyraft_wire::oauth::Params;
+
+use super::issued::{check_algorithm, check_claims, text};
+use super::{AssertionError, ClientAuthError, flow};
+use crate::Oidc;
+use crate::realm_request::RealmRequest;
+
+/// The `client_assertion_type` of a JWT-SVID.
+pub(super) const JWT_SPIFFE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-spiffe";
+
+pub(super) async fn authenticate(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    params: &Params,
+    assertion: &str,
+) -> Result<Arc<ClientView>, ClientAuthError> {
+    let (core, realm, usage) = (&oidc.core, &req.realm, AssertionUse::Client);
+    if !core.features().federated_client_authentication {
+        return Err(ClientAuthError::NoClient);
+    }
+    let token = jose::decode_unverified(assertion).map_err(|_| ClientAuthError::NoClient)?;
+    let claims = &token.claims;
+    let subject = text(claims, "sub").ok_or(ClientAuthError::NoClient)?;
+    let providers: Vec<IdentityProvider> = if params.get("client_assertion_type") == Some(JWT_SPIFFE) {
+        core.spiffe_providers(realm, subject)
+    } else {
+        text(claims, "iss")
+            .and_then(|issuer| core.assertion_provider(realm, usage, issuer))
+            .into_iter()
+            .collect()
+    };
+    for provider in &providers {
+        let rules = usage.rules(provider);
+        check_algorithm(&token, &rules)?;
+        if !core.is_signed_by(realm, provider, assertion).await {
+            continue;
+        }
+        let now = core.sessions.view().await?.now().secs();
+        let own: &str = &req.issuer;
+        let validity = check_claims(claims, &rules, &[rules.audience.unwrap_or(own)], now)?;
+        let Some(client) = core.federated_client(realm, &provider.alias, subject).await? else { continue };
+        flow::check(realm, &client.client)?;
+        if params.get("client_id").is_some_and(|named| named != client.client.client_id) {
+            return Err(AssertionError::OtherClient.into());
+        }
+        if !client.client.is_openid_connect() {
+            return Err(ClientAuthError::WrongProtocol);
+        }
+        if !validity.consume(oidc, req, (provider, usage), claims, now).await? {
+            return Err(AssertionError::Reused.into());
+        }
+        return Ok(client);
+    }
+    Err(ClientAuthError::NoClient)
+}

@@ -1,0 +1,179 @@
+//! `urn:ietf:params:oauth:grant-type:jwt-bearer` (RFC 7523 section 2.1): a client presents an identity provider's
+//! assertion about a user who is linked to that provider. There is no session and no refresh token.
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::Notes;
+use keyraft_core::broker::assertions::{AssertionRules, AssertionUse};
+use keyraft_core::realm::client_policies::Event;
+use keyraft_core::{Error, UserRecord};
+use keyraft_crypto::jose;
+use keyraft_model::{Client, IdentityProvider, UnixMs, client_attribute};
+use keyraft_wire::oauth::token_request::{GrantType, ParseError};
+use serde::Deserialize;
+
+use super::token_exchange::{ExchangeError, check_consent};
+use super::{GrantContext, GrantError};
+use crate::client_auth::AssertionError;
+use crate::client_auth::issued::{check_algorithm, check_claims, text};
+use crate::client_policies::PolicyCheck;
+use crate::token::{TokenError, policies};
+use crate::tokens::issue::Authorization;
+
+/// A refusal of the assertion, its user or the client. The messages are sent to the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum JwtGrantError {
+    #[error("Missing parameter:assertion")]
+    Missing,
+    #[error("The provided assertion is not a valid JWT")]
+    Malformed,
+    #[error("Public client not allowed to use authorization grant")]
+    PublicClient,
+    #[error("JWT Authorization Grant is not supported for the requested client")]
+    Off,
+    #[error("Missing claim: {0}")]
+    MissingClaim(&'static str),
+    #[error("No Identity Provider for provided issuer")]
+    UnknownIssuer,
+    #[error("Identity Provider is not allowed for the client")]
+    ProviderNotAllowed,
+    #[error("Invalid signature")]
+    Signature,
+    #[error("User is not admitted by the Identity Provider's settings")]
+    Restricted,
+    #[error("User not found")]
+    UnknownUser,
+    #[error("User is not enabled")]
+    UserDisabled,
+    #[error("Account is not fully set up")]
+    AccountIncomplete,
+    #[error(transparent)]
+    Invalid(#[from] AssertionError),
+}
+
+/// A verified and consumed assertion.
+struct Assertion {
+    provider: IdentityProvider,
+    subject: String,
+    /// The latest expiry of the access token.
+    expires_by: Option<UnixMs>,
+    now: UnixMs,
+}
+
+/// Redeems the grant and runs the client policies, whose conditions need the assertion's provider.
+pub(crate) async fn redeem(
+    cx: GrantContext<'_>,
+    check: &mut PolicyCheck<'_>,
+) -> Result<Authorization, TokenError> {
+    if !cx.oidc.core.features().jwt_authorization_grant {
+        return Err(ParseError::GrantTypeUnsupported.into());
+    }
+    let assertion = verify(&cx).await?;
+    let user = linked_user(&cx, &assertion).await?;
+    let scope = cx.requested_scopes().map_err(GrantError::from)?.all();
+    check_consent(&cx, &user, &scope).await.map_err(|error| match error {
+        GrantError::Exchange(ExchangeError::Consent(client_id)) => GrantError::ConsentMissing(client_id),
+        other => other,
+    })?;
+    let event = Event::JwtGrant(&assertion.provider.alias);
+    check.run(event, cx.params.standard("scope")).map_err(policies::refused)?;
+    check.effects.expires_by = assertion.expires_by;
+    Ok(Authorization {
+        grant: GrantType::JwtBearer,
+        user,
+        scope,
+        narrowed: None,
+        session: None,
+        notes: Notes::new(),
+        nonce: None,
+        acr: Some("1".to_owned()),
+        rotation: None,
+        audience: Vec::new(),
+        key: None,
+        exchange: None,
+        now: assertion.now,
+    })
+}
+
+async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
+    let (core, realm, client) = (&cx.oidc.core, &cx.req.realm, &cx.client.client);
+    let usage = AssertionUse::Grant;
+    let encoded = cx.params.get("assertion").ok_or(JwtGrantError::Missing)?;
+    let token = jose::decode_unverified(encoded).map_err(|_| JwtGrantError::Malformed)?;
+    if client.public_client {
+        return Err(JwtGrantError::PublicClient.into());
+    }
+    if !client.is_attribute(client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED) {
+        return Err(JwtGrantError::Off.into());
+    }
+    let claims = &token.claims;
+    let issuer = text(claims, "iss").ok_or(JwtGrantError::MissingClaim("iss"))?;
+    let subject = text(claims, "sub").ok_or(JwtGrantError::MissingClaim("sub"))?.to_owned();
+    let provider = core.assertion_provider(realm, usage, issuer).ok_or(JwtGrantError::UnknownIssuer)?;
+    let allowed = client.attribute(client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP).unwrap_or_default();
+    if !allowed.split("##").any(|alias| alias == provider.alias) {
+        return Err(JwtGrantError::ProviderNotAllowed.into());
+    }
+    let rules = usage.rules(&provider);
+    check_algorithm(&token, &rules).map_err(JwtGrantError::Invalid)?;
+    if !core.is_signed_by(realm, &provider, encoded).await {
+        return Err(JwtGrantError::Signature.into());
+    }
+    let now = core.sessions.view().await?.now();
+    let expected = audiences(client, &provider.alias, &rules, &cx.req.issuer);
+    let expected: Vec<&str> = expected.iter().map(String::as_str).collect();
+    let validity = check_claims(claims, &rules, &expected, now.secs()).map_err(JwtGrantError::Invalid)?;
+    if !core.admits_assertion(realm, &provider, claims) {
+        return Err(JwtGrantError::Restricted.into());
+    }
+    if !validity.consume(cx.oidc, cx.req, (&provider, usage), claims, now.secs()).await? {
+        return Err(JwtGrantError::Invalid(AssertionError::Reused).into());
+    }
+    let expires_by = rules.limits_access_token.then_some(UnixMs::from_secs(validity.exp.max(now.secs() + 1)));
+    Ok(Assertion { provider, subject, expires_by, now })
+}
+
+/// An entry of the client's audiences: a provider's alias and an audience.
+#[derive(Deserialize)]
+struct Pair {
+    key: String,
+    value: String,
+}
+
+/// Returns the accepted audiences: the client's for this provider, or else the provider's, or else the realm's.
+fn audiences(client: &Client, alias: &str, rules: &AssertionRules<'_>, issuer: &str) -> Vec<String> {
+    let setting = client.attribute(client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE);
+    if let Some(setting) = setting.filter(|setting| !setting.trim().is_empty()) {
+        let Ok(pairs) = serde_json::from_str::<Vec<Pair>>(setting) else { return Vec::new() };
+        let own: Vec<String> =
+            pairs.into_iter().filter(|pair| pair.key == alias).map(|pair| pair.value).collect();
+        if !own.is_empty() {
+            // A client that can change its own settings could otherwise redeem tokens that were made for anyone.
+            return if client.registration_access_token.is_some() { Vec::new() } else { own };
+        }
+    }
+    match rules.audience {
+        Some(audience) => vec![audience.to_owned()],
+        None => vec![issuer.to_owned(), format!("{issuer}/protocol/openid-connect/token")],
+    }
+}
+
+async fn linked_user(cx: &GrantContext<'_>, assertion: &Assertion) -> Result<Arc<UserRecord>, GrantError> {
+    let found =
+        cx.oidc.core.brokered_user(&cx.req.realm, &assertion.provider.alias, &assertion.subject).await;
+    let user = match found {
+        Ok(Some(user)) => user,
+        Ok(None) | Err(Error::Conflict { .. }) => return Err(JwtGrantError::UnknownUser.into()),
+        Err(error) => return Err(error.into()),
+    };
+    cx.about.get_or_init(|| user.user.id.clone());
+    if !cx.is_eligible(&user) {
+        return Err(JwtGrantError::UserDisabled.into());
+    }
+    if !user.user.required_actions.is_empty() {
+        return Err(JwtGrantError::AccountIncomplete.into());
+    }
+    cx.require_admitted(&cx.client.client, &user).await?;
+    Ok(user)
+}
