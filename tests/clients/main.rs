@@ -11,6 +11,7 @@
 mod admin_tools;
 mod apache;
 mod authlib;
+mod encryption;
 mod in_the_browser;
 mod keycloak_crate;
 mod keycloak_node;

@@ -38,6 +38,7 @@ mod docs;
 mod dpop;
 mod early_responses;
 mod eligibility;
+mod encryption;
 mod enumeration;
 mod escalation;
 mod events;

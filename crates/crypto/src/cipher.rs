@@ -1,4 +1,4 @@
-//! The primitives of XML Encryption and JWE: RSA-OAEP for keys, AES-GCM and AES-CBC for content.
+//! The primitives of XML Encryption and JWE: RSA-OAEP and AES Key Wrap for keys, AES-GCM and AES-CBC for content.
 //!
 //! A key's length selects AES-128, AES-192 or AES-256. Decryption returns `None` for every failure, so that callers
 //! have no reason to reveal.
@@ -86,6 +86,47 @@ fn oaep(hash: DigestAlgorithm) -> &'static OaepAlgorithm {
     }
 }
 
+/// The initial value of AES Key Wrap, which unwrapping must restore.
+const WRAP_IV: [u8; 8] = [0xa6; 8];
+
+/// Wraps a key of whole 64-bit blocks (RFC 3394 section 2.2.1). The library's own key wrap lacks AES-192.
+pub(crate) fn wrap_key(wrapping_key: &[u8], key: &[u8]) -> Option<Vec<u8>> {
+    let aes = EncryptingKey::ecb(aes_key(wrapping_key)?).ok()?;
+    let (mut check, mut wrapped) = (WRAP_IV, key.to_vec());
+    let mut block = Zeroizing::new([0; BLOCK_BYTES]);
+    let count = key.len() / 8;
+    for step in 0..6 * count {
+        let half = &mut wrapped[step % count * 8..][..8];
+        block[..8].copy_from_slice(&check);
+        block[8..].copy_from_slice(half);
+        aes.encrypt(block.as_mut_slice()).ok()?;
+        check = (u64::from_be_bytes(*block.first_chunk::<8>()?) ^ (step as u64 + 1)).to_be_bytes();
+        half.copy_from_slice(&block[8..]);
+    }
+    Some([check.as_slice(), wrapped.as_slice()].concat())
+}
+
+/// Reverses [`wrap_key`] for a key of 128 to 512 bits.
+pub(crate) fn unwrap_key(wrapping_key: &[u8], wrapped: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    let (check, rest) = wrapped.split_first_chunk::<8>()?;
+    if !(16..=64).contains(&rest.len()) || !rest.len().is_multiple_of(8) {
+        return None;
+    }
+    let aes = DecryptingKey::ecb(aes_key(wrapping_key)?).ok()?;
+    let (mut check, mut key) = (*check, Zeroizing::new(rest.to_vec()));
+    let mut block = Zeroizing::new([0; BLOCK_BYTES]);
+    let count = rest.len() / 8;
+    for step in (0..6 * count).rev() {
+        let half = &mut key[step % count * 8..][..8];
+        block[..8].copy_from_slice(&(u64::from_be_bytes(check) ^ (step as u64 + 1)).to_be_bytes());
+        block[8..].copy_from_slice(half);
+        aes.decrypt(block.as_mut_slice(), DecryptionContext::None).ok()?;
+        check.copy_from_slice(&block[..8]);
+        half.copy_from_slice(&block[8..]);
+    }
+    crate::digest::constant_time_eq(&check, &WRAP_IV).then_some(key)
+}
+
 /// Encrypts with AES-GCM. Returns a random 96-bit nonce, the ciphertext and the 128-bit tag, concatenated.
 ///
 /// # Errors
@@ -124,7 +165,7 @@ fn gcm_key(key: &[u8]) -> Option<LessSafeKey> {
 /// # Errors
 /// `KeyUnusable` for a key of another length.
 pub fn cbc_encrypt(key: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, Error> {
-    let key = EncryptingKey::cbc(cbc_key(key).ok_or(NOT_AES)?).map_err(|_| NOT_AES)?;
+    let key = EncryptingKey::cbc(aes_key(key).ok_or(NOT_AES)?).map_err(|_| NOT_AES)?;
     let iv: [u8; BLOCK_BYTES] = random::bytes();
     let padding = BLOCK_BYTES - plaintext.len() % BLOCK_BYTES;
     let mut encrypted = [&iv[..], plaintext].concat();
@@ -143,7 +184,7 @@ pub fn cbc_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
         return None;
     }
     let mut buffer = blocks.to_vec();
-    DecryptingKey::cbc(cbc_key(key)?).ok()?.decrypt(&mut buffer, DecryptionContext::Iv128(iv.into())).ok()?;
+    DecryptingKey::cbc(aes_key(key)?).ok()?.decrypt(&mut buffer, DecryptionContext::Iv128(iv.into())).ok()?;
     unpad(buffer, BLOCK_BYTES)
 }
 
@@ -167,7 +208,7 @@ fn unpad(mut buffer: Vec<u8>, block_bytes: usize) -> Option<Vec<u8>> {
     Some(buffer)
 }
 
-fn cbc_key(key: &[u8]) -> Option<UnboundCipherKey> {
+fn aes_key(key: &[u8]) -> Option<UnboundCipherKey> {
     let algorithm = match key.len() {
         16 => &cipher::AES_128,
         24 => &cipher::AES_192,

@@ -58,6 +58,8 @@ crate::names::attribute_keys! {
     POLICY_URI = "policyUri",
     POST_LOGOUT_REDIRECT_URIS = "post.logout.redirect.uris",
     REALM_CLIENT = "realm_client",
+    REQUEST_OBJECT_ENCRYPTION_ALG = "request.object.encryption.alg",
+    REQUEST_OBJECT_ENCRYPTION_ENC = "request.object.encryption.enc",
     REQUEST_OBJECT_REQUIRED = "request.object.required",
     REQUEST_OBJECT_SIGNATURE_ALG = "request.object.signature.alg",
     REQUEST_URIS = "request.uris",

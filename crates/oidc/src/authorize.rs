@@ -11,6 +11,7 @@ pub(crate) mod out_of_band;
 mod policies;
 mod protocol;
 pub(crate) mod request_object;
+mod request_object_encryption;
 pub mod respond;
 pub(crate) mod signed;
 
@@ -30,7 +31,7 @@ use keyraft_wire::oauth::{AuthorizationRequest, Params, redirect_uri};
 use crate::client_policies::PolicyCheck;
 use crate::pages;
 use crate::par;
-use crate::protection;
+use crate::protection::{self, Unprotected};
 use crate::realm_request::RealmRequest;
 use crate::tokens::GrantedScopes;
 use crate::tokens::verify::Kind as TokenKind;
@@ -39,6 +40,7 @@ use checks::AuthorizeError;
 use continuation::Continuation;
 use request_object::Transport;
 use respond::AuthorizationResponse;
+use signed::SealError;
 
 pub use protocol::OpenIdConnect;
 
@@ -203,18 +205,16 @@ async fn prepare(
         let policy_input = policies::PolicyInput {
             params,
             object: object.or_else(|| pushed.filter(|pushed| par::is_from_object(pushed))),
+            is_encrypted: unpacked.as_ref().is_some_and(|unpacked| unpacked.is_encrypted)
+                || pushed.is_some_and(par::is_from_encrypted_object),
             validated: &validated,
             acr_values: &acr::requested(&req.realm.settings, &client.client, &request, names),
             now: req.origin.at.secs(),
         };
         policies::after_validation(&mut check, &policy_input)?;
     }
-    let mut protected = protection::check(&req.realm, &client, request.scope.as_deref());
-    if validated.target.mode.is_signed() {
-        protected =
-            protected.and_then(|()| protection::check_setting(&client, Protected::AuthorizationResponse));
-    }
-    if let Err(missing) = protected {
+    let is_signed = validated.target.mode.is_signed();
+    if let Err(missing) = check_protection(oidc, req, &client, request.scope.as_deref(), is_signed).await {
         return Err(AuthorizeError::Unprotected(validated.target, Some(missing.to_string().into())));
     }
     let wanted = wanted?;
@@ -247,6 +247,25 @@ async fn prepare(
         forwarded: keyraft_login::broker::forwardable(&req.realm.settings, |name| params.standard(name)),
     };
     Ok((client, login, binding))
+}
+
+/// Refuses before the login if the tokens or the response could not be protected as the client's settings require.
+async fn check_protection(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &ClientView,
+    scope: Option<&str>,
+    is_signed: bool,
+) -> Result<(), Unprotected> {
+    protection::check(&req.realm, client, scope)?;
+    let is_openid = keyraft_wire::oauth::scope::is_openid(scope);
+    for (output, is_sent) in [(Protected::IdToken, is_openid), (Protected::AuthorizationResponse, is_signed)]
+    {
+        if is_sent {
+            oidc.encryption_keys.recipient(&oidc.core, &req.realm.id, &client.client, output).await?;
+        }
+    }
+    Ok(())
 }
 
 /// The request's `max_age`, else the client's `default.max.age`.
@@ -297,12 +316,16 @@ pub(crate) async fn refuse(
     let answer = AuthorizationResponse::error(&req.issuer, client.map(|client| &client.client), target, code)
         .with_description(description);
     let sealed = match client {
-        Some(client) => signed::seal(&oidc.core, &req.realm, &req.issuer, &client.client, answer).await,
+        Some(client) => {
+            signed::seal(&oidc.core, &oidc.encryption_keys, &req.realm, &req.issuer, &client.client, answer)
+                .await
+        }
         None => Ok(answer),
     };
     match sealed {
         Ok(answer) => answer.respond(&req.realm.settings, &pages::texts(req, query), &req.origin.root),
-        Err(error) => pages::failure(req, query, &error),
+        Err(SealError::Unprotected(missing)) => pages::description(req, query, &missing.to_string()),
+        Err(SealError::Failure(error)) => pages::failure(req, query, &error),
     }
 }
 

@@ -17,7 +17,7 @@ pub const GRANTS: [(&str, &str); 5] = [
 ];
 
 /// The metadata fields for signing and encryption algorithms, in Keycloak's order, and their attributes.
-pub const ALGORITHMS: [(&str, &str); 7] = [
+pub const ALGORITHMS: [(&str, &str); 9] = [
     ("id_token_signed_response_alg", client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
     ("id_token_encrypted_response_alg", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG),
     ("id_token_encrypted_response_enc", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC),
@@ -25,6 +25,8 @@ pub const ALGORITHMS: [(&str, &str); 7] = [
     ("userinfo_encrypted_response_alg", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG),
     ("userinfo_encrypted_response_enc", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC),
     ("request_object_signing_alg", client_attribute::REQUEST_OBJECT_SIGNATURE_ALG),
+    ("request_object_encryption_alg", client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG),
+    ("request_object_encryption_enc", client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC),
 ];
 
 /// The other metadata fields that are copied to attributes unchanged.

@@ -16,10 +16,10 @@ use crate::Oidc;
 /// Algorithms whose key is the client's secret.
 pub(crate) const SYMMETRIC: [Algorithm; 3] = [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512];
 
-const CACHE_TTL: Duration = Duration::from_mins(1);
+pub(crate) const CACHE_TTL: Duration = Duration::from_mins(1);
 /// The delay before refetching a key set that lacks the requested key.
-const REFETCH_DELAY: Duration = Duration::from_secs(10);
-const MAX_CLIENTS: usize = 1_000;
+pub(crate) const REFETCH_DELAY: Duration = Duration::from_secs(10);
+pub(crate) const MAX_CLIENTS: usize = 1_000;
 
 /// Returns a client's public keys from its JWK Set, by URL or inline, or from its certificate; `None` if none can be
 /// read. `kid` is the key that is needed.
@@ -61,7 +61,7 @@ pub(crate) fn by_secret(client: &Client) -> Vec<VerifyingKey> {
 ///
 /// Clearing the realm's caches drops a compromised key at once. The source keeps one client's rejected fetch from being
 /// cached for another.
-type CacheKey = (u64, String, UrlSource);
+pub(crate) type CacheKey = (u64, String, UrlSource);
 
 /// The cache of fetched JWK Sets.
 #[derive(Debug)]

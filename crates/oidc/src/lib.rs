@@ -23,6 +23,7 @@ mod direct_grant;
 mod discovery;
 mod dpop;
 pub mod emails;
+mod encryption;
 mod error_response;
 mod events;
 pub mod example;
@@ -61,6 +62,7 @@ mod userinfo;
 use std::{fmt, ops::Deref, sync::Arc};
 
 use client_keys::ClientKeys;
+use encryption::EncryptionKeys;
 use keyraft_core::{Core, Error, RealmView, UserRecord};
 use keyraft_login::Login;
 use keyraft_model::{ClientUuid, RealmId, UserId};
@@ -90,6 +92,7 @@ pub struct Services {
     pub signatures: Signatures,
     /// The cache of clients' public keys.
     client_keys: ClientKeys,
+    encryption_keys: EncryptionKeys,
     service_accounts: Cache<(RealmId, ClientUuid), UserId>,
 }
 
@@ -102,6 +105,7 @@ impl Oidc {
             plans: Plans::default(),
             signatures: Signatures::default(),
             client_keys: ClientKeys::default(),
+            encryption_keys: EncryptionKeys::default(),
             service_accounts: Cache::new(MAX_SERVICE_ACCOUNTS),
         }))
     }

@@ -38,6 +38,8 @@ const CREDENTIAL_PARAMS: [&str; 3] = ["client_secret", "client_assertion", "clie
 const LIFESPAN: (&str, i64) = (realm_attribute::PAR_REQUEST_URI_LIFESPAN, 60);
 /// Marks a stored request that came as a request object. A plain request cannot have this parameter.
 const OBJECT_MARKER: &str = "request";
+/// The value of [`OBJECT_MARKER`] for an object that was encrypted.
+const ENCRYPTED: &str = "encrypted";
 /// The maximum size of a request, in bytes.
 const MAX_REQUEST: usize = 32 << 10;
 
@@ -170,9 +172,13 @@ async fn store(
     }
     let unpacked = request_object::unpack_pushed(oidc, req, &client.client, params).await;
     let unpacked = unpacked.map_err(AuthorizeError::RequestObject)?;
-    let mut request_params = request_params(unpacked.as_ref().unwrap_or(params), client);
-    if unpacked.as_ref().is_some_and(|claims| !is_from_object(claims)) {
-        request_params.push((OBJECT_MARKER.to_owned(), String::new()));
+    let mut request_params =
+        request_params(unpacked.as_ref().map_or(params, |unpacked| &unpacked.params), client);
+    if let Some(unpacked) = &unpacked {
+        // A claim of the marker's name must not pass for it.
+        request_params.retain(|(name, _)| name != OBJECT_MARKER);
+        let marker = if unpacked.is_encrypted { ENCRYPTED } else { "" };
+        request_params.push((OBJECT_MARKER.to_owned(), marker.to_owned()));
     }
     if let Some(key) = dpop::proof(oidc, req, &Method::POST, "ext/par/request", None).await? {
         bind(&mut request_params, key)?;
@@ -228,6 +234,11 @@ fn check_policies(
 /// Whether a pushed request came as a request object, so that its parameters are the object's claims.
 pub(crate) fn is_from_object(pushed: &Params) -> bool {
     pushed.get(OBJECT_MARKER).is_some()
+}
+
+/// Whether a pushed request came as an encrypted request object.
+pub(crate) fn is_from_encrypted_object(pushed: &Params) -> bool {
+    pushed.get(OBJECT_MARKER) == Some(ENCRYPTED)
 }
 
 /// Binds the code to the proof's key, so that a stolen code cannot be redeemed (RFC 9449 section 10.1).

@@ -1,17 +1,23 @@
-//! Denies tokens to clients that are configured with a protection that is not implemented, and explains why.
+//! Denies tokens to clients whose configured protection cannot be applied, and explains why.
 
-use keyraft_core::realm::token_protection::{self, Protected};
+use keyraft_core::realm::token_protection::{self, Protected, UnsupportedAlgorithm};
 use keyraft_core::{ClientView, RealmView, admin::mappers};
 use keyraft_wire::oauth::scope;
 
 use crate::tokens::GrantedScopes;
 
-/// A configured protection that is not implemented. The messages are sent to the client.
+/// A configured protection that cannot be applied. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unprotected {
     /// A setting of the client.
     #[error("The client's setting {1} is not part of this release, so it gets no {0}")]
     Setting(Protected, &'static str),
+    /// An encryption algorithm of the client.
+    #[error(transparent)]
+    Algorithm(#[from] UnsupportedAlgorithm),
+    /// The client has no key for this encryption algorithm.
+    #[error("The client's JWK Set is unavailable or has no encryption key for {1}, so it gets no {0}")]
+    Key(Protected, &'static str),
     /// A protocol mapper of the client or of a requested scope, and its type.
     #[error("The protocol mapper '{0}' ({1}) cannot run in this release, so the client gets no tokens")]
     Mapper(String, String),
@@ -50,8 +56,9 @@ pub(crate) fn check_mappers(
 /// Rejects the output if a client setting requires an unimplemented protection for it.
 ///
 /// # Errors
-/// [`Unprotected::Setting`].
-pub(crate) fn check_setting(client: &ClientView, wanted: Protected) -> Result<(), Unprotected> {
+/// [`Unprotected::Setting`], [`Unprotected::Algorithm`].
+fn check_setting(client: &ClientView, wanted: Protected) -> Result<(), Unprotected> {
+    token_protection::encryption(&client.client, wanted)?;
     let missing = token_protection::unbuilt(&client.client).find(|(what, _)| *what == wanted);
     missing.map_or(Ok(()), |(what, setting)| Err(Unprotected::Setting(what, setting)))
 }

@@ -17,6 +17,7 @@ use keyraft_core::{
     },
     services::events::LISTENERS,
 };
+use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
 
@@ -98,6 +99,7 @@ pub fn providers() -> Vec<Spi> {
     validators.providers.extend(validators::INTERNAL.iter().map(|(id, _)| (*id, true)));
     vec![
         Spi { name: "authenticator", providers: authenticators },
+        Spi::running("cekmanagement", KeyManagement::ALL.map(KeyManagement::as_str)),
         Spi { name: "client-authenticator", providers: client_authenticators },
         Spi::running(
             "client-description-converter",
@@ -111,6 +113,7 @@ pub fn providers() -> Vec<Spi> {
         ),
         Spi::of("client-registration-policy", registration_policies::POLICIES),
         Spi::running("clientSignature", signatures),
+        Spi::running("contentencryption", ContentEncryption::ALL.map(ContentEncryption::as_str)),
         Spi::running("eventsListener", LISTENERS.into_iter().filter(|id| *id != "email")),
         Spi { name: "form-action", providers: form_actions },
         Spi::running("form-authenticator", steps::form_ids()),

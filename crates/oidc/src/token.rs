@@ -6,13 +6,14 @@
 pub(crate) mod event;
 pub(crate) mod policies;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_core::realm::client_policies::Violation;
 use keyraft_core::realm::token_protection::Protected;
+use keyraft_crypto::jose;
 use keyraft_model::client_attribute;
 use keyraft_web::Form;
 use keyraft_wire::oauth::token_request::{self, GrantType, ParseError};
@@ -23,6 +24,7 @@ use crate::client_auth::{self, ClientAuthError};
 use crate::client_policies::PolicyCheck;
 use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
+use crate::encryption;
 use crate::error_response::{ErrorResponse, json, no_store};
 use crate::grants::token_exchange::{ExchangeError, legacy};
 use crate::grants::{self, GrantError};
@@ -187,6 +189,14 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     let grants::GrantContext { oidc, req, client, about, .. } = cx;
     let (key, mut check) = admit(grant, cx).await?;
     let cx = grants::GrantContext { key: key.as_deref(), ..cx };
+    // A missing key is reported before a code or refresh token is consumed, so that the client can try again.
+    let mut recipient = None;
+    if expects_encrypted_id_token(grant, &cx) {
+        recipient = oidc
+            .encryption_keys
+            .recipient(&oidc.core, &req.realm.id, &client.client, Protected::IdToken)
+            .await?;
+    }
     let mut permissions = None;
     // A token exchange selects its audiences with `audience`.
     let mut resource =
@@ -213,11 +223,8 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     authorization.key.clone_from(&key);
     about.get_or_init(|| authorization.user.user.id.clone());
     policies::after_grant(&mut check, grant, &authorization.scope)?;
-    let target = authorization.target().unwrap_or(client);
-    if scope::is_openid(Some(&authorization.scope)) {
-        protection::check_setting(target, Protected::IdToken)?;
-    }
-    protection::check_mappers(&req.realm, target, Some(&authorization.scope))?;
+    let target = Arc::clone(authorization.target().unwrap_or(client));
+    protection::check_mappers(&req.realm, &target, Some(&authorization.scope))?;
     let reloaded = cx.request_for(&authorization.user).await?;
     let req = reloaded.as_deref().unwrap_or(req);
     match issue::issue(
@@ -231,12 +238,45 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     )
     .await
     {
-        Ok(tokens) => Ok(tokens),
+        Ok(mut tokens) => {
+            if let Some(id_token) = tokens.id_token_mut() {
+                if recipient.is_none() {
+                    let (keys, realm) = (&oidc.encryption_keys, &req.realm.id);
+                    recipient = keys.recipient(&oidc.core, realm, &target.client, Protected::IdToken).await?;
+                }
+                *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
+            }
+            Ok(tokens)
+        }
         Err(IssueError::Audience(missing)) => {
             Err(TokenError::Grant(GrantError::Exchange(ExchangeError::Audience(missing))))
         }
         Err(IssueError::Resource) => Err(GrantError::ResourceInvalid.into()),
         Err(IssueError::Failure(error)) => Err(error.into()),
+    }
+}
+
+/// Whether a request that is not redeemed yet is likely to yield an ID token that is encrypted to the caller.
+fn expects_encrypted_id_token(grant: GrantType, cx: &grants::GrantContext<'_>) -> bool {
+    let client = &cx.client.client;
+    // An exchange may be for another client, whose key counts.
+    if client.attribute(client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG).is_none()
+        || grant == GrantType::TokenExchange
+    {
+        return false;
+    }
+    match grant {
+        // A code's scope is not known yet. Only a fetched key can have vanished without a change to the client.
+        GrantType::AuthorizationCode | GrantType::DeviceCode => {
+            client.is_attribute(client_attribute::USE_JWKS_URL)
+        }
+        GrantType::RefreshToken => {
+            let token = cx.params.get("refresh_token").and_then(|token| jose::decode_unverified(token).ok());
+            token.is_some_and(|token| {
+                scope::is_openid(token.claims.get("scope").and_then(serde_json::Value::as_str))
+            })
+        }
+        _ => scope::is_openid(cx.params.standard("scope")),
     }
 }
 

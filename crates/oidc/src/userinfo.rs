@@ -15,7 +15,7 @@ use keyraft_core::{
     realm::client_policies::{self, Violation},
     realm::token_protection::Protected,
 };
-use keyraft_crypto::keys::Algorithm;
+use keyraft_crypto::{jose::jwe::Recipient, keys::Algorithm};
 use keyraft_model::{Event, EventType, client_attribute};
 use keyraft_web::Form;
 use keyraft_wire::{
@@ -28,10 +28,11 @@ use crate::{
     client_policies::PolicyCheck,
     cors::{Cors, ForeignOrigin},
     dpop::{self, ProofError},
+    encryption,
     error_response::{ErrorResponse, json, no_store},
     events::{details, event},
     live::{self, ActiveToken, Inactive},
-    protection::{self, Unprotected},
+    protection::Unprotected,
     realm_request::RealmRequest,
     tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, verify::Kind},
 };
@@ -234,7 +235,11 @@ async fn answer(
         .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
         .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
     // A response that must be encrypted is not sent in clear text, even for a token from before that setting.
-    protection::check_setting(&live.client, Protected::Userinfo).map_err(UserinfoError::Unprotected)?;
+    let recipient = oidc
+        .encryption_keys
+        .recipient(&oidc.core, &req.realm.id, &live.client.client, Protected::Userinfo)
+        .await
+        .map_err(UserinfoError::Unprotected)?;
     let scopes = GrantedScopes::of(&req.realm, &live.client, Some(granted));
     if !scopes.organizations_hold(&req.realm, &live.user) {
         return Err(UserinfoError::NotInOrganization);
@@ -250,7 +255,7 @@ async fn answer(
         ..event(req, EventType::UserInfoRequest, Some(&live.client.client.client_id))
     };
     oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequest, event);
-    Ok(claims_response(oidc, req, &live, scopes, view.now()).await?)
+    Ok(claims_response(oidc, req, &live, scopes, recipient.as_ref(), view.now()).await?)
 }
 
 fn is_signed(client: &ClientView) -> bool {
@@ -281,6 +286,7 @@ async fn claims_response(
     req: &RealmRequest,
     live: &ActiveToken,
     scopes: GrantedScopes<'_>,
+    recipient: Option<&Recipient>,
     now: keyraft_model::UnixMs,
 ) -> Result<Response, keyraft_core::Error> {
     let (realm, client) = (&req.realm, &live.client);
@@ -306,20 +312,26 @@ async fn claims_response(
         None | Some("none") => {
             let body = serde_json::to_vec(&claims)
                 .map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
-            json(StatusCode::OK, body)
+            match recipient {
+                Some(recipient) => jwt_response(encryption::encrypt(recipient, None, &body)?),
+                None => json(StatusCode::OK, body),
+            }
         }
         Some(_) => {
             add_issuer_and_audience(&mut claims, &req.issuer, &client.client.client_id);
             let algorithm = Use::UserInfo.algorithm(realm, &client.client);
             let realm = oidc.core.with_signing_key(realm, algorithm).await?;
             let jwt = sign(Use::UserInfo, &realm, &client.client, &claims)?;
-            let mut response = Response::new(Body::from(jwt));
-            let kind = HeaderValue::from_static("application/jwt");
-            response.headers_mut().insert(header::CONTENT_TYPE, kind);
-            response
+            jwt_response(encryption::nest(recipient, jwt)?)
         }
     };
     Ok(uncached(response))
+}
+
+fn jwt_response(jwt: String) -> Response {
+    let mut response = Response::new(Body::from(jwt));
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/jwt"));
+    response
 }
 
 /// Adds `iss` and `aud` to a signed response (OpenID Connect Core 5.3.2).

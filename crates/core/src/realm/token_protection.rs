@@ -1,10 +1,11 @@
-//! Finds the client settings that require token binding or encryption, which this release does not support.
+//! Reads the client settings that require token binding or encryption.
 //!
 //! Issuing a bearer token instead of a bound one, or a readable token instead of an encrypted one, would weaken the
-//! client's policy. Such a client gets no token, and the error names the setting.
+//! client's policy. A client whose setting cannot be honoured gets no token, and the error names the setting.
 
-use std::fmt;
+use std::{fmt, str::FromStr};
 
+use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use keyraft_model::{Client, client_attribute};
 
 /// The token or response that a setting protects.
@@ -31,25 +32,70 @@ impl fmt::Display for Protected {
     }
 }
 
-const SETTINGS: [(Protected, &str); 4] = [
-    (Protected::AccessToken, client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS),
-    (Protected::IdToken, client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG),
-    (Protected::Userinfo, client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG),
-    (Protected::AuthorizationResponse, client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
+/// The outputs that can be encrypted, with the attributes for `alg` and `enc`.
+const ENCRYPTION: [(Protected, &str, &str); 3] = [
+    (
+        Protected::IdToken,
+        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG,
+        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC,
+    ),
+    (
+        Protected::Userinfo,
+        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG,
+        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC,
+    ),
+    (
+        Protected::AuthorizationResponse,
+        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG,
+        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC,
+    ),
 ];
+
+/// An encryption setting that names an algorithm which is not supported, such as `RSA1_5`.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "The algorithm {algorithm} in the client's setting {setting} is not supported, so it gets no {output}"
+)]
+pub struct UnsupportedAlgorithm {
+    output: Protected,
+    setting: &'static str,
+    algorithm: String,
+}
 
 /// Returns the client's settings that require an unsupported protection, with their names.
 pub fn unbuilt(client: &Client) -> impl Iterator<Item = (Protected, &'static str)> {
-    SETTINGS.into_iter().filter(|(what, name)| match what {
-        Protected::AccessToken => client.is_attribute(name),
-        Protected::IdToken | Protected::Userinfo | Protected::AuthorizationResponse => {
-            client.attribute(name).is_some_and(is_named)
-        }
-    })
+    let name = client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS;
+    client.is_attribute(name).then_some((Protected::AccessToken, name)).into_iter()
 }
 
-fn is_named(algorithm: &str) -> bool {
-    !algorithm.is_empty() && algorithm != "none"
+/// Returns the algorithms that encrypt an output; `None` if the client wants it unencrypted.
+///
+/// # Errors
+/// [`UnsupportedAlgorithm`].
+pub fn encryption(
+    client: &Client,
+    output: Protected,
+) -> Result<Option<(KeyManagement, ContentEncryption)>, UnsupportedAlgorithm> {
+    let Some((_, alg, enc)) = ENCRYPTION.into_iter().find(|(what, ..)| *what == output) else {
+        return Ok(None);
+    };
+    let Some(algorithm) = named::<KeyManagement>(client, output, alg)? else { return Ok(None) };
+    Ok(Some((algorithm, named::<ContentEncryption>(client, output, enc)?.unwrap_or_default())))
+}
+
+/// Returns the client's encryption settings that cannot be honoured.
+pub fn unsupported_algorithms(client: &Client) -> Vec<UnsupportedAlgorithm> {
+    ENCRYPTION.into_iter().filter_map(|(output, ..)| encryption(client, output).err()).collect()
+}
+
+fn named<T: FromStr>(
+    client: &Client,
+    output: Protected,
+    setting: &'static str,
+) -> Result<Option<T>, UnsupportedAlgorithm> {
+    let Some(name) = client.attribute(setting).filter(|name| *name != "none") else { return Ok(None) };
+    let unsupported = || UnsupportedAlgorithm { output, setting, algorithm: name.chars().take(40).collect() };
+    name.parse::<T>().map(Some).map_err(|_| unsupported())
 }
 
 #[cfg(test)]
@@ -62,19 +108,22 @@ mod tests {
         for (name, value) in [
             ("tls.client.certificate.bound.access.tokens", "true"),
             ("id.token.encrypted.response.alg", ""),
-            ("user.info.encrypted.response.alg", "RSA-OAEP"),
+            ("user.info.encrypted.response.alg", "RSA1_5"),
+            ("authorization.encrypted.response.alg", "RSA-OAEP"),
         ] {
             client.attributes.insert(name.to_owned(), value.to_owned());
         }
 
         let found: Vec<_> = unbuilt(&client).collect();
+        let refused = unsupported_algorithms(&client);
 
+        assert_eq!(found, [(Protected::AccessToken, "tls.client.certificate.bound.access.tokens")]);
+        assert_eq!(refused.len(), 1);
+        assert_eq!((refused[0].output, refused[0].algorithm.as_str()), (Protected::Userinfo, "RSA1_5"));
+        assert_eq!(encryption(&client, Protected::IdToken).unwrap(), None);
         assert_eq!(
-            found,
-            [
-                (Protected::AccessToken, "tls.client.certificate.bound.access.tokens"),
-                (Protected::Userinfo, "user.info.encrypted.response.alg")
-            ]
+            encryption(&client, Protected::AuthorizationResponse).unwrap(),
+            Some((KeyManagement::RsaOaep, ContentEncryption::A128CbcHs256))
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Compact signed tokens (JWS, RFC 7515) over JSON claims (JWT, RFC 7519), and JWK Sets.
+//! Compact signed tokens (JWS, RFC 7515) over JSON claims (JWT, RFC 7519), JWK Sets, and encrypted tokens ([`jwe`]).
 //!
 //! A token is verified with the caller's keys and algorithms; nothing in the token chooses either. These are rejected:
 //! `none`, algorithms outside the caller's list, `crit`, duplicate JSON fields, non-canonical base64url, and tokens
@@ -7,6 +7,7 @@
 mod half_hash;
 mod inbound;
 mod json;
+pub mod jwe;
 mod jwks;
 mod jws;
 mod numeric_date;

@@ -277,6 +277,18 @@ impl KeyMaterial {
         OaepKey::from_pkcs8(pkcs8.as_ref()).ok_or(NOT_RSA)
     }
 
+    pub(crate) fn is_rsa(&self) -> bool {
+        matches!(self.kind, Kind::Rsa(_))
+    }
+
+    /// Returns the curve and the PKCS#8 form of a key agreement key.
+    pub(crate) fn agreement_key(&self) -> Option<(Curve, &[u8])> {
+        match &self.kind {
+            Kind::Ec { curve, pkcs8, agreement: true } => Some((*curve, pkcs8.as_slice())),
+            Kind::Ec { .. } | Kind::Rsa(_) | Kind::Ed25519(_) | Kind::Secret(_) => None,
+        }
+    }
+
     /// Returns an encryption key's entry in the published JWK Set (`use` is `enc`); `alg` is its JWE algorithm.
     ///
     /// # Errors

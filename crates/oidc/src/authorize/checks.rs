@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use http::StatusCode;
 use keyraft_core::realm::client_policies::Violation;
+use keyraft_core::realm::token_protection::{self, Protected};
 use keyraft_core::{ClientView, Error};
 use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::authorization_request::ParseError;
@@ -270,6 +271,10 @@ pub fn is_redirect_uri(client: &Client, base: &str, uri: &str) -> bool {
     uris.allow_redirect(uri)
 }
 
+fn encrypts_responses(client: &Client) -> bool {
+    matches!(token_protection::encryption(client, Protected::AuthorizationResponse), Ok(Some(_)))
+}
+
 /// Parses `response_type` and `response_mode`. `mode` is the mode for error responses: `query` until it is known.
 fn response_type(
     client: &Client,
@@ -285,8 +290,8 @@ fn response_type(
         ResponseMode::Query if kind.is_front_channel() => {
             return Err(invalid("Response_mode 'query' not allowed for implicit or hybrid flow"));
         }
-        // Encrypted responses are not supported.
-        ResponseMode::QueryJwt if kind.is_front_channel() => {
+        // Tokens in a query must be encrypted (JWT Secured Authorization Response Mode section 2.3.1).
+        ResponseMode::QueryJwt if kind.is_front_channel() && !encrypts_responses(client) => {
             return Err(invalid(
                 "Response_mode 'query.jwt' is allowed only when the authorization response token is encrypted",
             ));

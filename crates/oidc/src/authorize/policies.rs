@@ -25,6 +25,8 @@ pub(super) struct PolicyInput<'a> {
     pub(super) params: &'a Params,
     /// The claims of the request object.
     pub(super) object: Option<&'a Params>,
+    /// Whether the request object was encrypted.
+    pub(super) is_encrypted: bool,
     pub(super) validated: &'a ValidatedRequest,
     pub(super) acr_values: &'a [String],
     /// The current time in Unix seconds.
@@ -41,6 +43,7 @@ pub(super) fn after_validation(
     let authorization = Authorization {
         effective: Parameters(&effective(request.params)),
         request_object: object.as_deref().map(Parameters),
+        is_encrypted: request.is_encrypted,
         response_type: ResponseType { code: kind.code, id_token: kind.id_token, token: kind.token },
         redirect_uri: &target.redirect_uri,
         acr_values: request.acr_values,

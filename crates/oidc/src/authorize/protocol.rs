@@ -9,6 +9,7 @@ use http::StatusCode;
 use keyraft_cluster::command::{LogoutNotification, NewClientSession, NewCode};
 use keyraft_cluster::session::{ClientSession, Kind, Notes};
 use keyraft_core::realm::client_policies::{Context, Effects, Event};
+use keyraft_core::realm::token_protection::Protected;
 use keyraft_core::{ClientView, Core, Error, RealmView, realm::limits};
 use keyraft_login::logout::FrontChannel;
 use keyraft_login::protocol::{
@@ -19,9 +20,11 @@ use keyraft_web::Fields;
 use keyraft_web::page::redirect;
 use keyraft_wire::oauth::{ErrorCode, ResponseType};
 
+use super::checks;
 use super::continuation::Continuation;
 use super::respond::AuthorizationResponse;
-use super::{checks, signed};
+use super::signed::{self, SealError};
+use crate::encryption::{self, EncryptionKeys};
 use crate::pages::{self, ErrorMessage};
 use crate::realm_request::RealmRequest;
 use crate::tokens::front_channel::{self, FrontChannelRequest, FrontChannelTokens};
@@ -33,6 +36,7 @@ use crate::{acr, backchannel, code, device, logout, notes, resource};
 pub struct OpenIdConnect {
     core: Core,
     plans: Plans,
+    encryption_keys: EncryptionKeys,
 }
 
 impl Protocol for OpenIdConnect {
@@ -254,7 +258,7 @@ impl Protocol for OpenIdConnect {
 impl OpenIdConnect {
     /// Creates the protocol.
     pub fn new(core: Core) -> Self {
-        Self { core, plans: Plans::default() }
+        Self { core, plans: Plans::default(), encryption_keys: EncryptionKeys::default() }
     }
 
     /// Issues the front-channel tokens, which accompany or replace the code.
@@ -281,7 +285,17 @@ impl OpenIdConnect {
             code: continuation.kind().code.then_some(granted.secret),
             now: granted.now,
         };
-        front_channel::issue(Sources { core: &self.core, plans: &self.plans }, wanted).await
+        let mut tokens =
+            front_channel::issue(Sources { core: &self.core, plans: &self.plans }, wanted).await?;
+        if let Some(signed) = tokens.id_token.take() {
+            let recipient = self
+                .encryption_keys
+                .recipient(&self.core, &realm.id, &browser.client.client, Protected::IdToken)
+                .await
+                .map_err(|missing| Error::Unavailable(Box::new(missing)))?;
+            tokens.id_token = Some(encryption::nest(recipient.as_ref(), signed)?);
+        }
+        Ok(tokens)
     }
 
     /// Sends the response to the client, signed if its mode requires it.
@@ -293,9 +307,12 @@ impl OpenIdConnect {
     ) -> Response {
         let issuer = browser.origin.issuer(&browser.realm.settings);
         let client = &browser.client.client;
-        match signed::seal(&self.core, &browser.realm, &issuer, client, answer).await {
+        match signed::seal(&self.core, &self.encryption_keys, &browser.realm, &issuer, client, answer).await {
             Ok(answer) => respond(browser, request, &answer),
-            Err(error) => failure(browser, &error),
+            Err(SealError::Unprotected(missing)) => {
+                pages::description(&RealmRequest::of(browser), &Fields::default(), &missing.to_string())
+            }
+            Err(SealError::Failure(error)) => failure(browser, &error),
         }
     }
 

@@ -1,14 +1,19 @@
-//! Request objects (RFC 9101, OpenID Connect Core section 6): authorization requests in a JWT that the client may sign.
+//! Request objects (RFC 9101, OpenID Connect Core section 6): authorization requests in a JWT that the client may sign
+//! and encrypt.
 //!
 //! The object's claims override the parameters around it, except that the client and the response type may not differ.
 //! If the client must send signed objects, most outer parameters are ignored (RFC 9101 section 6.3).
 
 use keyraft_core::services::outbound::{OutboundError, UrlSource};
-use keyraft_crypto::{jose, keys::Algorithm};
+use keyraft_crypto::{
+    jose::{self, jwe},
+    keys::Algorithm,
+};
 use keyraft_model::{Client, client_attribute};
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri, scope};
 use serde_json::{Map, Value};
 
+use super::request_object_encryption::decrypt;
 use crate::Oidc;
 use crate::client_keys::{self, SYMMETRIC};
 use crate::client_times::Times;
@@ -58,6 +63,15 @@ pub enum RequestObjectError {
     /// The algorithm differs from the client's `request.object.signature.alg`.
     #[error("Request object signed with different algorithm than client requested algorithm")]
     Algorithm,
+    /// The object is a malformed JWE, or no key of the realm decrypts it.
+    #[error("Failed to decrypt the request object")]
+    Decryption,
+    /// The object is encrypted with `RSA1_5`, which is open to padding oracle attacks.
+    #[error("The request object is encrypted with RSA1_5, which is not supported")]
+    Pkcs1Encryption,
+    /// An algorithm differs from the client's `request.object.encryption.alg` or `request.object.encryption.enc`.
+    #[error("Request object encrypted with different algorithm than client requested algorithm")]
+    EncryptionAlgorithm,
     /// The object names another client.
     #[error("The client_id parameter doesn't match the one from OIDC 'request' or 'request_uri'")]
     OtherClient,
@@ -88,6 +102,8 @@ pub(crate) struct Unpacked {
     pub(crate) object: Params,
     /// Whether the two name different response types.
     pub(crate) contradicts: bool,
+    /// Whether the object was encrypted.
+    pub(crate) is_encrypted: bool,
 }
 
 /// Unpacks the request object of a browser's request; `None` if there is none and none is required.
@@ -106,7 +122,7 @@ pub(crate) async fn unpack(
         return Ok(None);
     }
     let (value, address) = (params.get("request"), params.get("request_uri"));
-    let claims = match (value, address) {
+    let (claims, is_encrypted) = match (value, address) {
         (None, None) => return check_transport(client, Transport::Parameters).map(|()| None),
         (Some(_), Some(_)) => return Err(RequestObjectError::Both),
         (Some(object), None) => {
@@ -121,7 +137,7 @@ pub(crate) async fn unpack(
             read(oidc, req, client, &object).await?
         }
     };
-    merge(client, params, &claims).map(Some)
+    merge(client, params, &claims).map(|unpacked| Some(Unpacked { is_encrypted, ..unpacked }))
 }
 
 /// Like [`unpack`] for a pushed request, where outer parameters are ignored (RFC 9126 section 3).
@@ -134,7 +150,7 @@ pub(crate) async fn unpack_pushed(
     req: &RealmRequest,
     client: &Client,
     params: &Params,
-) -> Result<Option<Params>, RequestObjectError> {
+) -> Result<Option<Unpacked>, RequestObjectError> {
     let Some(object) = params.get("request") else {
         // Any pushed request satisfies "`request_uri` only"; the other settings require an object in it.
         let sent = if required_transport(client) == REQUEST_URI_ONLY {
@@ -144,8 +160,8 @@ pub(crate) async fn unpack_pushed(
         };
         return check_transport(client, sent).map(|()| None);
     };
-    let claims = read(oidc, req, client, object).await?;
-    merge(client, &Params::default(), &claims).map(|unpacked| Some(unpacked.params))
+    let (claims, is_encrypted) = read(oidc, req, client, object).await?;
+    merge(client, &Params::default(), &claims).map(|unpacked| Some(Unpacked { is_encrypted, ..unpacked }))
 }
 
 /// Returns the client's `request.object.required` setting.
@@ -201,9 +217,30 @@ fn check_request_uri(req: &RealmRequest, client: &Client, address: &str) -> Resu
     if uris.allow(address) { Ok(()) } else { Err(RequestObjectError::Foreign) }
 }
 
-/// Returns the object's claims. Unsigned objects are accepted unless the client requires a signature, because they
-/// are trusted no more than parameters.
+/// Returns the object's claims, and whether it was encrypted. Anyone can encrypt, so that replaces no signature.
 async fn read(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &Client,
+    object: &str,
+) -> Result<(Map<String, Value>, bool), RequestObjectError> {
+    if !jwe::is_encrypted(object) {
+        return Ok((verify(oidc, req, client, object).await?, false));
+    }
+    let content = decrypt(&req.realm, client, object)?;
+    let Some(claims) = jose::parse_object(content.as_bytes()) else {
+        return Ok((verify(oidc, req, client, &content).await?, true));
+    };
+    if required_algorithm(client).is_some_and(|required| required != "none") {
+        return Err(RequestObjectError::Algorithm);
+    }
+    check_times(&claims, oidc.core.sessions.view().await?.now().secs())?;
+    Ok((claims, true))
+}
+
+/// Returns the claims of a JWS. Unsigned objects are accepted unless the client requires a signature, because they
+/// are trusted no more than parameters.
+async fn verify(
     oidc: &Oidc,
     req: &RealmRequest,
     client: &Client,
@@ -279,6 +316,7 @@ fn merge(
         contradicts: kind.is_some_and(|(within, around)| text(within) != around),
         params: Params::new(kept.chain(claimed.iter().cloned()).collect()),
         object: Params::new(claimed),
+        is_encrypted: false,
     })
 }
 

@@ -3,28 +3,43 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Core, Error, RealmView};
+use keyraft_core::{Core, Error, RealmView, realm::token_protection::Protected};
 use keyraft_model::{Client, DurationMs};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use super::respond::AuthorizationResponse;
+use crate::encryption::{self, EncryptionKeys};
+use crate::protection::Unprotected;
 use crate::tokens::{Use, sign};
 
-/// Signs the response for the client if its mode requires it.
+/// A failure to seal a response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SealError {
+    /// The response must be encrypted and cannot be.
+    #[error(transparent)]
+    Unprotected(#[from] Unprotected),
+    /// The cluster is unavailable, or the realm has no key for the client's algorithm.
+    #[error(transparent)]
+    Failure(#[from] Error),
+}
+
+/// Signs the response for the client if its mode requires it, and encrypts it if the client's settings do.
 ///
 /// # Errors
 ///
-/// [`Error::Unavailable`], or [`Error::Internal`] if the realm has no key for the client's algorithm.
+/// See [`SealError`].
 pub(crate) async fn seal(
     core: &Core,
+    keys: &EncryptionKeys,
     realm: &Arc<RealmView>,
     issuer: &str,
     client: &Client,
     answer: AuthorizationResponse,
-) -> Result<AuthorizationResponse, Error> {
+) -> Result<AuthorizationResponse, SealError> {
     if !answer.mode().is_signed() {
         return Ok(answer);
     }
+    let recipient = keys.recipient(core, &realm.id, client, Protected::AuthorizationResponse).await?;
     let algorithm = Use::AuthorizationResponse.algorithm(realm, client);
     let realm = core.with_signing_key(realm, algorithm).await?;
     let now = core.sessions.view().await?.now();
@@ -41,5 +56,5 @@ pub(crate) async fn seal(
         ..Claims::default()
     };
     let response = sign(Use::AuthorizationResponse, &realm, client, &claims)?;
-    Ok(answer.sealed(response))
+    Ok(answer.sealed(encryption::nest(recipient.as_ref(), response)?))
 }

@@ -162,6 +162,14 @@ impl TokenSet {
         &self.scope
     }
 
+    /// Returns the ID token, which an exchange for one sends as `access_token`.
+    pub(crate) fn id_token_mut(&mut self) -> Option<&mut String> {
+        if self.issued_token_type == Some(Issued::IdToken.as_str()) {
+            return Some(&mut self.access_token);
+        }
+        self.id_token.as_mut()
+    }
+
     /// Estimates the JSON size in bytes, not counting large mapper fields.
     pub(crate) fn usual_size(&self) -> usize {
         let tokens = [Some(&self.access_token), self.refresh_token.as_ref(), self.id_token.as_ref()];

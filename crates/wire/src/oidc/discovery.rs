@@ -2,6 +2,7 @@
 //!
 //! It lists only supported features, in Keycloak's order.
 
+use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use serde::Serialize;
 
 use crate::oauth::ResponseMode;
@@ -53,8 +54,14 @@ pub struct Discovery<'a> {
     pub subject_types_supported: [&'static str; 2],
     pub prompt_values_supported: Vec<&'static str>,
     pub id_token_signing_alg_values_supported: &'a [&'a str],
+    pub id_token_encryption_alg_values_supported: [&'static str; 6],
+    pub id_token_encryption_enc_values_supported: [&'static str; 6],
     pub userinfo_signing_alg_values_supported: Vec<&'a str>,
+    pub userinfo_encryption_alg_values_supported: [&'static str; 6],
+    pub userinfo_encryption_enc_values_supported: [&'static str; 6],
     pub request_object_signing_alg_values_supported: Vec<&'a str>,
+    pub request_object_encryption_alg_values_supported: [&'static str; 6],
+    pub request_object_encryption_enc_values_supported: [&'static str; 6],
     pub response_modes_supported: Vec<&'static str>,
     pub registration_endpoint: String,
     pub token_endpoint_auth_methods_supported: [&'static str; 4],
@@ -62,6 +69,8 @@ pub struct Discovery<'a> {
     pub introspection_endpoint_auth_methods_supported: [&'static str; 4],
     pub introspection_endpoint_auth_signing_alg_values_supported: &'a [&'a str],
     pub authorization_signing_alg_values_supported: &'a [&'a str],
+    pub authorization_encryption_alg_values_supported: [&'static str; 6],
+    pub authorization_encryption_enc_values_supported: [&'static str; 6],
     pub claims_supported: [&'static str; 14],
     pub claim_types_supported: [&'static str; 1],
     pub claims_parameter_supported: bool,
@@ -122,6 +131,8 @@ impl<'a> Discovery<'a> {
         // The implicit grant is handled by the authorization endpoint (RFC 6749 section 4.2).
         grants.insert(2, "implicit");
         let with_none: Vec<&str> = metadata.signing.iter().copied().chain(["none"]).collect();
+        let key_management = KeyManagement::ALL.map(KeyManagement::as_str);
+        let content_encryption = ContentEncryption::ALL.map(ContentEncryption::as_str);
         Self {
             issuer: metadata.issuer,
             authorization_endpoint: browser("auth"),
@@ -139,8 +150,14 @@ impl<'a> Discovery<'a> {
             subject_types_supported: ["public", "pairwise"],
             prompt_values_supported: prompts,
             id_token_signing_alg_values_supported: metadata.signing,
+            id_token_encryption_alg_values_supported: key_management,
+            id_token_encryption_enc_values_supported: content_encryption,
             userinfo_signing_alg_values_supported: with_none.clone(),
+            userinfo_encryption_alg_values_supported: key_management,
+            userinfo_encryption_enc_values_supported: content_encryption,
             request_object_signing_alg_values_supported: with_none,
+            request_object_encryption_alg_values_supported: key_management,
+            request_object_encryption_enc_values_supported: content_encryption,
             response_modes_supported: ResponseMode::ALL
                 .map(ResponseMode::as_str)
                 .into_iter()
@@ -152,6 +169,8 @@ impl<'a> Discovery<'a> {
             introspection_endpoint_auth_methods_supported: CLIENT_AUTHENTICATION,
             introspection_endpoint_auth_signing_alg_values_supported: metadata.signing,
             authorization_signing_alg_values_supported: metadata.signing,
+            authorization_encryption_alg_values_supported: key_management,
+            authorization_encryption_enc_values_supported: content_encryption,
             claims_supported: CLAIMS,
             claim_types_supported: ["normal"],
             claims_parameter_supported: true,

@@ -44,6 +44,8 @@ pub struct Authorization<'a> {
     pub effective: Parameters<'a>,
     /// The claims of its request object.
     pub request_object: Option<Parameters<'a>>,
+    /// Whether its request object was encrypted.
+    pub is_encrypted: bool,
     /// The requested response type.
     pub response_type: ResponseType,
     /// The verified redirect URI.

@@ -4,7 +4,7 @@ use keyraft_model::client_attribute;
 
 use super::{
     IF_SET,
-    Reported::{IfTrue, Never, Unless},
+    Reported::{IfTrue, Never},
     Settings,
 };
 
@@ -77,6 +77,17 @@ pub const ATTRIBUTES: &[Settings] = &[
         client_attribute::OFFLINE_SESSION_IDLE_TIMEOUT,
         client_attribute::OFFLINE_SESSION_MAX_LIFESPAN,
     ]),
+    // Encryption. The import report names the algorithms that are not supported.
+    Settings::run(&[
+        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG,
+        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC,
+        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG,
+        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC,
+        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG,
+        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC,
+        client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG,
+        client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC,
+    ]),
     // Logout.
     Settings::run(&[
         client_attribute::POST_LOGOUT_REDIRECT_URIS,
@@ -91,21 +102,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         &[client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS],
         IfTrue,
         "it gets no tokens",
-    ),
-    Settings::refuses(
-        &[client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG],
-        Unless(&["none"]),
-        "it gets no ID tokens",
-    ),
-    Settings::refuses(
-        &[client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG],
-        Unless(&["none"]),
-        "it gets no userinfo",
-    ),
-    Settings::refuses(
-        &[client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG],
-        Unless(&["none"]),
-        "it gets no signed authorization responses",
     ),
     Settings::refuses(
         &[client_attribute::OIDC_CIBA_GRANT_ENABLED],
@@ -129,20 +125,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         &["client.secret.rotation.enabled", "client.secret.remaining.expiration.time"],
         Never,
         "the client policy decides about rotation, and an expired secret is refused",
-    ),
-    Settings::harmless(
-        &[
-            client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC,
-            client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC,
-            client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC,
-        ],
-        Never,
-        "applies only together with the matching alg attribute, which refuses",
-    ),
-    Settings::harmless(
-        &["request.object.encryption.alg", "request.object.encryption.enc"],
-        Unless(&["any"]),
-        "applies only to encrypted request objects, which are refused",
     ),
     Settings::harmless(
         &[

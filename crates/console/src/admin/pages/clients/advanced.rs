@@ -6,6 +6,7 @@ use keyraft_core::realm::{
     settings::{Settings, client::ATTRIBUTES, saml_client},
     support::Support,
 };
+use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use keyraft_model::{Client, Flow, JsonObject, client_attribute as names};
 
 use super::{
@@ -126,6 +127,7 @@ pub(super) fn groups(flows: &[Flow]) -> Groups {
         ("Lifespans", lifespans()),
         ("Tokens", tokens()),
         ("Signatures", signatures()),
+        ("Encryption", encryption()),
         ("Authorization requests", requests()),
         ("Authentication", authentication(flows)),
         ("Compatibility", compatibility()),
@@ -191,6 +193,30 @@ fn signatures() -> Vec<Field> {
             .hint("Applies to the JWT response modes (JARM)."),
         toggle(names::ID_TOKEN_AS_DETACHED_SIGNATURE, "ID token as detached signature")
             .hint("An ID token in an authorization response then has no claims about the user."),
+    ]
+}
+
+fn encryption() -> Vec<Field> {
+    let select = |name: &str, label: &str, unset: &str, algorithms: [&'static str; 6]| {
+        let choices = std::iter::once(Choice::new("", unset)).chain(algorithms.map(Choice::from));
+        Field::select(attribute(name), label, choices)
+    };
+    let (keys, contents) = (
+        KeyManagement::ALL.map(KeyManagement::as_str),
+        ContentEncryption::ALL.map(ContentEncryption::as_str),
+    );
+    let (off, default) = ("Not encrypted", "Default (A128CBC-HS256)");
+    vec![
+        select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ALG, "ID token key management", off, keys)
+            .hint("Responses are encrypted to a key in the client's JWK Set."),
+        select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ENC, "ID token content encryption", default, contents),
+        select(names::USER_INFO_ENCRYPTED_RESPONSE_ALG, "Userinfo key management", off, keys),
+        select(names::USER_INFO_ENCRYPTED_RESPONSE_ENC, "Userinfo content encryption", default, contents),
+        select(names::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG, "JARM key management", off, keys),
+        select(names::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC, "JARM content encryption", default, contents),
+        select(names::REQUEST_OBJECT_ENCRYPTION_ALG, "Request object key management", "Any", keys)
+            .hint("Applies to request objects that the client encrypts."),
+        select(names::REQUEST_OBJECT_ENCRYPTION_ENC, "Request object content encryption", "Any", contents),
     ]
 }
 

@@ -18,7 +18,7 @@ pub(super) const PROVIDER: Row = Row {
         ("verify-nbf", Support::Run),
         ("available-period", Support::Run),
         ("allowed-clock-skew", Support::Run),
-        ("encryption-required", Support::Refuses),
+        ("encryption-required", Support::Run),
     ],
     build: |config| {
         Ok(Box::new(RequestObject {
@@ -93,10 +93,11 @@ impl Executor for RequestObject {
             "invalid_request",
             "Invalid parameter. Parameters in 'request' object not matching with request parameters",
         )?;
-        if self.requires_encryption {
-            return Err(Violation::unsupported("encryption-required of secure-request-object"));
-        }
-        Ok(())
+        require(
+            request.is_encrypted || !self.requires_encryption,
+            "invalid_request_object",
+            "Request object not encrypted",
+        )
     }
 }
 

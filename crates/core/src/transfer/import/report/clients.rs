@@ -1,4 +1,4 @@
-//! Reports clients whose protocol, authenticator or SAML algorithms are not built.
+//! Reports clients whose protocol, authenticator or algorithms are not built.
 
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use keyraft_wire::saml::{
 use crate::{
     admin::flows::providers::{self, Kind},
     auth::client_access,
-    realm::{group_index::Groups, saml_encryption},
+    realm::{group_index::Groups, saml_encryption, token_protection},
     transfer::realm_data::RealmData,
 };
 
@@ -26,6 +26,8 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
         if client.is_confidential() && !is_built {
             unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not built"));
         }
+        let refused = token_protection::unsupported_algorithms(client);
+        unbuilt.extend(refused.iter().map(|problem| format!("client {name:?}: {problem}")));
         if client.is_saml() {
             let problems = saml_problems(client).into_iter();
             unbuilt

@@ -1,0 +1,32 @@
+//! Decrypts request objects with the realm's encryption keys (OpenID Connect Core section 6.3.1).
+
+use keyraft_core::RealmView;
+use keyraft_crypto::{Error, jose::jwe::Encrypted};
+use keyraft_model::{Client, client_attribute};
+
+use super::request_object::RequestObjectError;
+
+/// Returns the content of an encrypted object: a signed object, or its claims as JSON.
+///
+/// Passive keys decrypt too, so that a client with a cached JWK Set survives a key rotation.
+pub(super) fn decrypt(
+    realm: &RealmView,
+    client: &Client,
+    object: &str,
+) -> Result<String, RequestObjectError> {
+    let encrypted = Encrypted::parse(object).map_err(|error| match error {
+        Error::AlgorithmUnknown(name) if name == "RSA1_5" => RequestObjectError::Pkcs1Encryption,
+        _ => RequestObjectError::Decryption,
+    })?;
+    let allows = |setting: &str, used: &str| {
+        client.attribute(setting).is_none_or(|required| required == "any" || required == used)
+    };
+    if !allows(client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG, encrypted.algorithm.as_str())
+        || !allows(client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC, encrypted.encryption.as_str())
+    {
+        return Err(RequestObjectError::EncryptionAlgorithm);
+    }
+    let keys = realm.keys.iter().filter(|key| key.enabled && key.signing.is_none());
+    let content = encrypted.decrypt(keys.map(|key| &key.material));
+    content.and_then(|content| String::from_utf8(content).ok()).ok_or(RequestObjectError::Decryption)
+}
