@@ -8,6 +8,7 @@ mod authorize;
 mod cache;
 mod client_auth;
 mod diagnose;
+mod encrypted;
 mod endpoints;
 mod external;
 mod keys;
@@ -24,6 +25,7 @@ mod transport;
 mod trust;
 
 use futures::future::BoxFuture;
+use keyraft_crypto::jose::jwe::Encrypted;
 use keyraft_crypto::keys::{Algorithm, SigningKey};
 use keyraft_model::IdentityProvider;
 pub use oauth2::{HttpRequest, HttpResponse};
@@ -63,6 +65,9 @@ pub trait Host: Sync {
 
     /// Returns the realm's active key for an algorithm.
     fn signing_key(&self, algorithm: Algorithm) -> Option<&SigningKey>;
+
+    /// Decrypts a token with the realm's encryption keys.
+    fn decrypt(&self, token: &Encrypted<'_>) -> Option<Vec<u8>>;
 
     /// Whether a regular expression matches all of one of the texts; `None` if it is invalid.
     fn matches_any(&self, pattern: &str, texts: &[String]) -> Option<bool>;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use keyraft_crypto::jose::jwe::Encrypted;
 use keyraft_crypto::keys::{Algorithm, SigningKey};
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
@@ -90,6 +91,10 @@ impl Host for Connection<'_> {
 
     fn signing_key(&self, algorithm: Algorithm) -> Option<&SigningKey> {
         self.realm.keys.active(algorithm)
+    }
+
+    fn decrypt(&self, token: &Encrypted<'_>) -> Option<Vec<u8>> {
+        token.decrypt(self.realm.keys.decrypting())
     }
 
     fn matches_any(&self, pattern: &str, texts: &[String]) -> Option<bool> {

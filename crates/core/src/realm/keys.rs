@@ -105,6 +105,11 @@ impl KeyRing {
         enabled.filter_map(|key| key.signing.as_ref()).map(SigningKey::verifying_key)
     }
 
+    /// The keys that decrypt. Passive ones are included, so that a party with a cached JWK Set survives a rotation.
+    pub fn decrypting(&self) -> impl Iterator<Item = &KeyMaterial> {
+        self.keys.iter().filter(|key| key.enabled && key.signing.is_none()).map(|key| &key.material)
+    }
+
     /// Returns the public keys as a JWK Set (RFC 7517 section 5), which is serialized only once.
     pub fn key_set(&self) -> Bytes {
         self.key_set.clone()

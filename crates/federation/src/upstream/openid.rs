@@ -2,7 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use keyraft_crypto::{encoding, jose::numeric_date};
+use keyraft_crypto::{
+    encoding,
+    jose::{self, numeric_date},
+};
 use keyraft_model::JsonObject;
 use openidconnect::{
     ClaimsVerificationError, ClientId, IdTokenVerifier, IssuerUrl, JsonWebKeySet, Nonce, TokenResponse as _,
@@ -124,7 +127,15 @@ impl Upstream<'_> {
             return object(response.body(), "the userinfo endpoint").map(Some);
         }
         let token = String::from_utf8_lossy(response.body());
-        let claims = self.fetched_claims(endpoints, token.trim(), WHAT).await?;
+        let decrypted = self.decrypted(token.trim(), WHAT)?;
+        // A response may be encrypted without being signed (OpenID Connect Core section 5.3.2).
+        let unsigned = decrypted.as_deref().and_then(|content| jose::parse_object(content.as_bytes()));
+        let claims = match unsigned {
+            Some(claims) => claims,
+            None => {
+                self.fetched_claims(endpoints, decrypted.as_deref().unwrap_or(token.trim()), WHAT).await?
+            }
+        };
         if claims.contains_key("iss") {
             endpoints.check_issuer(issuer(&claims), WHAT)?;
         }

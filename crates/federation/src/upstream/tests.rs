@@ -175,6 +175,9 @@ fn place(request: &HttpRequest) -> String {
     request.uri().to_string().split('?').next().unwrap().to_owned()
 }
 
+static ENCRYPTION_KEY: LazyLock<KeyMaterial> =
+    LazyLock::new(|| KeyMaterial::generate_ecdh(Curve::P256).unwrap());
+
 impl Host for Mock {
     fn send(
         &self,
@@ -197,6 +200,10 @@ impl Host for Mock {
 
     fn signing_key(&self, algorithm: Algorithm) -> Option<&SigningKey> {
         (algorithm == Algorithm::RS256).then_some(&KEY)
+    }
+
+    fn decrypt(&self, token: &Encrypted<'_>) -> Option<Vec<u8>> {
+        token.decrypt([&*ENCRYPTION_KEY])
     }
 
     /// Knows only alternatives.

@@ -180,7 +180,10 @@ impl<'c> AsyncHttpClient<'c> for Transport<'_> {
 
     fn call(&'c self, mut request: HttpRequest) -> Self::Future {
         request.headers_mut().extend(self.authorization.clone().map(|value| (header::AUTHORIZATION, value)));
-        Box::pin(async move { normalize(&self.upstream.send(request, self.origin, WHAT).await?) })
+        Box::pin(async move {
+            let response = self.upstream.send(request, self.origin, WHAT).await?;
+            self.upstream.with_signed_id_token(normalize(&response)?)
+        })
     }
 }
 

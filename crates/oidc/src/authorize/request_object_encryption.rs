@@ -7,8 +7,6 @@ use keyraft_model::{Client, client_attribute};
 use super::request_object::RequestObjectError;
 
 /// Returns the content of an encrypted object: a signed object, or its claims as JSON.
-///
-/// Passive keys decrypt too, so that a client with a cached JWK Set survives a key rotation.
 pub(super) fn decrypt(
     realm: &RealmView,
     client: &Client,
@@ -26,7 +24,6 @@ pub(super) fn decrypt(
     {
         return Err(RequestObjectError::EncryptionAlgorithm);
     }
-    let keys = realm.keys.iter().filter(|key| key.enabled && key.signing.is_none());
-    let content = encrypted.decrypt(keys.map(|key| &key.material));
+    let content = encrypted.decrypt(realm.keys.decrypting());
     content.and_then(|content| String::from_utf8(content).ok()).ok_or(RequestObjectError::Decryption)
 }

@@ -1,6 +1,7 @@
 //! ID tokens, access tokens and userinfo responses.
 
 use keyraft_crypto::encoding::base64url;
+use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement, Recipient, parse_encryption_keys};
 
 use super::*;
 
@@ -112,13 +113,37 @@ async fn id_token_with_a_bad_signature_or_form_is_refused() {
             "Invalid",
             "malformed",
         ),
-        ("a.b.c.d.e".to_owned(), "Misconfigured", "encrypted (JWE)"),
+        ("a.b.c.d.e".to_owned(), "Invalid", "encrypted (JWE)"),
         ("text".to_owned(), "Invalid", "malformed"),
     ] {
         assert_refused(Mock::oidc(&json!({})).issues(&token).redeem().await, variant, reason);
     }
     let mock = Mock::oidc(&json!({}));
     assert_refused(mock.json(TOKEN, &json!({"access_token": "at"})).redeem().await, "Invalid", "no ID token");
+}
+
+#[tokio::test]
+async fn encrypted_id_token_and_userinfo_are_decrypted_and_verified() {
+    let set = json!({"keys": [ENCRYPTION_KEY.encryption_jwk("ECDH-ES").unwrap()]});
+    let keys = parse_encryption_keys(&set.to_string()).unwrap();
+    let recipient = Recipient::select(&keys, KeyManagement::EcdhEs, ContentEncryption::A128Gcm).unwrap();
+    let encrypt = |content: &str| recipient.encrypt(None, content.as_bytes()).unwrap();
+    let claims = id_claims(&json!({}));
+    let signed = sign(&KEY, &claims);
+    let mock = Mock::oidc(&json!({"userInfoUrl": USER_INFO}));
+    let info = encrypt(r#"{"sub":"u-1","preferred_username":"bob"}"#);
+    mock.answer(USER_INFO, 200, ("content-type", "application/jwt"), info);
+
+    let user = mock.issues(&encrypt(&signed)).redeem().await.unwrap();
+
+    assert_eq!(json!(user.username), json!("bob"));
+    assert_eq!(user.tokens.get("id_token"), Some(signed.as_str()));
+    assert_refused(mock.issues(&encrypt(&claims.to_string())).redeem().await, "Invalid", "malformed");
+    assert_refused(
+        mock.issues(&encrypt(&sign(&other_key(), &claims))).redeem().await,
+        "Invalid",
+        "no key fits",
+    );
 }
 
 #[tokio::test]

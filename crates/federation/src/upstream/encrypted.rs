@@ -1,0 +1,38 @@
+//! Decrypts the ID tokens and userinfo responses that a provider encrypts to the realm's key (JWE).
+
+use keyraft_crypto::jose::{
+    self,
+    jwe::{self, Encrypted},
+};
+use serde_json::Value;
+
+use super::{HttpResponse, Upstream, UpstreamError, invalid};
+
+impl Upstream<'_> {
+    /// Returns the content of an encrypted token; `None` if the token is not encrypted.
+    pub(super) fn decrypted(&self, token: &str, what: &str) -> Result<Option<String>, UpstreamError> {
+        if !jwe::is_encrypted(token) {
+            return Ok(None);
+        }
+        let encrypted = Encrypted::parse(token).map_err(|error| {
+            let reason: String = error.to_string().chars().take(200).collect();
+            invalid(format!("{what} is encrypted (JWE), and cannot be read: {reason}"))
+        })?;
+        let content = self.host.decrypt(&encrypted).and_then(|content| String::from_utf8(content).ok());
+        content.map(Some).ok_or_else(|| invalid(format!("no key of the realm decrypts {what}")))
+    }
+
+    /// Replaces an encrypted ID token in a token response with the signed one, which a logout sends as its hint.
+    pub(super) fn with_signed_id_token(
+        &self,
+        mut response: HttpResponse,
+    ) -> Result<HttpResponse, UpstreamError> {
+        let mut members = jose::parse_object(response.body()).unwrap_or_default();
+        let token = members.get("id_token").and_then(Value::as_str).filter(|_| self.kind.is_openid);
+        if let Some(signed) = self.decrypted(token.unwrap_or_default(), "the ID token")? {
+            members.insert("id_token".to_owned(), Value::String(signed));
+            *response.body_mut() = Value::Object(members).to_string().into_bytes();
+        }
+        Ok(response)
+    }
+}
