@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use keyraft_federation::{
     saml::{Principal, Settings},
-    upstream::{AssertionUse, SPIFFE, assertion_issuer, is_apple_key, trust_domain},
+    upstream::{SPIFFE, is_apple_key, trust_domain},
 };
 use keyraft_model::{IdentityProvider, secrets::MASKED};
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
@@ -20,8 +20,7 @@ use crate::{
 const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
 /// The configuration keys that hold URLs, with their names in Keycloak's messages.
-const URLS: [(&str, &str); 9] = [
-    ("bundleEndpoint", "bundleEndpoint"),
+const URLS: [(&str, &str); 8] = [
     ("authorizationUrl", "authorization_url"),
     ("tokenUrl", "token_url"),
     ("logoutUrl", "logout_url"),
@@ -80,7 +79,12 @@ pub(super) fn all(
     if kind == "saml" {
         saml(view, idp)?;
     }
-    assertions(view, idp)?;
+    if kind == "jwt-authorization-grant" && idp.config("issuer").is_none() {
+        return Err(invalid("issuer", "Issuer is required"));
+    }
+    if kind == SPIFFE {
+        spiffe(view, idp)?;
+    }
     for (name, flow) in [
         ("firstBrokerLoginFlowAlias", &input.first_broker_login_flow_alias),
         ("postBrokerLoginFlowAlias", &input.post_broker_login_flow_alias),
@@ -95,25 +99,21 @@ pub(super) fn all(
 
 /// Validates the settings of OpenID Connect and OAuth 2 that depend on each other.
 fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -> Result<(), Error> {
-    let is_on = |key: &str| idp.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"));
+    let is_on = |key| idp.config(key).is_some_and(|text| text.eq_ignore_ascii_case("true"));
     let is_openid = matches!(kind, "oidc" | "keycloak-oidc");
     let method = idp.config("pkceMethod").unwrap_or("null");
     if (is_openid || kind == "oauth2") && is_on("pkceEnabled") && !matches!(method, "S256" | "plain") {
         return Err(invalid("pkceMethod", format!("PKCE Method not supported: {method}")));
     }
-    let needing_keys = [
-        ("validateSignature", "Validate signatures"),
-        ("jwtAuthorizationGrantEnabled", "JWT Authorization Grant"),
-        ("supportsClientAssertions", "Supports client assertions"),
-    ];
-    if let Some((_, option)) = needing_keys.into_iter().find(|(key, _)| is_openid && is_on(key)) {
+    if is_openid && is_on("validateSignature") {
         let (key, name, state) = if is_on("useJwksUrl") {
             ("jwksUrl", "JWKS URL", "enabled")
         } else {
             ("publicKeySignatureVerifier", "The 'Validating public key'", "disabled")
         };
         if idp.config(key).is_none() {
-            let rule = format!("{name} is required when '{option}' enabled and 'Use JWKS URL' {state}");
+            let rule =
+                format!("{name} is required when 'Validate signatures' enabled and 'Use JWKS URL' {state}");
             return Err(invalid(key, rule));
         }
     }
@@ -127,34 +127,13 @@ fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -
     Ok(())
 }
 
-/// Validates the issuer or trust domain by which the provider of an assertion is found.
-fn assertions(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
-    if idp.provider_id == SPIFFE {
-        return trust_domain(idp)
-            .map(drop)
-            .ok_or_else(|| invalid("trustDomain", "Invalid trust domain name"));
+/// Validates the settings that only SPIFFE providers have.
+fn spiffe(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
+    if trust_domain(idp).is_none() {
+        return Err(invalid("trustDomain", "Invalid trust domain name"));
     }
-    for usage in
-        [AssertionUse::Grant, AssertionUse::Client].into_iter().filter(|usage| usage.is_allowed_by(idp))
-    {
-        let issuer = assertion_issuer(idp).ok_or_else(|| invalid("issuer", "Issuer is required"))?;
-        url(view, issuer, "Issuer")?;
-        let rival = view.identity_providers().find(|other| {
-            other.alias != idp.alias
-                && other.is_enabled()
-                && usage.is_allowed_by(other)
-                && assertion_issuer(other) == Some(issuer)
-        });
-        if let Some(rival) = rival.filter(|_| idp.is_enabled()) {
-            let rule = format!(
-                "Issuer URL already used for IDP '{}', Issuer must be unique if the idp supports JWT Authorization Grant or \
-                 Federated Client Authentication",
-                rival.alias
-            );
-            return Err(invalid("issuer", rule));
-        }
-    }
-    Ok(())
+    let endpoint = idp.config("bundleEndpoint").filter(|address| !address.is_empty());
+    endpoint.map_or(Ok(()), |address| url(view, address, "bundleEndpoint"))
 }
 
 /// Validates the settings that only SAML providers have.
