@@ -189,7 +189,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     let grants::GrantContext { oidc, req, client, about, .. } = cx;
     let (key, mut check) = admit(grant, cx).await?;
     let cx = grants::GrantContext { key: key.as_deref(), ..cx };
-    // A missing key is reported before a code or refresh token is consumed, so that the client can try again.
+    // A missing key is reported before a refresh token is consumed, so that the client can try again.
     let mut recipient = None;
     if expects_encrypted_id_token(grant, &cx) {
         recipient = oidc
@@ -227,17 +227,9 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     protection::check_mappers(&req.realm, &target, Some(&authorization.scope))?;
     let reloaded = cx.request_for(&authorization.user).await?;
     let req = reloaded.as_deref().unwrap_or(req);
-    match issue::issue(
-        oidc,
-        req,
-        client,
-        authorization,
-        &check.effects,
-        permissions.as_ref(),
-        resource.as_deref(),
-    )
-    .await
-    {
+    let restrictions =
+        issue::Restrictions { permissions: permissions.as_ref(), resource: resource.as_deref() };
+    match issue::issue(oidc, req, client, authorization, &check.effects, restrictions).await {
         Ok(mut tokens) => {
             if let Some(id_token) = tokens.id_token_mut() {
                 if recipient.is_none() {
@@ -256,20 +248,15 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     }
 }
 
-/// Whether a request that is not redeemed yet is likely to yield an ID token that is encrypted to the caller.
+/// Whether a request that is not redeemed yet is known to yield an ID token that is encrypted to the caller.
 fn expects_encrypted_id_token(grant: GrantType, cx: &grants::GrantContext<'_>) -> bool {
     let client = &cx.client.client;
-    // An exchange may be for another client, whose key counts.
-    if client.attribute(client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG).is_none()
-        || grant == GrantType::TokenExchange
-    {
+    if client.attribute(client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG).is_none() {
         return false;
     }
     match grant {
-        // A code's scope is not known yet. Only a fetched key can have vanished without a change to the client.
-        GrantType::AuthorizationCode | GrantType::DeviceCode => {
-            client.is_attribute(client_attribute::USE_JWKS_URL)
-        }
+        // A code's scope is not known yet, and one without `openid` needs no key. An exchange may be for another client.
+        GrantType::AuthorizationCode | GrantType::DeviceCode | GrantType::TokenExchange => false,
         GrantType::RefreshToken => {
             let token = cx.params.get("refresh_token").and_then(|token| jose::decode_unverified(token).ok());
             token.is_some_and(|token| {

@@ -287,13 +287,13 @@ impl OpenIdConnect {
         };
         let mut tokens =
             front_channel::issue(Sources { core: &self.core, plans: &self.plans }, wanted).await?;
-        if let Some(signed) = tokens.id_token.take() {
+        if let Some(id_token) = tokens.as_mut().and_then(|tokens| tokens.id_token.as_mut()) {
             let recipient = self
                 .encryption_keys
                 .recipient(&self.core, &realm.id, &browser.client.client, Protected::IdToken)
                 .await
                 .map_err(|missing| Error::Unavailable(Box::new(missing)))?;
-            tokens.id_token = Some(encryption::nest(recipient.as_ref(), signed)?);
+            *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
         }
         Ok(tokens)
     }

@@ -190,8 +190,16 @@ pub(crate) struct IssuedDetails {
     pub(crate) username: String,
 }
 
-/// Issues the tokens, applying the `effects` of client policies. `permissions` is the `authorization` claim of an RPT
-/// that is refreshed, and `resource` restricts the access token's audience.
+/// The limits of an access token, besides its scope.
+#[derive(Clone, Copy, Debug)]
+pub struct Restrictions<'a> {
+    /// The `authorization` claim of an RPT that is refreshed.
+    pub permissions: Option<&'a Value>,
+    /// The resource indicator, which restricts the audience.
+    pub resource: Option<&'a str>,
+}
+
+/// Issues the tokens, applying the `effects` of client policies.
 ///
 /// # Errors
 ///
@@ -202,9 +210,9 @@ pub async fn issue(
     client: &Arc<ClientView>,
     authorization: Authorization,
     effects: &Effects,
-    permissions: Option<&Value>,
-    resource: Option<&str>,
+    restrictions: Restrictions<'_>,
 ) -> Result<TokenSet, IssueError> {
+    let Restrictions { permissions, resource } = restrictions;
     let (requester, client) = (client, authorization.target().unwrap_or(client));
     let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
     let user = &authorization.user;
