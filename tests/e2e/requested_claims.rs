@@ -42,11 +42,11 @@ async fn claims_parameter_binds_the_subject_and_an_essential_acr() -> Result<()>
     assert_eq!(identified["acr"], "1");
     assert!(identified["auth_time"].as_i64() > Some(7), "{identified}");
 
-    for (wanted, error) in [
-        (json!({ "sub": { "value": "another" } }), "login_required"),
-        (json!({ "note": { "value": "x".repeat(4_000) } }), "invalid_request"),
-    ] {
-        assert_eq!(parameter(&agent.open(&request(wanted)?).await?.url, "error")?, error);
+    // A parameter over the limit is accepted, and still binds the subject.
+    for note in [String::new(), "x".repeat(4_000)] {
+        let of = |subject: &str| request(json!({ "sub": { "value": subject }, "note": { "value": note } }));
+        assert_eq!(parameter(&agent.open(&of("another")?).await?.url, "error")?, "login_required");
+        parameter(&agent.open(&of(&alice.id)?).await?.url, "code")?;
     }
     Ok(())
 }

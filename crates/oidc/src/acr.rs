@@ -7,7 +7,6 @@ use indexmap::IndexMap;
 use keyraft_login::protocol::Finished;
 use keyraft_model::{Client, Realm, client_attribute, realm_attribute};
 use keyraft_wire::oauth::AuthorizationRequest;
-use keyraft_wire::oidc::claims_request;
 use serde::Deserialize;
 
 use crate::authorize::checks::AuthorizeError;
@@ -108,9 +107,8 @@ pub(crate) fn requested_level(
     request: &AuthorizationRequest,
 ) -> Result<RequestedLevel, AuthorizeError> {
     let known = LevelNames::of(realm, client);
-    let parameter = request.claims.as_deref().filter(|text| claims_request::fits(text));
     let claims: ClaimsRequest =
-        parameter.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        request.claims.as_deref().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let claim = claims.id_token.acr.unwrap_or_default();
     let mut names: Vec<String> = claim.value.into_iter().chain(claim.values).collect();
     let least = minimum(realm, client);

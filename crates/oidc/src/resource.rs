@@ -37,7 +37,7 @@ impl<'a> Resource<'a> {
             return Ok(audiences.iter().any(|audience| audience == client_id).then_some(Self(uri)));
         }
         for audience in &audiences {
-            let Some(found) = core.client(context.realm, audience).await? else { continue };
+            let Some(found) = Box::pin(core.client(context.realm, audience)).await? else { continue };
             if found.client.enabled && found.client.attribute(client_attribute::RESOURCE_URL) == Some(uri) {
                 return Ok(Some(Self(uri)));
             }

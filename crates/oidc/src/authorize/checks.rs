@@ -16,7 +16,6 @@ use keyraft_wire::oauth::resource::is_resource;
 use keyraft_wire::oauth::{
     AuthorizationRequest, ErrorCode, RedirectUris, ResponseMode, ResponseType, redirect_uri, scope,
 };
-use keyraft_wire::oidc::claims_request;
 
 use super::request_object::RequestObjectError;
 use crate::client_policies;
@@ -214,7 +213,7 @@ fn invalid(description: &'static str) -> CheckError {
 type Check = fn(&CheckInput<'_>) -> Result<(), CheckError>;
 
 /// The checks that follow the redirect URI, in order.
-const CHECKS: [Check; 7] = [pushed_only, contradictions, duplicates, granted_scopes, nonce, resource, claims];
+const CHECKS: [Check; 6] = [pushed_only, contradictions, duplicates, granted_scopes, nonce, resource];
 
 /// Validates the request of a client that passed [`check_client`].
 ///
@@ -360,15 +359,6 @@ fn resource(input: &CheckInput<'_>) -> Result<(), CheckError> {
             Err((ErrorCode::InvalidTarget, Some(Cow::Borrowed(crate::resource::INVALID))))
         }
         Some(_) | None => Ok(()),
-    }
-}
-
-/// Limits the size of `claims`, which the client session keeps.
-fn claims(input: &CheckInput<'_>) -> Result<(), CheckError> {
-    if input.request.claims.as_deref().is_none_or(claims_request::fits) {
-        Ok(())
-    } else {
-        Err(invalid("Invalid parameter: claims has more than 4000 characters"))
     }
 }
 

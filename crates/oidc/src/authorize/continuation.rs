@@ -47,7 +47,7 @@ pub struct Continuation {
     policies: Option<[u8; 8]>,
     /// The pushed request that the end of the login consumes.
     pub(crate) pushed: Option<Ticket>,
-    /// The parts of the `claims` parameter that the client session keeps.
+    /// The parts of the `claims` parameter that mappers read or that restrict the subject.
     pub(crate) claims: Option<String>,
     /// The resource that the access tokens are restricted to.
     pub(crate) resource: Option<String>,
@@ -153,6 +153,16 @@ impl Continuation {
             let issuer = browser.origin.issuer(&browser.realm.settings);
             !subjects.contains(&subject::at_client(&browser.realm, &issuer, &browser.client, user))
         })
+    }
+
+    /// Returns the client session's note of the `claims` parameter; `None` if no mapper would read it.
+    pub(crate) fn claims_note(&self, browser: &Browser) -> Option<String> {
+        let requested = RequestedClaims::from_note(self.claims.as_deref()?)?;
+        let scopes = GrantedScopes::of(&browser.realm, &browser.client, Some(&self.scope));
+        let of_scopes = scopes.iter().flat_map(|scope| &scope.protocol_mappers);
+        let mut mappers = browser.client.client.protocol_mappers.iter().chain(of_scopes);
+        let is_read = mappers.any(|mapper| mapper.protocol_mapper.starts_with("oidc-claims-param-"));
+        RequestedClaims { subjects: None, ..requested }.to_note().filter(|_| is_read)
     }
 
     /// Creates the state of a login that no client started. It ends at one of our pages, with a code that is never

@@ -89,7 +89,7 @@ impl Protocol for OpenIdConnect {
             notes: continuation.code_notes(),
         });
         Ok(Grant {
-            client: client_session(realm, client, &continuation, acr),
+            client: client_session(realm, client, &continuation, acr, continuation.claims_note(browser)),
             code,
             secret,
             notes: Notes::new(),
@@ -365,8 +365,9 @@ fn client_session(
     client: &Client,
     continuation: &Continuation,
     acr: String,
+    claims: Option<String>,
 ) -> NewClientSession {
-    let claims = continuation.claims.clone().map(|claims| (notes::REQUESTED_CLAIMS.to_owned(), claims));
+    let claims = claims.map(|claims| (notes::REQUESTED_CLAIMS.to_owned(), claims));
     NewClientSession {
         client: client.id.clone(),
         limits: limits::of_client_session(realm, client, Kind::Online),

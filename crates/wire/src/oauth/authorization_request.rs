@@ -80,7 +80,7 @@ impl AuthorizationRequest {
             id_token_hint: text("id_token_hint"),
             ui_locales: text("ui_locales"),
             acr_values: text("acr_values"),
-            // Dropping a long value would drop its essential `acr` and `sub`, so validation rejects it instead.
+            // Dropping a long value would drop its essential `acr` and `sub`.
             claims: params.get("claims").map(str::to_owned),
             // An empty value is invalid rather than absent.
             resource: params.get("resource").map(str::to_owned),

@@ -19,22 +19,22 @@ pub struct RequestedClaims {
     pub subjects: Option<Vec<String>>,
 }
 
-/// Whether a `claims` parameter has at most [`MAX_VALUE`] characters.
-pub fn fits(parameter: &str) -> bool {
-    parameter.chars().count() <= MAX_VALUE
-}
-
 impl RequestedClaims {
-    /// Parses the parameter. Anything that is not understood is ignored, as in Keycloak.
+    /// Parses the parameter. Anything that is not understood is ignored, as in Keycloak. A parameter of more than
+    /// [`MAX_VALUE`] characters requests no claims, but still restricts the subject.
     pub fn parse(parameter: &str) -> Self {
         let request: Value = serde_json::from_str(parameter).unwrap_or_default();
+        let subjects = subjects(&request["id_token"]["sub"]);
+        if parameter.chars().count() > MAX_VALUE {
+            return Self { subjects, ..Self::default() };
+        }
         let id_token = essential(&request["id_token"])
             .filter(|(name, _)| !matches!(name.as_str(), "acr" | "sub"))
             .map(|(name, claim)| (name.clone(), claim["value"].as_str().map(str::to_owned)));
         Self {
             id_token: id_token.collect(),
             userinfo: essential(&request["userinfo"]).map(|(name, _)| name.clone()).collect(),
-            subjects: subjects(&request["id_token"]["sub"]),
+            subjects,
         }
     }
 
