@@ -204,7 +204,6 @@ pub struct Restrictions<'a> {
 /// # Errors
 ///
 /// See [`IssueError`]; [`Error::Internal`] if the realm has no key for the client's algorithm.
-#[expect(clippy::too_many_arguments, reason = "the grant, the policies and the request each restrict tokens")]
 pub async fn issue(
     oidc: &Oidc,
     req: &RealmRequest,
