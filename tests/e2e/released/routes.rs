@@ -78,6 +78,9 @@ fn realm() -> Value {
                 "clientId": NAME, "clientSecret": NAME, "tokenUrl": "https://idp.example.test/token",
                 "authorizationUrl": "https://idp.example.test/auth",
             },
+        }, {
+            "alias": "saml", "providerId": "saml",
+            "config": { "singleSignOnServiceUrl": "https://idp.example.test/sso" },
         }],
         "organizations": [{ "id": NAME, "name": NAME, "alias": NAME, "members": [{ "username": NAME }] }],
     })
@@ -92,6 +95,7 @@ fn fill_in(route: &str) -> String {
         "{type}" if is_of_resource_server && route.ends_with("{type}") && !route.starts_with("POST") => NAME,
         "{type}" if is_of_resource_server => "aggregate",
         "{what}" if is_of_resource_server => "scopes",
+        "{alias}" if route.ends_with("/endpoint/descriptor") => "saml",
         "{kind}" | "{type}" => "roles",
         variable if variable.starts_with('{') => NAME,
         literal => literal,
