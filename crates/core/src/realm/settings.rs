@@ -30,10 +30,6 @@ impl Provider {
         Self { id, support: Support::Run, keys }
     }
 
-    const fn harmless(id: &'static str, reason: &'static str) -> Self {
-        Self { id, support: Support::Harmless(reason), keys: &[] }
-    }
-
     const fn refuses(id: &'static str) -> Self {
         Self { id, support: Support::Refuses, keys: &[] }
     }

@@ -1,5 +1,7 @@
-//! `urn:ietf:params:oauth:grant-type:jwt-bearer` (RFC 7523 section 2.1): a client presents an identity provider's
-//! assertion about a user who is linked to that provider. There is no session and no refresh token.
+//! `urn:ietf:params:oauth:grant-type:jwt-bearer` (RFC 7523 section 2.1).
+//!
+//! A client presents an identity provider's assertion about a user who is linked to that provider.
+//! There is no session and no refresh token.
 
 use std::sync::Arc;
 
