@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::{
     Error as CoreError,
     admin::{components, input::Input},
-    realm::settings::registration_policies::HELP_TEXTS,
+    realm::{client_policies::global_profiles, settings::registration_policies::HELP_TEXTS},
 };
 use keyraft_model::client_policy::PolicyList;
 use serde_json::{Value, json};
@@ -30,7 +30,10 @@ fn list_stored(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Resu
     let mut shown = json!({});
     shown[list] = stored.unwrap_or_else(|| json!([]));
     if cx.query.flag(flag) == Some(true) {
-        shown[global] = json!([]);
+        shown[global] = match kind {
+            PolicyList::Policies => json!([]),
+            PolicyList::Profiles => json!(global_profiles()),
+        };
     }
     if shown[list].is_array() {
         return Ok(Reply::Json(shown));
