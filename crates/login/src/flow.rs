@@ -48,7 +48,7 @@ pub struct Progress {
 
 impl Progress {
     /// Whether an identity provider has authenticated the user, as before a post broker login flow.
-    fn is_brokered(&self) -> bool {
+    pub(crate) fn is_brokered(&self) -> bool {
         self.passed.values().any(|kind| kind == crate::broker::ANSWER)
     }
 }

@@ -195,6 +195,11 @@ pub trait Protocol: Send + Sync {
     /// client's override and the realm's binding.
     fn browser_flow(&self, request: &LoginRequest) -> Option<String>;
 
+    /// The level of authentication that the client policy assigns to that flow.
+    fn browser_flow_level(&self, _: &LoginRequest) -> Option<i64> {
+        None
+    }
+
     /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
     /// It ends at `page`, or else at the account pages.
     fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;

@@ -213,6 +213,7 @@ async fn prepare(
         };
         policies::after_validation(&mut check, &policy_input)?;
     }
+    policies::check_intents(oidc, &check, &client.client, &validated).await?;
     let is_signed = validated.target.mode.is_signed();
     if let Err(missing) = check_protection(oidc, req, &client, request.scope.as_deref(), is_signed).await {
         return Err(AuthorizeError::Unprotected(validated.target, Some(missing.to_string().into())));
@@ -226,7 +227,7 @@ async fn prepare(
         .with_acr(wanted.names)
         .with_pushed(ticket)
         .with_resource(request.resource.clone().filter(|_| oidc.core.features().resource_indicators))
-        .with_policies(req.realm.client_policies(), check.effects.browser_flow);
+        .with_policies(req.realm.client_policies(), check.effects);
     let login = LoginRequest {
         client_id: client_id.to_owned(),
         silent: request.prompt.none,

@@ -67,6 +67,7 @@ pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
         ErrorCode::InvalidRequestUri,
         ErrorCode::InvalidScope,
         ErrorCode::InvalidToken,
+        ErrorCode::ServerError,
     ];
     codes.into_iter().find(|code| code.as_str() == violation.error).unwrap_or(ErrorCode::InvalidRequest)
 }

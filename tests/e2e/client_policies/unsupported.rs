@@ -27,11 +27,6 @@ async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act
 
     enforce(&realm, "holder-of-key-enforcer", json!({})).await?;
     assert_names(&outcome(&shop.token(&CLIENT_CREDENTIALS).await?), "holder-of-key-enforcer");
-    enforce(&realm, "intent-client-bind-checker", json!({})).await?;
-    assert_names(&authorize(&shop, &[]).await?, "intent-client-bind-checker");
-    enforce(&realm, "auth-flow-enforcer", json!({ "auth-flow-alias": "browser", "auth-flow-loa": 2 }))
-        .await?;
-    assert_names(&authorize(&shop, &[]).await?, "auth-flow-loa");
     enforce(&realm, "auth-flow-enforcer", json!({ "auth-flow-alias": "deleted" })).await?;
     assert_names(&authorize(&shop, &[]).await?, "deleted");
     enforce(&realm, "tls-client-auth-ca-subject-dn", json!({})).await?;

@@ -24,7 +24,7 @@ pub use context::{
 pub use descriptions::{Description, descriptions, global_profiles};
 pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;
-pub use executors::selected_flows;
+pub use executors::{IntentCheck, selected_flows};
 pub use save::{
     ClientPoliciesInput, ClientPolicyInput, ClientProfileInput, ClientProfilesInput, ConditionInput,
     ExecutorInput,

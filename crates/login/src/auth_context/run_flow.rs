@@ -50,7 +50,8 @@ impl AuthContext {
             {
                 Ok(Err(FlowFailure::NotBuilt(providers::id_of(prompt.authenticator).to_owned())))
             }
-            Ok(Step::Done(completion)) => {
+            Ok(Step::Done(mut completion)) => {
+                completion.level = completion.level.max(self.level_of_selected_flow(&completion));
                 self.completion = completion.clone();
                 if self.is_first_login() {
                     return Ok(Ok(Step::Done(completion)));
@@ -60,6 +61,17 @@ impl AuthContext {
             }
             other => Ok(other),
         }
+    }
+
+    /// The level that a client policy assigns to the flow that it selected.
+    ///
+    /// Prevents a step-up bypass: a session, an identity provider, a reset or a registration does not reach it.
+    fn level_of_selected_flow(&self, completion: &Completion) -> Option<i64> {
+        let level = self.protocol().browser_flow_level(&self.request)?;
+        let has_passed_flow = self.auth_session.binding == FlowBinding::SignIn
+            && !completion.is_single_sign_on
+            && !self.auth_session.progress().is_brokered();
+        has_passed_flow.then_some(level)
     }
 
     /// Whether the flow has succeeded. A first broker login has not until it has linked its user and left its flow.

@@ -7,7 +7,10 @@ use keyraft_cluster::{
     command::{Challenge, Hash},
     session::Notes,
 };
-use keyraft_core::{Error, realm::client_policies::ClientPolicies};
+use keyraft_core::{
+    Error,
+    realm::client_policies::{ClientPolicies, Effects},
+};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
 use keyraft_model::{UserId, client_attribute};
@@ -51,6 +54,8 @@ pub struct Continuation {
     pub(crate) claims: Option<String>,
     /// The resource that the access tokens are restricted to.
     pub(crate) resource: Option<String>,
+    /// The level of authentication that a login through `flow` reaches.
+    pub(crate) flow_level: Option<i64>,
 }
 
 /// Returns the SHA-256 that a PKCE verifier must have; `None` if no verifier can match.
@@ -118,6 +123,7 @@ impl Continuation {
             resource: None,
             pushed: None,
             flow: None,
+            flow_level: None,
             policies: None,
         }
     }
@@ -130,8 +136,9 @@ impl Continuation {
 
     /// Sets the client policies that the request passed and the browser flow that they selected.
     #[must_use]
-    pub fn with_policies(self, policies: &ClientPolicies, flow: Option<String>) -> Self {
-        Self { flow, policies: policies.fingerprint(), ..self }
+    pub fn with_policies(self, policies: &ClientPolicies, effects: Effects) -> Self {
+        let (flow, flow_level) = (effects.browser_flow, effects.browser_flow_level);
+        Self { flow, flow_level, policies: policies.fingerprint(), ..self }
     }
 
     /// Sets the pushed request that it came from.
@@ -184,6 +191,7 @@ impl Continuation {
             resource: None,
             pushed: None,
             flow: None,
+            flow_level: None,
             policies: None,
         }
     }
@@ -211,7 +219,7 @@ impl Continuation {
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         // Earlier releases sealed none of the fields after `device`; a zero byte reads as `None`.
         postcard::from_bytes(bytes)
-            .or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0, 0, 0, 0]].concat()))
+            .or_else(|_| postcard::from_bytes(&[bytes, &[0, 0, 0, 0, 0, 0, 0]].concat()))
             .ok()
     }
 

@@ -1,9 +1,11 @@
 //! The client policy events of an authorization request.
 
 use keyraft_core::realm::client_policies::{Authorization, Event, Parameters, ResponseType};
+use keyraft_model::Client;
 use keyraft_wire::oauth::Params;
 
 use super::checks::{AuthorizeError, ValidatedRequest};
+use crate::Oidc;
 use crate::client_policies::{PolicyCheck, effective};
 
 /// Runs before the request is validated, so a violation is shown on a page.
@@ -51,4 +53,19 @@ pub(super) fn after_validation(
     };
     let checked = check.run(Event::Authorization(&authorization), request.params.standard("scope"));
     checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(target.clone())), violation))
+}
+
+/// Confirms the intents that executors found in the request.
+pub(super) async fn check_intents(
+    oidc: &Oidc,
+    check: &PolicyCheck<'_>,
+    client: &Client,
+    validated: &ValidatedRequest,
+) -> Result<(), AuthorizeError> {
+    for intent in &check.effects.intent_checks {
+        // Boxed: few realms check intents, and the future of an outbound request is large.
+        let checked = Box::pin(intent.run(&oidc.core, &client.client_id)).await;
+        checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(validated.target.clone())), violation))?;
+    }
+    Ok(())
 }

@@ -134,6 +134,10 @@ impl Protocol for OpenIdConnect {
         Continuation::from_bytes(&request.continuation)?.flow
     }
 
+    fn browser_flow_level(&self, request: &LoginRequest) -> Option<i64> {
+        Continuation::from_bytes(&request.continuation)?.flow_level
+    }
+
     fn event_details(&self, request: &LoginRequest) -> EventDetails {
         Continuation::from_bytes(&request.continuation)
             .map(|continuation| continuation.event_details())

@@ -2,7 +2,7 @@
 
 use keyraft_model::{Client, UnixMs};
 
-use super::Updater;
+use super::{IntentCheck, Updater};
 use crate::RealmView;
 
 /// Request parameters, or the claims of a request object as text.
@@ -217,4 +217,8 @@ pub struct Effects {
     pub expires_by: Option<UnixMs>,
     /// The alias of the browser flow to use.
     pub browser_flow: Option<String>,
+    /// The level of authentication that a login through that flow reaches.
+    pub browser_flow_level: Option<i64>,
+    /// The intents to confirm before the login begins.
+    pub intent_checks: Vec<IntentCheck>,
 }

@@ -8,6 +8,7 @@ mod client_uris;
 mod client_uris_pattern;
 mod confidential_client;
 mod dpop;
+mod intent;
 mod par_content;
 mod pkce;
 mod redirect_uris;
@@ -22,7 +23,7 @@ mod subject_token;
 mod token_options;
 mod unsupported;
 
-pub use self::auth_flow::selected_flows;
+pub use self::{auth_flow::selected_flows, intent::IntentCheck};
 use super::{Context, Effects, Event, proposal::Proposal, provider::Provider, violation::Verdict};
 use crate::realm::support::Support;
 
@@ -45,6 +46,7 @@ pub(super) static REGISTRY: [Row; 35] = [
     client_uris_pattern::PROVIDER,
     confidential_client::PROVIDER,
     dpop::PROVIDER,
+    intent::PROVIDER,
     par_content::PROVIDER,
     pkce::PROVIDER,
     redirect_uris::PROVIDER,
@@ -67,7 +69,6 @@ pub(super) static REGISTRY: [Row; 35] = [
     token_options::KEEP_REGISTRATION_TOKEN,
     unsupported::HOLDER_OF_KEY,
     unsupported::CA_SUBJECT_DN,
-    unsupported::INTENT,
     unsupported::CIBA_SESSION,
     unsupported::CIBA_SIGNED_REQUEST,
 ];

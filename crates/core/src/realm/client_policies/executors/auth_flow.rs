@@ -1,4 +1,4 @@
-//! `auth-flow-enforcer`: selects the browser flow of an authorization request.
+//! `auth-flow-enforcer`: selects the browser flow of an authorization request, and the level that the flow reaches.
 
 use keyraft_model::Realm;
 
@@ -11,10 +11,10 @@ use crate::realm::{
 pub(super) const PROVIDER: Row = Row {
     id: "auth-flow-enforcer",
     support: Support::Run,
-    keys: &[("auth-flow-alias", Support::Run), ("auth-flow-loa", Support::Refuses)],
+    keys: &[("auth-flow-alias", Support::Run), ("auth-flow-loa", Support::Run)],
     build: |config| {
-        let has_level = config.number("auth-flow-loa")?.is_some();
-        Ok(Box::new(AuthFlow { alias: config.text("auth-flow-alias")?, has_level }))
+        let level = config.number("auth-flow-loa")?;
+        Ok(Box::new(AuthFlow { alias: config.text("auth-flow-alias")?, level }))
     },
 };
 
@@ -30,7 +30,7 @@ pub fn selected_flows(realm: &Realm) -> Vec<String> {
 #[derive(Debug)]
 struct AuthFlow {
     alias: Option<String>,
-    has_level: bool,
+    level: Option<i64>,
 }
 
 impl Executor for AuthFlow {
@@ -38,16 +38,14 @@ impl Executor for AuthFlow {
         if !matches!(cx.event, Event::Authorization(_)) {
             return Ok(());
         }
-        if self.has_level {
-            return Err(Violation::unsupported("auth-flow-loa of auth-flow-enforcer"));
-        }
         let Some(alias) = &self.alias else { return Ok(()) };
         if !cx.realm.flows.iter().any(|flow| flow.alias == *alias) {
             return Err(Violation::request(format!(
                 "The flow '{alias}' of auth-flow-enforcer does not exist"
             )));
         }
-        effects.browser_flow = Some(alias.clone());
+        // The level belongs to the flow: a later executor that selects another flow must not inherit it.
+        (effects.browser_flow, effects.browser_flow_level) = (Some(alias.clone()), self.level);
         Ok(())
     }
 }

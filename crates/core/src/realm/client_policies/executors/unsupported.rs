@@ -29,16 +29,6 @@ pub(super) const CA_SUBJECT_DN: Row = Row {
     build: |_| Ok(Box::new(Unsupported { id: "tls-client-auth-ca-subject-dn", applies: stores_x509_client })),
 };
 
-pub(super) const INTENT: Row = Row {
-    id: "intent-client-bind-checker",
-    support: Support::Refuses,
-    keys: &[("intent-client-bind-check-endpoint", Support::Refuses)],
-    build: |_| {
-        let applies = |cx: &Context<'_>| matches!(cx.event, Event::Authorization(_) | Event::CodeGrant);
-        Ok(Box::new(Unsupported { id: "intent-client-bind-checker", applies }))
-    },
-};
-
 pub(super) const CIBA_SESSION: Row =
     Row { id: "secure-ciba-session", support: CIBA_ONLY, keys: &[], build: |_| Ok(Box::new(CibaOnly)) };
 

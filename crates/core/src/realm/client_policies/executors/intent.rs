@@ -1,0 +1,99 @@
+//! `intent-client-bind-checker`: an authorization request names an Open Banking intent that belongs to its client.
+//!
+//! The executor reads the intent from the `claims` parameter. The endpoint then asks the configured service.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Executor, Row};
+use crate::{
+    Core,
+    realm::{
+        client_policies::{
+            Context, Effects, Event, Violation,
+            violation::{Verdict, require},
+        },
+        support::Support,
+    },
+    services::outbound::UrlSource,
+};
+
+const ENDPOINT: &str = "intent-client-bind-check-endpoint";
+const NAME: &str = "intent-name";
+
+pub(super) const PROVIDER: Row = Row {
+    id: "intent-client-bind-checker",
+    support: Support::Run,
+    keys: &[(ENDPOINT, Support::Run), (NAME, Support::Run)],
+    build: |config| Ok(Box::new(Intent { endpoint: config.text(ENDPOINT)?, name: config.text(NAME)? })),
+};
+
+#[derive(Debug)]
+struct Intent {
+    endpoint: Option<String>,
+    name: Option<String>,
+}
+
+impl Executor for Intent {
+    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+        let Event::Authorization(request) = cx.event else { return Ok(()) };
+        let is_http = |url: &String| url.starts_with("https://") || url.starts_with("http://");
+        let endpoint = self.endpoint.clone().filter(is_http).ok_or_else(|| {
+            Violation::new("server_error", "invalid Intent Client Bind Check Endpoint setting")
+        })?;
+        let check = IntentCheck { endpoint, intent: self.read(request.effective.get("claims"))? };
+        if !effects.intent_checks.contains(&check) {
+            effects.intent_checks.push(check);
+        }
+        Ok(())
+    }
+}
+
+impl Intent {
+    /// Returns the value that the `claims` parameter demands for the intent's claim in the ID token.
+    fn read(&self, claims: Option<&str>) -> Result<String, Violation> {
+        let claims = claims
+            .filter(|claims| !claims.is_empty())
+            .ok_or_else(|| Violation::request("no claim for an intent value in an authorization request"))?;
+        let name = self.name.as_deref().ok_or_else(|| Violation::request("invalid intent name setting"))?;
+        let claims: Value = serde_json::from_str(claims)
+            .map_err(|_| Violation::request("invalid claim for an intent value"))?;
+        let claim = &claims["id_token"][name];
+        require(!claim.is_null(), "invalid_request", "no claim for an intent value for ID token")?;
+        require(
+            claim["essential"] == true,
+            "invalid_request",
+            "not specifying a claim for an intent as essential claim",
+        )?;
+        claim["value"].as_str().map(str::to_owned).ok_or_else(|| Violation::request("invalid intent value"))
+    }
+}
+
+/// An intent that a service must confirm before the login begins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IntentCheck {
+    endpoint: String,
+    intent: String,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    is_bound: bool,
+}
+
+impl IntentCheck {
+    /// Asks the service whether the intent belongs to this client.
+    ///
+    /// # Errors
+    /// A [`Violation`] if it does not, or if the service gives no valid answer.
+    pub async fn run(&self, core: &Core, client_id: &str) -> Result<(), Violation> {
+        let question = json!({ "intent_id": self.intent, "client_id": client_id });
+        match core.outbound.post_json::<Answer>(&self.endpoint, UrlSource::Administrator, &question).await {
+            Ok(answer) => require(answer.is_bound, "invalid_request", "The intent is not bound with the client"),
+            Err(error) => {
+                tracing::warn!(%error, client_id, "client policy: failed to check an intent");
+                Err(Violation::request("checking intent bound with client failed"))
+            }
+        }
+    }
+}
