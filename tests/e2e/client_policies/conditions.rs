@@ -115,6 +115,8 @@ async fn client_policy_conditions_select_who_changes_clients() -> Result<()> {
         ("client-updater-source-roles", json!({ "roles": ["realm-management.manage-users"] }), [false; 3]),
         ("client-updater-source-host", json!({ "trusted-hosts": ["127.0.0.1", "::1"] }), [true; 3]),
         ("client-updater-source-host", json!({ "trusted-hosts": ["127.0.0.2"] }), [false; 3]),
+        ("client-updater-source-host", json!({ "trusted-hosts": ["*.localhost"] }), [true; 3]),
+        ("client-updater-source-host", json!({ "trusted-hosts": ["*.example.com"] }), [false; 3]),
     ] {
         reject_if(&realm, id, configuration.clone()).await?;
         let mut got = vec![create(&realm, json!({})).await? != "ok"];

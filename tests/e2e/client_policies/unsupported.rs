@@ -6,7 +6,7 @@ use http::Method;
 use serde_json::json;
 
 use super::{
-    CLIENT_CREDENTIALS, admin, any_client, authorize, condition, create, enforce, enforce_if, outcome,
+    CLIENT_CREDENTIALS, admin, any_client, authorize, create, enforce, outcome,
     set_policy,
 };
 use crate::{keyraft, shop::Shop};
@@ -34,10 +34,6 @@ async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act
         &create(&realm, json!({ "clientAuthenticatorType": "client-x509" })).await?,
         "tls-client-auth",
     );
-
-    let domain = [condition("client-updater-source-host", json!({ "trusted-hosts": ["*.example.com"] }))];
-    enforce_if(&realm, &domain, "consent-required", json!({ "auto-configure": true })).await?;
-    assert_names(&create(&realm, json!({})).await?, "client-updater-source-host");
 
     set_policy(
         &realm,

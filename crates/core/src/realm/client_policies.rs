@@ -12,6 +12,7 @@ mod executors;
 mod proposal;
 mod provider;
 mod save;
+mod source_hosts;
 mod stored;
 #[cfg(test)]
 mod tests;

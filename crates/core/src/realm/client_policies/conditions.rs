@@ -51,8 +51,6 @@ pub(super) enum Vote {
     No,
     /// The condition does not concern this event.
     Abstain,
-    /// The vote depends on something that is not built, which the text names.
-    Unsupported(&'static str),
 }
 
 /// `None` abstains.
@@ -77,11 +75,6 @@ pub(super) trait Condition: std::fmt::Debug + Send + Sync {
     /// The hosts to compare with the IP address of the caller who changes a client.
     fn hosts(&self) -> &[String] {
         &[]
-    }
-
-    /// The part of its configuration that is not built.
-    fn unsupported(&self) -> Option<&'static str> {
-        None
     }
 }
 

@@ -115,9 +115,6 @@ impl Policy {
                 Ok(Vote::Yes) => applies = true,
                 Ok(Vote::Abstain) if !self.is_strict => {}
                 Ok(Vote::No | Vote::Abstain) => return Ok(false),
-                Ok(Vote::Unsupported(what)) => {
-                    undecided = Some(Violation::unsupported(what).in_policy(&self.name));
-                }
                 Err(why) => undecided = Some(self.cannot_run(why)),
             }
         }
@@ -130,16 +127,8 @@ impl Policy {
 
     /// Everything in this policy that refuses requests instead of running.
     fn problems(&self) -> Vec<String> {
-        let mut problems = Vec::new();
-        for condition in &self.conditions {
-            match condition {
-                Ok(voter) => {
-                    problems
-                        .extend(voter.condition().unsupported().map(|what| format!("{what} is not built")));
-                }
-                Err(why) => problems.push(why.clone()),
-            }
-        }
+        let mut problems: Vec<String> =
+            self.conditions.iter().filter_map(|condition| condition.as_ref().err().cloned()).collect();
         for profile in &self.profiles {
             problems.extend(profile.executors.iter().filter_map(|executor| executor.as_ref().err().cloned()));
             problems.extend(profile.unsupported.iter().map(|what| format!("{what} is not built")));

@@ -1,11 +1,11 @@
 //! Runs client policies when a client is created, updated, read or deleted.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use keyraft_model::{Client, JsonObject};
 use serde_json::Value;
 
-use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal};
+use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal, source_hosts};
 use crate::{
     Core, Error, RealmView,
     admin::{
@@ -76,9 +76,9 @@ impl Core {
         };
         if let Ok(ip) = request.ip.parse() {
             let hosts: Vec<&String> = policies.conditions().flat_map(Condition::hosts).collect();
-            updater.hosts = tokio::time::timeout(DNS_TIMEOUT, hosts_at(hosts, ip))
+            updater.hosts = tokio::time::timeout(DNS_TIMEOUT, source_hosts::matching(hosts, ip))
                 .await
-                .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))?;
+                .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))??;
         }
         let Some(caller) = actor.auth_details() else { return Ok(updater) };
         // An administrator is a user of this realm or of `master`.
@@ -103,19 +103,6 @@ impl Core {
 /// Runs the policies before a client is read or deleted.
 pub(crate) fn check_access(realm: &RealmView, event: Event<'_>, client: &Client) -> Result<(), Violation> {
     realm.client_policies().run(&Context::new(realm, event, Some(client)), &mut Effects::default())
-}
-
-/// The host names and IP addresses among `hosts` that stand for `ip`.
-async fn hosts_at(hosts: Vec<&String>, ip: IpAddr) -> Vec<String> {
-    let mut matching = Vec::new();
-    for host in hosts {
-        if let Ok(mut found) = tokio::net::lookup_host((host.as_str(), 0)).await
-            && found.any(|address| address.ip().to_canonical() == ip.to_canonical())
-        {
-            matching.push(host.clone());
-        }
-    }
-    matching
 }
 
 impl Updater {

@@ -3,39 +3,23 @@
 use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
 use crate::realm::{client_policies::Context, support::Support};
 
-/// Matching `*.example.com` takes a reverse DNS lookup, whose answer the caller controls.
-const WILDCARD: &str = "a wildcard domain in client-updater-source-host";
-
 pub(super) const PROVIDER: Row = Row {
     id: "client-updater-source-host",
     support: Support::Run,
     keys: &[NEGATIVE_LOGIC, ("trusted-hosts", Support::Run)],
-    build: |config| {
-        let (domains, hosts): (Vec<_>, Vec<_>) =
-            config.list("trusted-hosts")?.into_iter().partition(|host| host.starts_with("*."));
-        Ok(Box::new(SourceHost { hosts, has_wildcard: !domains.is_empty() }))
-    },
+    build: |config| Ok(Box::new(SourceHost(config.list("trusted-hosts")?))),
 };
 
+/// IP addresses, host names and domains such as `*.example.com`.
 #[derive(Debug)]
-struct SourceHost {
-    hosts: Vec<String>,
-    has_wildcard: bool,
-}
+struct SourceHost(Vec<String>);
 
 impl Condition for SourceHost {
     fn vote(&self, cx: &Context<'_>) -> Vote {
-        match cx.updater().map(|updater| self.hosts.iter().any(|host| updater.hosts.contains(host))) {
-            Some(false) if self.has_wildcard => Vote::Unsupported(WILDCARD),
-            is_met => is_met.into(),
-        }
+        cx.updater().map(|updater| self.0.iter().any(|host| updater.hosts.contains(host))).into()
     }
 
     fn hosts(&self) -> &[String] {
-        &self.hosts
-    }
-
-    fn unsupported(&self) -> Option<&'static str> {
-        self.has_wildcard.then_some(WILDCARD)
+        &self.0
     }
 }
