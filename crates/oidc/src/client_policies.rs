@@ -2,6 +2,7 @@
 
 use http::HeaderName;
 use keyraft_core::realm::client_policies::{Context, Effects, Event, Parameters, Violation};
+use keyraft_crypto::jose;
 use keyraft_model::{Client, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -40,7 +41,9 @@ impl<'a> PolicyCheck<'a> {
         }
         let realm = &self.req.realm;
         let parameters: Vec<_> = self.params.iter().collect();
+        let proof = self.req.headers.get(DPOP).and_then(|proof| jose::decode_unverified(proof.to_str().ok()?).ok());
         let cx = Context {
+            proof_algorithm: proof.as_ref().map(|proof| proof.header.alg()),
             scope,
             issuer: &self.req.issuer,
             parameters: Parameters(&parameters),

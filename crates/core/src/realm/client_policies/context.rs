@@ -160,13 +160,15 @@ pub struct Context<'a> {
     pub parameters: Parameters<'a>,
     /// Whether the request has a `DPoP` header.
     pub has_dpop_proof: bool,
+    /// The signature algorithm of that proof.
+    pub proof_algorithm: Option<&'a str>,
 }
 
 impl<'a> Context<'a> {
     /// A context without request parameters.
     pub fn new(realm: &'a RealmView, event: Event<'a>, client: Option<&'a Client>) -> Self {
         let parameters = Parameters::default();
-        Self { realm, event, client, scope: None, issuer: "", parameters, has_dpop_proof: false }
+        Self { realm, event, client, scope: None, issuer: "", parameters, has_dpop_proof: false, proof_algorithm: None }
     }
 
     /// The client, on the events where Keycloak shows it to conditions. They abstain on the others.

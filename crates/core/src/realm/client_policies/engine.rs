@@ -176,6 +176,8 @@ fn condition(reference: &PolicyCondition) -> Compiled<Voter> {
 }
 
 fn profile(own: Result<&[ClientProfile], &String>, name: &str) -> Profile {
+    let is_own = own.is_ok_and(|own| own.iter().any(|profile| profile.name == name));
+    let additions = if is_own { Vec::new() } else { executors::additions(name) };
     let found = own.map_err(String::clone).and_then(|own| {
         let found = own.iter().chain(GLOBAL_PROFILES.iter()).find(|profile| profile.name == name);
         found.ok_or_else(|| format!("the profile '{name}' does not exist"))
@@ -192,7 +194,7 @@ fn profile(own: Result<&[ClientProfile], &String>, name: &str) -> Profile {
             .extend(provider.unsupported(config).map(|what| format!("{what} in the profile {name:?}")));
         (provider.build)(config).map_err(|invalid| format!("in the executor '{id}', {invalid}"))
     });
-    Profile { executors: executors.collect(), unsupported }
+    Profile { executors: executors.chain(additions.into_iter().map(Ok)).collect(), unsupported }
 }
 
 /// One line for each part of the realm's enabled policies that refuses requests instead of running.

@@ -8,6 +8,7 @@ mod client_uris;
 mod client_uris_pattern;
 mod confidential_client;
 mod dpop;
+mod fapi;
 mod intent;
 mod par_content;
 mod pkce;
@@ -23,6 +24,7 @@ mod subject_token;
 mod token_options;
 mod unsupported;
 
+pub(super) use self::fapi::additions;
 pub use self::{auth_flow::selected_flows, intent::IntentCheck};
 use super::{Context, Effects, Event, proposal::Proposal, provider::Provider, violation::Verdict};
 use crate::realm::support::Support;

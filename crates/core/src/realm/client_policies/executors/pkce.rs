@@ -5,7 +5,7 @@ use keyraft_model::client_attribute;
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::realm::{
     client_policies::{
-        Context, Effects, Event,
+        Context, Effects, Event, Parameters,
         proposal::Proposal,
         violation::{Verdict, require},
     },
@@ -40,17 +40,7 @@ impl Executor for Pkce {
     // The endpoints check the form of the challenge and compare the verifier with it.
     fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
         match cx.event {
-            Event::Authorization(request) => {
-                let method = request.effective.get("code_challenge_method");
-                require(method.is_some(), "invalid_request", "Missing parameter: code_challenge_method")?;
-                require(
-                    method == Some("S256"),
-                    "invalid_request",
-                    "Invalid parameter: invalid code_challenge_method",
-                )?;
-                let has_challenge = request.effective.get("code_challenge").is_some();
-                require(has_challenge, "invalid_request", "Missing parameter: code_challenge")
-            }
+            Event::Authorization(request) => require_s256(request.effective),
             Event::CodeGrant => require(
                 // The endpoint drops an over-long verifier, which must not count as one.
                 cx.parameters.get("code_verifier").is_some_and(|verifier| verifier.len() <= MAX_VERIFIER),
@@ -60,4 +50,12 @@ impl Executor for Pkce {
             _ => Ok(()),
         }
     }
+}
+
+/// Requires an S256 challenge in an authorization request.
+pub(super) fn require_s256(request: Parameters<'_>) -> Verdict {
+    let method = request.get("code_challenge_method");
+    require(method.is_some(), "invalid_request", "Missing parameter: code_challenge_method")?;
+    require(method == Some("S256"), "invalid_request", "Invalid parameter: invalid code_challenge_method")?;
+    require(request.get("code_challenge").is_some(), "invalid_request", "Missing parameter: code_challenge")
 }

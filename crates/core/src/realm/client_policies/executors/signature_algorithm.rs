@@ -28,6 +28,7 @@ pub(super) const TOKENS: Row = Row {
                 client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG,
             ],
             admin_attribute: Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG),
+            initial_attribute: Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
         }))
     },
 };
@@ -41,6 +42,7 @@ pub(super) const CIBA_REQUESTS: Row = Row {
             default: default_algorithm(config)?,
             attributes: &[client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG],
             admin_attribute: None,
+            initial_attribute: None,
         }))
     },
 };
@@ -56,6 +58,8 @@ struct SignatureAlgorithm {
     attributes: &'static [&'static str],
     /// An attribute that is checked only at the admin API.
     admin_attribute: Option<&'static str>,
+    /// An attribute that Keycloak ignores, so it is only filled in for a new client.
+    initial_attribute: Option<&'static str>,
 }
 
 impl Executor for SignatureAlgorithm {
@@ -68,6 +72,12 @@ impl Executor for SignatureAlgorithm {
                 }
                 None => proposal.set_attribute(name, self.default),
             }
+        }
+        if let Some(name) = self.initial_attribute
+            && proposal.stored.is_none()
+            && proposal.attribute(name).is_none()
+        {
+            proposal.set_attribute(name, self.default);
         }
         Ok(())
     }
