@@ -33,6 +33,7 @@ pub mod grants;
 pub mod impersonation;
 pub mod inspect;
 pub mod installation;
+mod interaction_id;
 mod introspection;
 mod jwks;
 pub mod key_files;

@@ -52,6 +52,8 @@ enum PushError {
     RealmDisabled,
     #[error("Authentication failed.")]
     Client(ClientAuthError),
+    #[error("Authentication failed.")]
+    Assertion,
     #[error("duplicated parameter")]
     Duplicated,
     #[error("It is not allowed to include request_uri to PAR.")]
@@ -76,13 +78,15 @@ impl PushError {
         match self {
             Self::HttpsRequired => ErrorResponse::https_required(),
             Self::RealmDisabled => ErrorResponse::realm_disabled(),
-            Self::Client(ClientAuthError::Failure(error))
-            | Self::Request(AuthorizeError::Failure(error))
+            Self::Request(AuthorizeError::Failure(error))
             | Self::Proof(ProofError::Failure(error))
             | Self::Failure(error) => ErrorResponse::failure(error),
             Self::Policy(violation) => client_policies::error_response(violation),
             Self::Client(_) => {
                 ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest, self.to_string())
+            }
+            Self::Assertion => {
+                ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, self.to_string())
             }
             Self::Request(AuthorizeError::RedirectUri) => {
                 invalid("Invalid parameter: redirect_uri".to_owned())
@@ -155,7 +159,12 @@ async fn authenticate_client(
     if !req.realm.enabled {
         return Err(PushError::RealmDisabled);
     }
-    client_auth::authenticate(oidc, req, params).await.map_err(PushError::Client)
+    client_auth::authenticate(oidc, req, params).await.map_err(|error| match error {
+        ClientAuthError::Failure(error) => PushError::Failure(error),
+        // Keycloak's `invalid_request` with 401 is kept for secrets. FAPI clients expect RFC 6749 section 5.2.
+        _ if params.get("client_assertion").is_some() => PushError::Assertion,
+        other => PushError::Client(other),
+    })
 }
 
 async fn store(

@@ -31,6 +31,7 @@ use crate::{
     encryption,
     error_response::{ErrorResponse, json, no_store},
     events::{details, event},
+    interaction_id,
     live::{self, ActiveToken, Inactive},
     protection::Unprotected,
     realm_request::RealmRequest,
@@ -146,7 +147,7 @@ impl UserinfoError {
 
 /// Handles a request with the token in a header. A token in the query is ignored.
 pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest) -> Response {
-    respond(&oidc, &req, &Method::GET, Ok(None)).await
+    interaction_id::attach(&req, respond(&oidc, &req, &Method::GET, Ok(None)).await)
 }
 
 /// Handles a request with the token in a header or in the form.
@@ -154,7 +155,7 @@ pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form)
     let mut tokens = form.all("access_token");
     let (token, another) = (tokens.next(), tokens.next());
     let in_form = if another.is_some() { Err(UserinfoError::Duplicate) } else { Ok(token) };
-    respond(&oidc, &req, &Method::POST, in_form).await
+    interaction_id::attach(&req, respond(&oidc, &req, &Method::POST, in_form).await)
 }
 
 type InForm<'a> = Result<Option<&'a str>, UserinfoError>;

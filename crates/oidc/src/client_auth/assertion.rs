@@ -195,12 +195,15 @@ fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Valu
     }
 }
 
-/// Requires this server as the only audience, because another audience could replay the assertion here.
+/// Requires this server as the only audience, because another audience could replay the assertion here. A list may name
+/// it in several ways.
 pub(super) fn check_audience(claims: &Map<String, Value>, expected: &[&str]) -> Result<(), AssertionError> {
+    let is_expected = |audience: &Value| audience.as_str().is_some_and(|text| expected.contains(&text));
     let audience = match claims.get("aud") {
         Some(Value::String(one)) => one.as_str(),
         Some(Value::Array(list)) => match &list[..] {
             [Value::String(one)] => one,
+            [_, _, ..] if list.iter().all(is_expected) => return Ok(()),
             [_, _, ..] => return Err(AssertionError::ManyAudiences),
             _ => return Err(AssertionError::Audience),
         },
@@ -275,6 +278,7 @@ mod tests {
         };
         assert_eq!(check("iss".into()), Ok(()));
         assert_eq!(check(serde_json::json!(["iss/token"])), Ok(()));
+        assert_eq!(check(serde_json::json!(["iss", "iss/token"])), Ok(()));
         assert_eq!(check(serde_json::json!(["iss", "other"])), Err(AssertionError::ManyAudiences));
         for bad in [Value::from("other"), Value::Null, serde_json::json!([]), serde_json::json!([1])] {
             assert_eq!(check(bad), Err(AssertionError::Audience));

@@ -16,6 +16,7 @@ use super::{
     AccessTokenType, GrantedScopes, Hashes, RequestValues, Sources, Subject, TokenBuilder, Use, bearer_type,
     sign,
 };
+use crate::mappers::subject::at_client;
 use crate::notes;
 use crate::resource::Resource;
 
@@ -120,7 +121,10 @@ pub async fn issue(
             state: request.state.filter(|state| !state.is_empty()).map(half),
         };
         let claims = if client.client.is_attribute(client_attribute::ID_TOKEN_AS_DETACHED_SIGNATURE) {
-            builder.detached_signature(random::uuid(), hashes, end)
+            let mut claims = builder.detached_signature(random::uuid(), hashes, end);
+            // No mapper runs, but a pairwise subject must be the one that the token endpoint returns.
+            claims.sub = Some(at_client(realm, request.issuer, client, &user.user.id).into());
+            claims
         } else {
             builder.id_token(random::uuid(), hashes, end)
         };
