@@ -41,7 +41,8 @@ impl<'a> PolicyCheck<'a> {
         }
         let realm = &self.req.realm;
         let parameters: Vec<_> = self.params.iter().collect();
-        let proof = self.req.headers.get(DPOP).and_then(|proof| jose::decode_unverified(proof.to_str().ok()?).ok());
+        let proof =
+            self.req.headers.get(DPOP).and_then(|proof| jose::decode_unverified(proof.to_str().ok()?).ok());
         let cx = Context {
             proof_algorithm: proof.as_ref().map(|proof| proof.header.alg()),
             scope,

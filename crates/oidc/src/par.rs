@@ -51,9 +51,7 @@ enum PushError {
     #[error("realm is disabled")]
     RealmDisabled,
     #[error("Authentication failed.")]
-    Client(ClientAuthError),
-    #[error("Authentication failed.")]
-    Assertion,
+    Client(ErrorCode),
     #[error("duplicated parameter")]
     Duplicated,
     #[error("It is not allowed to include request_uri to PAR.")]
@@ -82,12 +80,7 @@ impl PushError {
             | Self::Proof(ProofError::Failure(error))
             | Self::Failure(error) => ErrorResponse::failure(error),
             Self::Policy(violation) => client_policies::error_response(violation),
-            Self::Client(_) => {
-                ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest, self.to_string())
-            }
-            Self::Assertion => {
-                ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, self.to_string())
-            }
+            Self::Client(code) => ErrorResponse::new(StatusCode::UNAUTHORIZED, *code, self.to_string()),
             Self::Request(AuthorizeError::RedirectUri) => {
                 invalid("Invalid parameter: redirect_uri".to_owned())
             }
@@ -162,8 +155,8 @@ async fn authenticate_client(
     client_auth::authenticate(oidc, req, params).await.map_err(|error| match error {
         ClientAuthError::Failure(error) => PushError::Failure(error),
         // Keycloak's `invalid_request` with 401 is kept for secrets. FAPI clients expect RFC 6749 section 5.2.
-        _ if params.get("client_assertion").is_some() => PushError::Assertion,
-        other => PushError::Client(other),
+        _ if params.get("client_assertion").is_some() => PushError::Client(ErrorCode::InvalidClient),
+        _ => PushError::Client(ErrorCode::InvalidRequest),
     })
 }
 

@@ -5,10 +5,7 @@ use anyhow::Result;
 use http::Method;
 use serde_json::json;
 
-use super::{
-    CLIENT_CREDENTIALS, admin, any_client, authorize, create, enforce, outcome,
-    set_policy,
-};
+use super::{CLIENT_CREDENTIALS, admin, any_client, authorize, create, enforce, outcome, set_policy};
 use crate::{keyraft, shop::Shop};
 
 #[track_caller]

@@ -65,7 +65,9 @@ pub(super) async fn check_intents(
     for intent in &check.effects.intent_checks {
         // Boxed: few realms check intents, and the future of an outbound request is large.
         let checked = Box::pin(intent.run(&oidc.core, &client.client_id)).await;
-        checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(validated.target.clone())), violation))?;
+        checked.map_err(|violation| {
+            AuthorizeError::Policy(Some(Box::new(validated.target.clone())), violation)
+        })?;
     }
     Ok(())
 }

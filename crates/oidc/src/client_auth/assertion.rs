@@ -139,7 +139,7 @@ pub(super) async fn authenticate(
         _ => return Err(ClientAuthError::WrongCredentials),
     };
     let now = oidc.core.sessions.view().await?.now().secs();
-    check_audience(&claims, &audiences(&req.issuer).each_ref().map(String::as_str))?;
+    check_own_audiences(&claims, &audiences(&req.issuer).each_ref().map(String::as_str))?;
     let (jti, lifespan) = check_times(&client.client, &claims, now)?;
     let key = OnceKey {
         kind: OnceKind::ClientAssertion,
@@ -195,15 +195,21 @@ fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Valu
     }
 }
 
-/// Requires this server as the only audience, because another audience could replay the assertion here. A list may name
-/// it in several ways.
+/// Like [`check_audience`], but a list may name this server in several ways, as FAPI 1.0 clients do.
+fn check_own_audiences(claims: &Map<String, Value>, own: &[&str]) -> Result<(), AssertionError> {
+    let is_own = |audience: &Value| audience.as_str().is_some_and(|text| own.contains(&text));
+    match claims.get("aud") {
+        Some(Value::Array(list)) if !list.is_empty() && list.iter().all(is_own) => Ok(()),
+        _ => check_audience(claims, own),
+    }
+}
+
+/// Requires this server as the only audience, because another audience could replay the assertion here.
 pub(super) fn check_audience(claims: &Map<String, Value>, expected: &[&str]) -> Result<(), AssertionError> {
-    let is_expected = |audience: &Value| audience.as_str().is_some_and(|text| expected.contains(&text));
     let audience = match claims.get("aud") {
         Some(Value::String(one)) => one.as_str(),
         Some(Value::Array(list)) => match &list[..] {
             [Value::String(one)] => one,
-            [_, _, ..] if list.iter().all(is_expected) => return Ok(()),
             [_, _, ..] => return Err(AssertionError::ManyAudiences),
             _ => return Err(AssertionError::Audience),
         },
@@ -278,7 +284,6 @@ mod tests {
         };
         assert_eq!(check("iss".into()), Ok(()));
         assert_eq!(check(serde_json::json!(["iss/token"])), Ok(()));
-        assert_eq!(check(serde_json::json!(["iss", "iss/token"])), Ok(()));
         assert_eq!(check(serde_json::json!(["iss", "other"])), Err(AssertionError::ManyAudiences));
         for bad in [Value::from("other"), Value::Null, serde_json::json!([]), serde_json::json!([1])] {
             assert_eq!(check(bad), Err(AssertionError::Audience));

@@ -168,7 +168,16 @@ impl<'a> Context<'a> {
     /// A context without request parameters.
     pub fn new(realm: &'a RealmView, event: Event<'a>, client: Option<&'a Client>) -> Self {
         let parameters = Parameters::default();
-        Self { realm, event, client, scope: None, issuer: "", parameters, has_dpop_proof: false, proof_algorithm: None }
+        Self {
+            realm,
+            event,
+            client,
+            scope: None,
+            issuer: "",
+            parameters,
+            has_dpop_proof: false,
+            proof_algorithm: None,
+        }
     }
 
     /// The client, on the events where Keycloak shows it to conditions. They abstain on the others.

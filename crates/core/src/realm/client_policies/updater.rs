@@ -5,7 +5,9 @@ use std::time::Duration;
 use keyraft_model::{Client, JsonObject};
 use serde_json::Value;
 
-use super::{ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal, source_hosts};
+use super::{
+    ClientChange, Context, Effects, Event, Violation, conditions::Condition, proposal::Proposal, source_hosts,
+};
 use crate::{
     Core, Error, RealmView,
     admin::{

@@ -68,7 +68,8 @@ impl Executor for Requirement {
 /// The endpoint has verified the signature of the request object, and has compared its algorithm with the client's
 /// setting. Without that setting, the algorithm is known only for an object that is sent unencrypted and by value.
 fn require_signature(cx: &Context<'_>) -> Verdict {
-    let setting = cx.client.and_then(|client| client.attribute(client_attribute::REQUEST_OBJECT_SIGNATURE_ALG));
+    let setting =
+        cx.client.and_then(|client| client.attribute(client_attribute::REQUEST_OBJECT_SIGNATURE_ALG));
     let is_signed = setting.is_some_and(|name| FAPI_ALGORITHMS.contains(&name))
         || (cx.parameters.get("request_uri").is_none()
             && cx.parameters.get("request").is_none_or(has_allowed_algorithm));

@@ -89,7 +89,9 @@ impl IntentCheck {
     pub async fn run(&self, core: &Core, client_id: &str) -> Result<(), Violation> {
         let question = json!({ "intent_id": self.intent, "client_id": client_id });
         match core.outbound.post_json::<Answer>(&self.endpoint, UrlSource::Administrator, &question).await {
-            Ok(answer) => require(answer.is_bound, "invalid_request", "The intent is not bound with the client"),
+            Ok(answer) => {
+                require(answer.is_bound, "invalid_request", "The intent is not bound with the client")
+            }
             Err(error) => {
                 tracing::warn!(%error, client_id, "client policy: failed to check an intent");
                 Err(Violation::request("checking intent bound with client failed"))
