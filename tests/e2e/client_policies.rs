@@ -3,6 +3,7 @@
 mod authorization;
 mod conditions;
 mod jwt_grant;
+mod open_banking;
 mod registration;
 mod tokens;
 mod unsupported;
