@@ -27,6 +27,8 @@ pub struct Features {
     pub resource_indicators: bool,
     /// `jwt-authorization-grant`.
     pub jwt_authorization_grant: bool,
+    /// `ciba`: client-initiated backchannel authentication.
+    pub ciba: bool,
     /// `client-auth-federated`: the client authenticator `federated-jwt`.
     pub federated_client_authentication: bool,
     /// `kubernetes-service-accounts`: identity providers of the type `kubernetes`.
@@ -44,6 +46,7 @@ impl Default for Features {
             standard_token_exchange: true,
             resource_indicators: false,
             jwt_authorization_grant: true,
+            ciba: true,
             federated_client_authentication: true,
             kubernetes_service_accounts: true,
             spiffe: false,

@@ -2,6 +2,7 @@
 
 pub mod authz;
 pub mod branding;
+pub mod ciba;
 pub mod client_policies;
 pub(crate) mod fallback_keys;
 pub mod federation;

@@ -277,7 +277,8 @@ pub(crate) fn build_core(
     let hasher = Hasher::start().context("failed to start the password hashing threads")?;
     let outbound =
         Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
-            .context("failed to create the client for outbound requests")?;
+            .context("failed to create the client for outbound requests")?
+            .with_ciba_channel(config.outbound.ciba_channel_uri.clone());
     let copies = DiskCache::open(&config.general.data_dir.join("copies"), &keys);
     let core = Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies);
     core.set_features(config.features);

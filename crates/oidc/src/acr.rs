@@ -182,6 +182,15 @@ pub(crate) fn of_password(realm: &Realm, client: &Client, level: i64) -> String 
     LevelNames::of(realm, client).name_of(level, &[])
 }
 
+/// Returns the `acr` for a CIBA grant: the level that the channel reported, or else 1. Returns `None` if that is below
+/// the client's minimum.
+pub(crate) fn of_backchannel(realm: &Realm, client: &Client, reported: Option<&str>) -> Option<String> {
+    let known = LevelNames::of(realm, client);
+    let level = reported.and_then(|name| known.level(name)).filter(|level| *level >= 0).unwrap_or(1);
+    let names: Vec<String> = reported.map(str::to_owned).into_iter().collect();
+    (Some(level) >= minimum(realm, client)).then(|| known.name_of(level, &names))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

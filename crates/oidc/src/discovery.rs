@@ -55,6 +55,7 @@ pub(crate) fn serve(
     let features = oidc.core.features();
     let switched = [
         (GrantType::UmaTicket, features.authorization),
+        (GrantType::Ciba, features.ciba),
         (GrantType::JwtBearer, features.jwt_authorization_grant),
         (GrantType::TokenExchange, features.standard_token_exchange || features.legacy_token_exchange),
     ];

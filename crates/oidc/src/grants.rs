@@ -1,6 +1,7 @@
 //! The grants, each of which turns a token request into an [`Authorization`](crate::tokens::issue::Authorization).
 
 pub mod authorization_code;
+pub mod ciba;
 pub mod client_credentials;
 pub mod device_code;
 pub mod jwt_bearer;
@@ -26,6 +27,7 @@ use crate::Oidc;
 use crate::error_response::ErrorResponse;
 use crate::realm_request::RealmRequest;
 use crate::tokens::{GrantedScopes, InvalidScope};
+use ciba::CibaGrantError;
 use jwt_bearer::JwtGrantError;
 use token_exchange::ExchangeError;
 
@@ -161,6 +163,8 @@ pub enum GrantError {
     #[error("The requested resource is not matching the original request.")]
     ResourceMismatch,
     #[error(transparent)]
+    Ciba(#[from] CibaGrantError),
+    #[error(transparent)]
     Exchange(#[from] ExchangeError),
     #[error(transparent)]
     Jwt(#[from] JwtGrantError),
@@ -225,6 +229,7 @@ impl GrantError {
             Self::OfflineNotAllowed => ErrorCode::NotAllowed,
             Self::ResourceInvalid | Self::ResourceMismatch => ErrorCode::InvalidTarget,
             Self::ConsentGone | Self::ConsentMissing(_) | Self::Scope(_) => ErrorCode::InvalidScope,
+            Self::Ciba(error) => error.code(),
             Self::Exchange(error) => return error.error_response(),
             Self::Failure(error) => return ErrorResponse::failure(error),
         };

@@ -10,6 +10,7 @@ pub mod authorize;
 mod backchannel;
 pub mod bearer;
 mod broker;
+mod ciba;
 pub mod client_auth;
 pub mod client_descriptions;
 mod client_home;

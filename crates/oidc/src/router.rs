@@ -6,8 +6,8 @@ use axum::routing::{any, get, options, post};
 use crate::cors::{self, allow, preflight};
 use crate::realm_request::RealmRequest;
 use crate::{
-    Oidc, authorize, broker, client_home, device, discovery, introspection, jwks, logout, par, realm_info,
-    revocation, session_iframe, token, uma, unbuilt, userinfo,
+    Oidc, authorize, broker, ciba, client_home, device, discovery, introspection, jwks, logout, par,
+    realm_info, revocation, session_iframe, token, uma, unbuilt, userinfo,
 };
 
 const READ_ONLY: &str = "HEAD, GET, OPTIONS";
@@ -69,6 +69,8 @@ fn protocol() -> Router<Oidc> {
         ("/logout/logout-confirm", get(logout::confirm_directly).post(logout::confirm)),
         ("/logout/backchannel-logout", post(logout::from_upstream)),
         ("/ext/par/request", post(par::push).merge(fixed("HEAD, POST, OPTIONS"))),
+        ("/ext/ciba/auth", post(ciba::authentication::post).merge(fixed("HEAD, POST, OPTIONS"))),
+        ("/ext/ciba/auth/callback", post(ciba::callback::post).merge(fixed("HEAD, POST, OPTIONS"))),
         ("/certs", public(get(jwks::certs), cors::READ)),
         ("/login-status-iframe.html", get(session_iframe::iframe).merge(read())),
         ("/login-status-iframe.html/init", get(session_iframe::init).merge(read())),

@@ -56,6 +56,7 @@ pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
             "JWT_AUTHORIZATION_GRANT" => switches.jwt_authorization_grant,
             "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
             "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
+            "CIBA" => switches.ciba,
             "SPIFFE" => switches.spiffe,
             _ => is_built,
         };
@@ -100,6 +101,7 @@ pub fn providers() -> Vec<Spi> {
     vec![
         Spi { name: "authenticator", providers: authenticators },
         Spi::running("cekmanagement", KeyManagement::ALL.map(KeyManagement::as_str)),
+        Spi::running("ciba-auth-channel", ["ciba-http-auth-channel"]),
         Spi { name: "client-authenticator", providers: client_authenticators },
         Spi::running(
             "client-description-converter",

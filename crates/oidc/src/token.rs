@@ -103,6 +103,11 @@ pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form
             Ok(GrantType::UmaTicket) => {
                 return Ok(Box::pin(grants::uma_ticket::respond(&oidc, &req, &params)).await);
             }
+            Ok(GrantType::Ciba) if !oidc.core.features().ciba => {
+                return Ok(TokenError::from(ParseError::GrantTypeUnsupported)
+                    .error_response()
+                    .into_response());
+            }
             Ok(grant) => grant,
             Err(error) => return Ok(error.error_response().into_response()),
         };
@@ -217,6 +222,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         }
         GrantType::UmaTicket => return Err(ParseError::GrantTypeUnsupported.into()),
         GrantType::DeviceCode => Box::pin(grants::device_code::redeem(cx)).await?,
+        GrantType::Ciba => Box::pin(grants::ciba::redeem(cx, &mut check)).await?,
         GrantType::JwtBearer => Box::pin(grants::jwt_bearer::redeem(cx, &mut check)).await?,
         GrantType::TokenExchange => Box::pin(grants::token_exchange::redeem(cx)).await?,
     };
@@ -256,7 +262,9 @@ fn expects_encrypted_id_token(grant: GrantType, cx: &grants::GrantContext<'_>) -
     }
     match grant {
         // A code's scope is not known yet, and one without `openid` needs no key. An exchange may be for another client.
-        GrantType::AuthorizationCode | GrantType::DeviceCode | GrantType::TokenExchange => false,
+        GrantType::AuthorizationCode | GrantType::DeviceCode | GrantType::Ciba | GrantType::TokenExchange => {
+            false
+        }
         GrantType::RefreshToken => {
             let token = cx.params.get("refresh_token").and_then(|token| jose::decode_unverified(token).ok());
             token.is_some_and(|token| {

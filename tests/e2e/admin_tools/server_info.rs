@@ -38,7 +38,7 @@ async fn server_info_lists_the_features_and_providers_that_run() -> Result<()> {
     );
     assert!(providers.contains(&json!({"groupName": "Social", "name": "GitHub", "id": "github"})));
     if keyraft.is_own() {
-        assert!(disabled.contains(&json!("CIBA")) && !disabled.contains(&json!("WEB_AUTHN")));
+        assert!(disabled.contains(&json!("DOCKER")) && !disabled.contains(&json!("WEB_AUTHN")));
         let authenticators = &info["providers"]["authenticator"]["providers"];
         assert!(authenticators.get("http-basic-authenticator").is_none());
         assert!(authenticators["idp-auto-link"].is_object());

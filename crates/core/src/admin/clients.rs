@@ -6,6 +6,7 @@
 pub(crate) mod access;
 mod authorization;
 mod build;
+mod ciba;
 mod input;
 mod keys;
 mod levels;

@@ -18,7 +18,10 @@ use keyraft_model::{
 };
 use serde_json::{Value, json};
 
-pub(crate) use self::{check::alias_error, mappers::imported_mapper};
+pub(crate) use self::{
+    check::{alias_error, url as check_secure_url},
+    mappers::imported_mapper,
+};
 pub use self::{
     input::{IdentityProviderInput, IdentityProviderMapperInput},
     mappers::{find_mapper, mappers_of},

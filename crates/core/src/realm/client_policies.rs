@@ -20,7 +20,8 @@ mod updater;
 mod violation;
 
 pub use context::{
-    Authorization, ClientChange, Context, Effects, Event, Parameters, ResponseType, SamlAuthnRequest,
+    Authorization, BackchannelRequest, ClientChange, Context, Effects, Event, Parameters, ResponseType,
+    SamlAuthnRequest, SignedClaims,
 };
 pub use descriptions::{Description, descriptions, global_profiles};
 pub use engine::ClientPolicies;

@@ -14,6 +14,7 @@ pub(crate) mod tunnel;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
+use keyraft_crypto::Secret;
 use reqwest::{
     Certificate, Client, Method, RequestBuilder, StatusCode,
     dns::{Addrs, Name, Resolve, Resolving},
@@ -110,6 +111,7 @@ pub enum MailProxy {
 pub struct Outbound {
     guard: Guard,
     recaptcha: RecaptchaUrls,
+    ciba_channel: Option<Secret>,
     // One connection pool per reach: a pooled connection is not checked again.
     public: Client,
     private: Client,
@@ -164,7 +166,7 @@ impl Outbound {
                 );
             }
         }
-        Ok(Self { guard, recaptcha, public, private, local, egress, proxied })
+        Ok(Self { guard, recaptcha, ciba_channel: None, public, private, local, egress, proxied })
     }
 
     /// The proxies and CAs, for connections that are not HTTP.
@@ -180,6 +182,17 @@ impl Outbound {
     /// The operator's base URLs for reCAPTCHA.
     pub fn recaptcha(&self) -> &RecaptchaUrls {
         &self.recaptcha
+    }
+
+    /// Sets the URL of the operator's CIBA authentication channel.
+    #[must_use]
+    pub fn with_ciba_channel(self, ciba_channel: Option<Secret>) -> Self {
+        Self { ciba_channel, ..self }
+    }
+
+    /// The URL of the CIBA authentication channel. Requests to it use [`UrlSource::Operator`].
+    pub fn ciba_channel(&self) -> Option<&str> {
+        self.ciba_channel.as_ref().map(Secret::expose)
     }
 
     /// Fetches a document.

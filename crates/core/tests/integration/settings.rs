@@ -213,7 +213,7 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
     let mapper = |kind: &str| json!({"name": kind, "protocol": "openid-connect", "protocolMapper": kind});
     let realm = json!({
         "realm": "r", "loginTheme": "acme", "accountTheme": "keycloak.v3", "failureFactor": 5,
-        "attributes": {"cibaInterval": "9", "cibaExpiresIn": "120", "failureFactor": "7"},
+        "attributes": {"darkMode": "false", "cibaInterval": "9", "failureFactor": "7"},
         "requiredActions": [
             {"alias": "CONFIGURE_TOTP", "enabled": true, "config": {"add-recovery-codes": "true"}},
             {"alias": "acme-on", "enabled": true}, {"alias": "acme-off", "enabled": false}],
@@ -224,7 +224,7 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
                 {"name": "p", "providerId": "acme-policy", "subType": "anonymous"}]},
         "clients": [{"clientId": "c", "protocolMappers": [mapper("oidc-amr-mapper"), mapper("acme-mapper")],
             "attributes": {"client.secret.rotated": "hunter2", "logoUri": "https://c.example/logo",
-                           "oidc.ciba.grant.enabled": "false"}}]
+                           "oid4vci.enabled": "false"}}]
     });
 
     let report = Fixture::open().await.import(realm).await;
@@ -235,7 +235,7 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
         "\"acme-on\" is not built; it is never triggered",
         "(acme-mapper) is not built; tokens lack its claims",
         "setting loginTheme: pages",
-        "attribute cibaInterval: applies only",
+        "attribute darkMode: pages follow",
         "failureFactor: it contradicts",
     ];
     for (lines, parts) in [(&report.unbuilt, &refused[..]), (&report.ignored, &ignored[..])] {

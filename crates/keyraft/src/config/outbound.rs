@@ -64,6 +64,17 @@ section! {
         /// Default `prefer`. Env `KEYRAFT_OUTBOUND_MAIL_PROXY`.
         mail_proxy: MailProxy = "OUTBOUND_MAIL_PROXY", "prefer";
 
+        /// URL of the HTTP authentication channel, which asks users to approve CIBA requests.
+        ///
+        /// Without it, those requests are answered with 503.
+        ///
+        /// No default. Env `KEYRAFT_OUTBOUND_CIBA_CHANNEL_URI` (`_FILE`), Keycloak's
+        /// `KC_SPI_CIBA_AUTH_CHANNEL__CIBA_HTTP_AUTH_CHANNEL__HTTP_AUTHENTICATION_CHANNEL_URI` and
+        /// `KC_SPI_CIBA_AUTH_CHANNEL_CIBA_HTTP_AUTH_CHANNEL_HTTP_AUTHENTICATION_CHANNEL_URI`.
+        ciba_channel_uri: Option<Secret> = "OUTBOUND_CIBA_CHANNEL_URI"
+            / "KC_SPI_CIBA_AUTH_CHANNEL__CIBA_HTTP_AUTH_CHANNEL__HTTP_AUTHENTICATION_CHANNEL_URI"
+            / "KC_SPI_CIBA_AUTH_CHANNEL_CIBA_HTTP_AUTH_CHANNEL_HTTP_AUTHENTICATION_CHANNEL_URI", "";
+
         /// Base URL for reCAPTCHA verification, such as that of an egress gateway.
         ///
         /// `/recaptcha/api/siteverify` is appended. It receives the realms' reCAPTCHA secrets.

@@ -208,7 +208,11 @@ pub(crate) fn check_transport(client: &Client, sent: Transport) -> Result<(), Re
 }
 
 /// Prevents SSRF: only a `request_uri` that the client registered is fetched.
-fn check_request_uri(req: &RealmRequest, client: &Client, address: &str) -> Result<(), RequestObjectError> {
+pub(crate) fn check_request_uri(
+    req: &RealmRequest,
+    client: &Client,
+    address: &str,
+) -> Result<(), RequestObjectError> {
     let registered = client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default();
     let patterns: Vec<String> =
         registered.split("##").filter(|uri| !uri.is_empty()).map(str::to_owned).collect();

@@ -153,13 +153,19 @@ pub(super) async fn authenticate(
     Ok(client)
 }
 
-/// The issuer, and its token, PAR (RFC 9126 section 2) and introspection endpoints, as in Keycloak.
+/// The issuer, and its token, PAR (RFC 9126 section 2), introspection and CIBA endpoints, as in Keycloak.
 ///
 /// Dynamic back-channel URLs are left out. They follow the `Host` header, so another server could replay an assertion
 /// that was made for it.
-fn audiences(issuer: &str) -> [String; 4] {
+fn audiences(issuer: &str) -> [String; 5] {
     let endpoint = |name: &str| format!("{issuer}/protocol/openid-connect/{name}");
-    [issuer.to_owned(), endpoint("token"), endpoint("ext/par/request"), endpoint("token/introspect")]
+    [
+        issuer.to_owned(),
+        endpoint("token"),
+        endpoint("ext/par/request"),
+        endpoint("token/introspect"),
+        endpoint("ext/ciba/auth"),
+    ]
 }
 
 /// Returns the algorithms that a client may use: the configured one, or else all of this kind.

@@ -64,6 +64,10 @@ impl GrantEvents<'_> {
             GrantType::AuthorizationCode | GrantType::DeviceCode => {
                 details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
             }
+            GrantType::Ciba => {
+                details.insert("consent".to_owned(), "consent_granted".to_owned());
+                details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
+            }
             GrantType::Password => self.of_password(&mut details, true),
             GrantType::ClientCredentials | GrantType::JwtBearer | GrantType::UmaTicket => {
                 details.insert("username".to_owned(), made.username.clone());
@@ -83,8 +87,10 @@ impl GrantEvents<'_> {
 
     /// Emits the error event.
     pub(crate) fn emit_error(&self, client: Option<&ClientView>, error: &TokenError) {
-        // Keycloak emits no event for a bearer-only client.
-        if matches!(error, TokenError::BearerOnly) {
+        // Keycloak emits no event for a bearer-only client, or for the usual answers to a CIBA poll.
+        let is_poll =
+            matches!(error, TokenError::Grant(GrantError::Ciba(error)) if error.event_error().is_none());
+        if is_poll || matches!(error, TokenError::BearerOnly) {
             return;
         }
         let mut details = self.details(client);
@@ -139,6 +145,7 @@ impl GrantEvents<'_> {
             GrantType::Password => EventType::Login,
             GrantType::RefreshToken => EventType::RefreshToken,
             GrantType::DeviceCode => EventType::Oauth2DeviceCodeToToken,
+            GrantType::Ciba => EventType::AuthreqidToToken,
             GrantType::JwtBearer => EventType::JwtAuthorizationGrant,
             GrantType::TokenExchange => EventType::TokenExchange,
             GrantType::UmaTicket => EventType::PermissionToken,
@@ -247,6 +254,7 @@ fn has_reason(error: &TokenError) -> bool {
                     | GrantError::ServiceAccountOff
                     | GrantError::CodeMissing
                     | GrantError::DeviceCodeOfOtherClient
+                    | GrantError::Ciba(_)
                     | GrantError::Exchange(_)
                     | GrantError::ResourceInvalid
                     | GrantError::ResourceMismatch
@@ -315,6 +323,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
         GrantError::Jwt(_) | GrantError::Scope(_) => "invalid_request",
         GrantError::ResourceInvalid | GrantError::ResourceMismatch => "invalid_target",
+        GrantError::Ciba(error) => error.event_error().unwrap_or("invalid_grant"),
         GrantError::Exchange(error) => error.event_error(),
         GrantError::RefreshWithoutProof
         | GrantError::RefreshByOtherKey

@@ -23,7 +23,9 @@ pub(crate) fn before_grant(
         GrantType::Password => Event::PasswordGrant,
         GrantType::RefreshToken => Event::Refresh,
         GrantType::TokenExchange => Event::TokenExchange,
-        GrantType::DeviceCode | GrantType::JwtBearer | GrantType::UmaTicket => return Ok(()),
+        GrantType::Ciba | GrantType::DeviceCode | GrantType::JwtBearer | GrantType::UmaTicket => {
+            return Ok(());
+        }
     };
     check.run(event, scope).map_err(|violation| match disabled(grant, client) {
         Some(error) => error.into(),
@@ -51,7 +53,9 @@ pub(crate) fn after_grant(
         GrantType::ClientCredentials => (None, Event::TokenResponse),
         GrantType::Password => (None, Event::PasswordOrDeviceResponse),
         GrantType::RefreshToken => (None, Event::RefreshResponse),
-        GrantType::JwtBearer | GrantType::TokenExchange | GrantType::UmaTicket => return Ok(()),
+        GrantType::Ciba | GrantType::JwtBearer | GrantType::TokenExchange | GrantType::UmaTicket => {
+            return Ok(());
+        }
     };
     if let Some(event) = redeemed {
         // Keycloak answers `invalid_grant` here, whatever the executor's error code.

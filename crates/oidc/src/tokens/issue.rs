@@ -464,6 +464,7 @@ impl<'a> TokenFactory<'a> {
             | GrantType::Password
             | GrantType::RefreshToken
             | GrantType::DeviceCode
+            | GrantType::Ciba
             | GrantType::UmaTicket => uses_refresh_tokens(self.client),
         }
     }

@@ -14,11 +14,12 @@ pub enum GrantType {
     JwtBearer,
     TokenExchange,
     UmaTicket,
+    Ciba,
 }
 
 impl GrantType {
     /// Every grant, in the order of the discovery document.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::AuthorizationCode,
         Self::ClientCredentials,
         Self::Password,
@@ -27,6 +28,7 @@ impl GrantType {
         Self::JwtBearer,
         Self::TokenExchange,
         Self::UmaTicket,
+        Self::Ciba,
     ];
 
     /// Parses a grant type.
@@ -45,6 +47,7 @@ impl GrantType {
             Self::JwtBearer => "urn:ietf:params:oauth:grant-type:jwt-bearer",
             Self::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
             Self::UmaTicket => "urn:ietf:params:oauth:grant-type:uma-ticket",
+            Self::Ciba => "urn:openid:params:grant-type:ciba",
         }
     }
 
@@ -59,6 +62,7 @@ impl GrantType {
             Self::JwtBearer => "ag",
             Self::TokenExchange => "te",
             Self::UmaTicket => "pg",
+            Self::Ciba => "ci",
         }
     }
 }

@@ -12,6 +12,10 @@ use crate::oauth::token_request::GrantType;
 pub const CLIENT_AUTHENTICATION: [&str; 4] =
     ["private_key_jwt", "client_secret_basic", "client_secret_post", "client_secret_jwt"];
 
+/// The algorithms of signed CIBA requests, which are the asymmetric ones (CIBA Core section 7.1.1).
+pub const CIBA_REQUEST_ALGORITHMS: [&str; 10] =
+    ["PS384", "RS384", "EdDSA", "ES384", "ES256", "RS256", "ES512", "PS256", "PS512", "RS512"];
+
 /// The realm-specific values of a discovery document.
 #[derive(Clone, Debug)]
 pub struct RealmMetadata<'a> {
@@ -86,6 +90,9 @@ pub struct Discovery<'a> {
     pub backchannel_logout_supported: bool,
     pub backchannel_logout_session_supported: bool,
     pub device_authorization_endpoint: String,
+    pub backchannel_token_delivery_modes_supported: [&'static str; 2],
+    pub backchannel_authentication_endpoint: String,
+    pub backchannel_authentication_request_signing_alg_values_supported: [&'static str; 10],
     pub require_pushed_authorization_requests: bool,
     pub pushed_authorization_request_endpoint: String,
     pub authorization_response_iss_parameter_supported: bool,
@@ -186,6 +193,9 @@ impl<'a> Discovery<'a> {
             backchannel_logout_supported: true,
             backchannel_logout_session_supported: true,
             device_authorization_endpoint: server("auth/device"),
+            backchannel_token_delivery_modes_supported: ["poll", "ping"],
+            backchannel_authentication_endpoint: server("ext/ciba/auth"),
+            backchannel_authentication_request_signing_alg_values_supported: CIBA_REQUEST_ALGORITHMS,
             require_pushed_authorization_requests: false,
             pushed_authorization_request_endpoint: server("ext/par/request"),
             authorization_response_iss_parameter_supported: true,
@@ -221,6 +231,6 @@ mod tests {
         assert_eq!(document["prompt_values_supported"][3], "create");
         assert_eq!(document["grant_types_supported"][2], "implicit");
         assert_eq!(document["claims_parameter_supported"], true);
-        assert!(document.get("backchannel_authentication_endpoint").is_none());
+        assert_eq!(document["backchannel_token_delivery_modes_supported"][1], "ping");
     }
 }

@@ -1,6 +1,7 @@
-//! Authentication flows and their bindings, required actions, and the password, OTP and WebAuthn policies.
+//! Authentication flows and their bindings, required actions, and the password, OTP, WebAuthn and CIBA policies.
 
 mod bindings;
+mod ciba_policy;
 mod configs;
 mod editor;
 mod flows;
@@ -35,6 +36,7 @@ pub(super) fn routes() -> Vec<Route> {
         password_policy::routes(),
         otp_policy::routes(),
         webauthn_policy::routes(),
+        ciba_policy::routes(),
         vec![Route::page("authentication/history", Permission::ViewRealm, show_history)],
     ];
     areas.into_iter().flatten().collect()
@@ -57,8 +59,11 @@ pub(super) fn warnings(realm: &RealmView) -> Vec<(String, String)> {
 
 /// Returns the path and the fields of each policy page.
 pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
-    let pages =
-        [(password_policy::PATH, password_policy::fields()), (otp_policy::PATH, otp_policy::fields())];
+    let pages = [
+        (password_policy::PATH, password_policy::fields()),
+        (otp_policy::PATH, otp_policy::fields()),
+        (ciba_policy::PATH, ciba_policy::fields()),
+    ];
     pages.into_iter().chain(webauthn_policy::index()).collect()
 }
 
@@ -72,6 +77,7 @@ fn frame(cx: &Context, lede: impl Into<String>) -> Page {
         cx.link("OTP policy", otp_policy::PATH),
         cx.link("WebAuthn policy", webauthn_policy::TWO_FACTOR),
         cx.link("Passwordless policy", webauthn_policy::PASSWORDLESS),
+        cx.link("CIBA policy", ciba_policy::PATH),
         cx.link("History", "authentication/history"),
     ])
 }

@@ -201,6 +201,7 @@ fn normalize(representation: &ClientInput) -> JsonObject {
 pub(super) fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
     let mut results = levels::validate(realm, client);
     results.extend(session_limits::validate(&realm.settings, client));
+    results.extend(super::ciba::validate(realm, client));
     results.push(access::validate_in_realm(realm, client));
     rules::check(client, results)
 }

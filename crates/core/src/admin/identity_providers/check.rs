@@ -158,7 +158,8 @@ fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
     Ok(())
 }
 
-fn url(view: &RealmView, address: &str, called: &str) -> Result<(), Error> {
+/// Requires an HTTP URL, with TLS where the realm's `sslRequired` asks for it.
+pub(crate) fn url(view: &RealmView, address: &str, called: &str) -> Result<(), Error> {
     let malformed = || invalid(called, format!("The url [{called}] is malformed"));
     let url = Url::parse(address).map_err(|_| malformed())?;
     let host = url.host().filter(|_| matches!(url.scheme(), "http" | "https")).ok_or_else(malformed)?;

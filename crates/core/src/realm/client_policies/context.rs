@@ -56,6 +56,28 @@ pub struct Authorization<'a> {
     pub now: i64,
 }
 
+/// A CIBA authentication request that has passed the endpoint's own checks.
+#[derive(Debug)]
+pub struct BackchannelRequest<'a> {
+    /// Whether it has a `binding_message`.
+    pub has_binding_message: bool,
+    /// Its claims, if it is signed.
+    pub signed: Option<SignedClaims<'a>>,
+    /// The current time in Unix seconds.
+    pub now: i64,
+}
+
+/// The verified claims of a signed CIBA authentication request.
+#[derive(Clone, Copy, Debug)]
+pub struct SignedClaims<'a> {
+    /// All claims, as text.
+    pub all: Parameters<'a>,
+    /// `exp` in Unix seconds.
+    pub exp: Option<i64>,
+    /// `nbf` in Unix seconds.
+    pub nbf: Option<i64>,
+}
+
 /// A SAML `AuthnRequest` whose sender and signature have been checked.
 #[derive(Clone, Copy, Debug)]
 pub struct SamlAuthnRequest<'a> {
@@ -102,6 +124,10 @@ pub enum Event<'a> {
     PushedAuthorization(Parameters<'a>),
     /// A device authorization request.
     DeviceAuthorization,
+    /// A validated CIBA authentication request.
+    BackchannelAuthentication(&'a BackchannelRequest<'a>),
+    /// A CIBA grant with a genuine `auth_req_id`, whether or not the user has decided.
+    BackchannelGrant,
     /// An authorization code grant, before the code is read.
     PreCodeGrant,
     /// An authorization code grant with a valid code.

@@ -1,6 +1,7 @@
 //! The registry of executors, which act on the requests that a policy applies to.
 
 mod auth_flow;
+mod ciba;
 mod client_assertion;
 mod client_authenticator;
 mod client_settings;
@@ -39,6 +40,8 @@ pub(super) type Row = Provider<dyn Executor>;
 
 pub(super) static REGISTRY: [Row; 35] = [
     auth_flow::PROVIDER,
+    ciba::SESSION,
+    ciba::SIGNED_REQUEST,
     client_assertion::AUDIENCE,
     client_assertion::ALGORITHM,
     client_authenticator::PROVIDER,
@@ -71,8 +74,6 @@ pub(super) static REGISTRY: [Row; 35] = [
     token_options::KEEP_REGISTRATION_TOKEN,
     unsupported::HOLDER_OF_KEY,
     unsupported::CA_SUBJECT_DN,
-    unsupported::CIBA_SESSION,
-    unsupported::CIBA_SIGNED_REQUEST,
 ];
 
 pub(super) fn find(id: &str) -> Option<&'static Row> {
@@ -91,11 +92,13 @@ pub(super) trait Executor: std::fmt::Debug + Send + Sync {
     }
 }
 
-/// Whether Keycloak's executors check how the client authenticated on this event.
+/// Whether executors check how the client authenticated on this event. Keycloak's do not check CIBA requests.
 fn checks_client_authentication(event: Event<'_>) -> bool {
     matches!(
         event,
         Event::CodeGrant
+            | Event::BackchannelAuthentication(_)
+            | Event::BackchannelGrant
             | Event::ClientCredentialsGrant
             | Event::Refresh
             | Event::Revocation

@@ -57,6 +57,10 @@ pub const ATTRIBUTES: &[Settings] = &[
         client_attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED,
         client_attribute::OAUTH2_DEVICE_CODE_LIFESPAN,
         client_attribute::OAUTH2_DEVICE_POLLING_INTERVAL,
+        client_attribute::OIDC_CIBA_GRANT_ENABLED,
+        client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE,
+        client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT,
+        client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG,
     ]),
     // Tokens and sessions.
     Settings::run(&[
@@ -103,11 +107,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         IfTrue,
         "it gets no tokens",
     ),
-    Settings::refuses(
-        &[client_attribute::OIDC_CIBA_GRANT_ENABLED],
-        IfTrue,
-        "its requests for that grant are refused",
-    ),
     Settings::refuses(&["external.token.enabled"], IfTrue, "it gets no tokens of identity providers"),
     Settings::refuses(&["oid4vci.enabled"], IfTrue, "it gets no verifiable credentials"),
     Settings::refuses(
@@ -127,13 +126,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         "the client policy decides about rotation, and an expired secret is refused",
     ),
     Settings::harmless(
-        &[
-            client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE,
-            client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT,
-            client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG,
-            "external.token.idp",
-            "oid4vci.attester_trust_idps",
-        ],
+        &["external.token.idp", "oid4vci.attester_trust_idps"],
         Never,
         "applies only to a grant or an endpoint that is refused",
     ),

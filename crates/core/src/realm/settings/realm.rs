@@ -10,7 +10,6 @@ use super::{
 
 const DISPLAY_NAME_HTML: &str = "pages show displayName as plain text";
 const NO_ENDPOINTS: &str = "its endpoints are not served";
-const CIBA: &str = "applies only to the CIBA grant, which is refused";
 const OBSOLETE: &str = "Keycloak no longer uses it";
 
 /// The `displayNameHtml` of a new `master` realm.
@@ -263,6 +262,10 @@ pub const ATTRIBUTES: &[Settings] = &[
         "defaultSignatureAlgorithm",
         realm_attribute::REUSABLE_OTP_CODE,
         "organizationsEnabled",
+        realm_attribute::CIBA_TOKEN_DELIVERY_MODE,
+        realm_attribute::CIBA_EXPIRES_IN,
+        realm_attribute::CIBA_INTERVAL,
+        realm_attribute::CIBA_USER_HINT,
         realm_attribute::CLIENT_POLICIES,
         realm_attribute::CLIENT_PROFILES,
         realm_attribute::BROWSER_HEADER_PREFIX,
@@ -272,10 +275,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         Never,
         "as in Keycloak, these links last for actionTokenGeneratedByAdminLifespan or as long as the request says",
     ),
-    Settings::harmless(&[realm_attribute::CIBA_TOKEN_DELIVERY_MODE], Unless(&["poll"]), CIBA),
-    Settings::harmless(&[realm_attribute::CIBA_EXPIRES_IN], Unless(&["120"]), CIBA),
-    Settings::harmless(&[realm_attribute::CIBA_INTERVAL], Unless(&["5"]), CIBA),
-    Settings::harmless(&[realm_attribute::CIBA_USER_HINT], Unless(&["login_hint"]), CIBA),
     Settings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
     Settings::run(&["adminPermissionsEnabled"]),

@@ -9,7 +9,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -20,12 +20,14 @@ const LEGACY_EXCHANGE: &str = "token-exchange";
 const STANDARD_EXCHANGE: &str = "token-exchange-standard";
 const RESOURCE_INDICATORS: &str = "resource-indicators";
 const JWT_GRANT: &str = "jwt-authorization-grant";
+const CIBA: &str = "ciba";
 const FEDERATED_CLIENTS: &str = "client-auth-federated";
 const KUBERNETES: &str = "kubernetes-service-accounts";
 const SPIFFE: &str = "spiffe";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 9] = [
+const OF_CORE: [&str; 10] = [
     JWT_GRANT,
+    CIBA,
     FEDERATED_CLIENTS,
     KUBERNETES,
     SPIFFE,
@@ -74,6 +76,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         standard_token_exchange: state(STANDARD_EXCHANGE).unwrap_or(true),
         resource_indicators: state(RESOURCE_INDICATORS).unwrap_or(false),
         jwt_authorization_grant: state(JWT_GRANT).unwrap_or(true),
+        ciba: state(CIBA).unwrap_or(true),
         federated_client_authentication: state(FEDERATED_CLIENTS).unwrap_or(true),
         kubernetes_service_accounts: state(KUBERNETES).unwrap_or(true),
         spiffe: state(SPIFFE).unwrap_or(is_preview),
@@ -91,6 +94,7 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (STANDARD_EXCHANGE, "disabled", !features.standard_token_exchange),
         (RESOURCE_INDICATORS, "enabled", features.resource_indicators),
         (JWT_GRANT, "disabled", !features.jwt_authorization_grant),
+        (CIBA, "disabled", !features.ciba),
         (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),
         (KUBERNETES, "disabled", !features.kubernetes_service_accounts),
         (SPIFFE, "enabled", features.spiffe),

@@ -14,7 +14,8 @@ use crate::{
 const OPTIONS: &str = include_str!("../../../../../tests/fixtures/keycloak-options.txt");
 
 /// Provider options in both dash styles, with and without a setting.
-const SPI: [&str; 4] = [
+const SPI: [&str; 5] = [
+    "spi-ciba-auth-channel--ciba-http-auth-channel--http-authentication-channel-uri",
     "spi-theme--static-max-age",
     "spi-theme-static-max-age",
     "spi-connections-http-client--default--proxy-mappings",

@@ -8,6 +8,7 @@ use keyraft_core::realm::{
 };
 use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use keyraft_model::{Client, Flow, JsonObject, client_attribute as names};
+use keyraft_wire::oidc::discovery::CIBA_REQUEST_ALGORITHMS;
 
 use super::{
     below, branding, client_path, frame, is_management, saml,
@@ -129,6 +130,7 @@ pub(super) fn groups(flows: &[Flow]) -> Groups {
         ("Signatures", signatures()),
         ("Encryption", encryption()),
         ("Authorization requests", requests()),
+        ("Backchannel authentication (CIBA)", backchannel()),
         ("Authentication", authentication(flows)),
         ("Compatibility", compatibility()),
     ]
@@ -234,6 +236,24 @@ fn requests() -> Vec<Field> {
         algorithm(names::REQUEST_OBJECT_SIGNATURE_ALG, "Request object signature", "Any"),
         Field::lines(attribute(names::REQUEST_URIS), "Request URIs")
             .hint("The URLs from which Keyraft may fetch request objects, one on each line."),
+    ]
+}
+
+fn backchannel() -> Vec<Field> {
+    let modes = [("", "Realm's mode"), ("poll", "Poll"), ("ping", "Ping")];
+    let mut algorithms = CIBA_REQUEST_ALGORITHMS;
+    algorithms.sort_unstable();
+    let algorithms =
+        std::iter::once(Choice::new("", "No signed requests")).chain(algorithms.map(Choice::from));
+    vec![
+        Field::select(attribute(names::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE), "Token delivery mode", modes),
+        Field::text(attribute(names::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT), "Notification endpoint")
+            .hint("The URL that is called in the ping mode when the user has decided."),
+        Field::select(
+            attribute(names::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG),
+            "Authentication request signature",
+            algorithms,
+        ),
     ]
 }
 

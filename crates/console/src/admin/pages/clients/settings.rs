@@ -183,6 +183,8 @@ fn grants() -> Vec<Field> {
             "Device authorization grant",
         )
         .hint("Users enter a code on another device."),
+        Field::toggle(attribute(names::OIDC_CIBA_GRANT_ENABLED), "CIBA grant")
+            .hint("A confidential client names a user, who approves the sign-in on their own device."),
         Field::toggle(attribute(names::STANDARD_TOKEN_EXCHANGE_ENABLED), "Token exchange")
             .hint("A confidential client exchanges a user's token for another one (RFC 8693)."),
         Field::toggle(attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED), "JWT authorization grant")

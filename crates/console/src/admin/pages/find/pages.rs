@@ -39,6 +39,7 @@ const OTHERS: &[Entry] = &[
     ("OTP policy", "authentication/otp-policy", "totp"),
     ("WebAuthn policy", "authentication/webauthn-policy", "fido"),
     ("Passwordless policy", "authentication/webauthn-passwordless-policy", "passkeys webauthn fido"),
+    ("CIBA policy", "authentication/ciba-policy", "backchannel"),
     ("Login settings", "settings/login", "registration"),
     ("Email settings", "settings/email", "smtp"),
     ("Token settings", "settings/tokens", "lifespan"),

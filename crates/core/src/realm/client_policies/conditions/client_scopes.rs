@@ -34,6 +34,8 @@ impl Condition for ClientScopes {
             cx.event,
             Event::Authorization(_)
                 | Event::PushedAuthorization(_)
+                | Event::BackchannelAuthentication(_)
+                | Event::BackchannelGrant
                 | Event::CodeGrant
                 | Event::ClientCredentialsGrant
                 | Event::TokenResponse

@@ -59,7 +59,9 @@ impl Executor for Dpop {
                 effects.bind_refresh_token_only = true;
                 require(cx.has_dpop_proof, "invalid_dpop_proof", MISSING)
             }
-            Event::Userinfo => require(cx.has_dpop_proof, "invalid_dpop_proof", MISSING),
+            Event::Userinfo | Event::BackchannelGrant => {
+                require(cx.has_dpop_proof, "invalid_dpop_proof", MISSING)
+            }
             Event::Revocation => {
                 effects.revocation_needs_dpop = true;
                 Ok(())

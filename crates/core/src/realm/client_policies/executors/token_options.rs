@@ -43,6 +43,7 @@ impl Executor for TokenOption {
                 | Event::Refresh
                 | Event::PasswordGrant
                 | Event::ClientCredentialsGrant
+                | Event::BackchannelGrant
                 | Event::DeviceGrant,
             ) => effects.lightweight_access_token = true,
             (Self::KeepRefreshToken, Event::RefreshResponse) => effects.omit_refresh_token = true,

@@ -1,4 +1,4 @@
-//! Executors that need mutual TLS, CIBA or an Open Banking intent service. Each refuses by name where it would
+//! Executors that need mutual TLS or an Open Banking intent service. Each refuses by name where it would
 //! have acted.
 
 use keyraft_model::client_attribute;
@@ -13,8 +13,6 @@ use crate::realm::{
     support::Support,
 };
 
-const CIBA_ONLY: Support = Support::Harmless("it acts only on CIBA requests, which are not served");
-
 pub(super) const HOLDER_OF_KEY: Row = Row {
     id: "holder-of-key-enforcer",
     support: Support::Refuses,
@@ -28,21 +26,6 @@ pub(super) const CA_SUBJECT_DN: Row = Row {
     keys: &[("ca-subject-dn", Support::Refuses), ("enforced", Support::Refuses)],
     build: |_| Ok(Box::new(Unsupported { id: "tls-client-auth-ca-subject-dn", applies: stores_x509_client })),
 };
-
-pub(super) const CIBA_SESSION: Row =
-    Row { id: "secure-ciba-session", support: CIBA_ONLY, keys: &[], build: |_| Ok(Box::new(CibaOnly)) };
-
-pub(super) const CIBA_SIGNED_REQUEST: Row = Row {
-    id: "secure-ciba-signed-authn-req",
-    support: CIBA_ONLY,
-    keys: &[("available-period", CIBA_ONLY)],
-    build: |_| Ok(Box::new(CibaOnly)),
-};
-
-#[derive(Debug)]
-struct CibaOnly;
-
-impl Executor for CibaOnly {}
 
 #[derive(Debug)]
 struct Unsupported {
@@ -87,6 +70,7 @@ impl Executor for HolderOfKey {
             | Event::ClientCredentialsGrant
             | Event::PasswordGrant
             | Event::DeviceGrant
+            | Event::BackchannelGrant
             | Event::Refresh
             | Event::TokenExchange
             | Event::JwtGrant(_)

@@ -1,0 +1,67 @@
+//! The realm's CIBA policy.
+
+use keyraft_core::realm::ciba::{CibaPolicy, MAX_SECS};
+use keyraft_model::{
+    Client,
+    realm_attribute::{CIBA_EXPIRES_IN, CIBA_INTERVAL, CIBA_TOKEN_DELIVERY_MODE},
+};
+
+use super::frame;
+use crate::admin::prelude::*;
+
+pub(super) const PATH: &str = "authentication/ciba-policy";
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::edit(PATH, Permission::ViewRealm, Permission::ManageRealm, edit).fresh().api(["GET", "PATCH"]),
+    ]
+}
+
+pub(super) fn fields() -> Vec<Field> {
+    let key = |name: &str| Field::key_in("attributes", name);
+    let modes = [("poll", "Poll"), ("ping", "Ping")];
+    vec![
+        Field::radios(key(CIBA_TOKEN_DELIVERY_MODE), "Token delivery mode", modes)
+            .hint(
+                "With ping, a client is notified when the user has decided. A client can have its own mode.",
+            )
+            .required(),
+        Field::duration(key(CIBA_EXPIRES_IN), "Request lifespan")
+            .hint("The time that the user has to decide. A client can request less.")
+            .required(),
+        Field::duration(key(CIBA_INTERVAL), "Polling interval")
+            .hint("The time that a client must wait between its token requests.")
+            .required(),
+    ]
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let any_client = Client::default();
+    let policy = CibaPolicy::of(&cx.realm.settings, &any_client);
+    let mode = if policy.is_ping { "ping" } else { "poll" };
+    let current = json!({"attributes": {
+        CIBA_TOKEN_DELIVERY_MODE: mode,
+        CIBA_EXPIRES_IN: policy.expires_in.to_string(),
+        CIBA_INTERVAL: policy.interval.to_string(),
+    }});
+    let form = Form::edit(current).fields(fields()).map_body(|body| {
+        for (name, least) in [(CIBA_EXPIRES_IN, 1), (CIBA_INTERVAL, 0)] {
+            let secs = body["attributes"][name].as_str().and_then(|text| text.parse::<i64>().ok());
+            if secs.is_some_and(|secs| !(least..=MAX_SECS).contains(&secs)) {
+                return Err(invalid(name, format!("Use {least} to {MAX_SECS} seconds.")));
+            }
+        }
+        Ok(body)
+    });
+    let mut page =
+        frame(&cx, "This policy applies when a client asks a user to sign in on another device (CIBA).");
+    if cx.core.outbound.ciba_channel().is_none() {
+        page = page
+            .detail("This server has no authentication channel. Set outbound.ciba_channel_uri to use CIBA.");
+    }
+    form.serve(&cx, page, async |submission| {
+        super::patch_realm(&cx, &submission).await?;
+        Ok(cx.saved())
+    })
+    .await
+}

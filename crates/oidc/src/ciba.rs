@@ -1,0 +1,41 @@
+//! Client-initiated backchannel authentication (OpenID Connect CIBA Core 1.0), in the poll and ping modes.
+//!
+//! A client names a user in an [`authentication`] request, which is passed to the operator's authentication
+//! [`channel`]. That service asks the user and reports the decision to the [`callback`]. The client then redeems its
+//! `auth_req_id` ([`crate::grants::ciba`]).
+//!
+//! A request waits in the replicated map of the device grant, under keys that no device code or user code can have.
+
+pub(crate) mod authentication;
+pub(crate) mod callback;
+mod channel;
+mod request;
+mod signed_request;
+mod ticket;
+
+use axum::response::Response;
+use keyraft_core::{Error, RealmView, UserRecord};
+
+pub(crate) use ticket::Ticket;
+
+use crate::{Oidc, realm_request::RealmRequest};
+
+/// The note of an approval with the `acr` that the channel reported.
+pub(crate) const ACR_NOTE: &str = "ciba_acr";
+/// The note of a request in the ping mode, with its sealed [`ticket::Ping`].
+const PING_NOTE: &str = "ciba_ping";
+
+/// Whether brute-force detection has locked the user out.
+pub(crate) async fn is_locked_out(oidc: &Oidc, realm: &RealmView, user: &UserRecord) -> Result<bool, Error> {
+    if !realm.brute_force_protected {
+        return Ok(false);
+    }
+    let view = oidc.core.sessions.view().await?;
+    Ok(view.failures(&realm.id, &user.user.id).is_some_and(|failures| view.now() < failures.not_before))
+}
+
+/// Returns the response of both endpoints if the feature `ciba` is disabled.
+fn hidden(oidc: &Oidc, req: &RealmRequest) -> Option<Response> {
+    let is_off = !oidc.core.features().ciba;
+    is_off.then(|| keyraft_web::failure::no_page(&req.headers, req.id, "HTTP 404 Not Found"))
+}

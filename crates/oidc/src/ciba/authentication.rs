@@ -1,0 +1,281 @@
+//! `POST /realms/{realm}/protocol/openid-connect/ext/ciba/auth` (CIBA Core section 7): starts the authentication of a
+//! user on their own device.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::State,
+    response::{IntoResponse, Response},
+};
+use http::StatusCode;
+use keyraft_cluster::command::{DeviceDecision, StartDevice};
+use keyraft_cluster::session::Notes;
+use keyraft_core::{
+    ClientView, Error, UserRecord,
+    auth::eligibility,
+    realm::{
+        ciba::CibaPolicy,
+        client_policies::{BackchannelRequest, Event, Parameters, SignedClaims, Violation},
+    },
+    services::outbound::UrlSource,
+};
+use keyraft_model::{DurationMs, EventType, UnixMs};
+use keyraft_web::Form;
+use keyraft_wire::oauth::{ErrorCode, Params, scope};
+use serde_json::{Value, json};
+
+use super::{
+    PING_NOTE, Ticket,
+    channel::{self, ChannelToken},
+    request::{self, Options, ParameterError},
+    signed_request::{self, SignedRequest, SignedRequestError},
+    ticket::{Ping, decision_key},
+};
+use crate::{
+    Oidc,
+    client_auth::{self, ClientAuthError},
+    client_policies::{self, PolicyCheck},
+    error_response::{self, ErrorResponse, no_store},
+    events,
+    realm_request::RealmRequest,
+    tokens::{GrantedScopes, InvalidScope},
+};
+
+/// An error of the backchannel authentication endpoint. The messages are sent to the client.
+#[derive(Debug, thiserror::Error)]
+enum Refusal {
+    #[error("https is required")]
+    HttpsRequired,
+    #[error("realm is disabled")]
+    RealmDisabled,
+    #[error(transparent)]
+    Client(#[from] ClientAuthError),
+    #[error("Bearer-only not allowed")]
+    BearerOnly,
+    #[error("Client not allowed OIDC CIBA Grant")]
+    Off,
+    /// Anyone could otherwise probe for usernames and flood users with prompts.
+    #[error("invalid client access type: public")]
+    PublicClient,
+    #[error(transparent)]
+    Signed(#[from] SignedRequestError),
+    #[error(transparent)]
+    Parameter(#[from] ParameterError),
+    #[error(transparent)]
+    Scope(#[from] InvalidScope),
+    #[error(transparent)]
+    Policy(#[from] Violation),
+    #[error("Failed to send authentication request")]
+    ChannelUnreachable,
+    #[error("Unexpected response from authentication device")]
+    ChannelRefused,
+    #[error("internal error")]
+    Failure(#[from] Error),
+}
+
+impl Refusal {
+    fn response(&self) -> ErrorResponse {
+        let (status, code) = match self {
+            Self::HttpsRequired => return ErrorResponse::https_required(),
+            Self::RealmDisabled => return ErrorResponse::realm_disabled(),
+            Self::Failure(error) | Self::Client(ClientAuthError::Failure(error)) => {
+                return ErrorResponse::failure(error);
+            }
+            Self::Client(error) => {
+                return ErrorResponse { status: StatusCode::UNAUTHORIZED, ..error.error_response() };
+            }
+            Self::Policy(violation) => return client_policies::error_response(violation),
+            Self::BearerOnly => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient),
+            Self::Off => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidGrant),
+            Self::PublicClient => (StatusCode::BAD_REQUEST, ErrorCode::InvalidClient),
+            Self::Signed(_) => (StatusCode::BAD_REQUEST, ErrorCode::InvalidRequest),
+            Self::Parameter(error) => (StatusCode::BAD_REQUEST, error.code()),
+            Self::Scope(_) => (StatusCode::BAD_REQUEST, ErrorCode::InvalidScope),
+            Self::ChannelUnreachable | Self::ChannelRefused => {
+                (StatusCode::SERVICE_UNAVAILABLE, ErrorCode::ServerError)
+            }
+        };
+        ErrorResponse::new(status, code, self.to_string())
+    }
+
+    /// Emits the error event, for the errors that have one in Keycloak.
+    fn emit(&self, oidc: &Oidc, req: &RealmRequest, form: &Params, client: Option<&ClientView>) {
+        let (kind, client) = (EventType::LoginError, client.map(|view| &view.client));
+        let (error_name, reason) = match self {
+            Self::Policy(violation) => {
+                let client_id = client.map(|client| client.client_id.as_str());
+                client_policies::emit(oidc, req, kind, client_id, violation);
+                return;
+            }
+            Self::Client(error) => (error.event_error(), None),
+            Self::Off => ("not_allowed".to_owned(), None),
+            Self::PublicClient => ("invalid_client".to_owned(), Some(self.to_string())),
+            Self::Signed(_) => ("invalid_request".to_owned(), Some(self.to_string())),
+            _ => return,
+        };
+        events::ErrorEvent { kind, client, error_name, reason }.emit_event(oidc, req, form);
+    }
+}
+
+/// Handles an authentication request.
+pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
+    if let Some(response) = super::hidden(&oidc, &req) {
+        return response;
+    }
+    let form = Params::new(form.into_pairs());
+    let mut client = None;
+    match Box::pin(acknowledge(&oidc, &req, &form, &mut client)).await {
+        Ok(body) => no_store(error_response::json(StatusCode::OK, body.to_string())),
+        Err(refusal) => {
+            refusal.emit(&oidc, &req, &form, client.as_deref());
+            refusal.response().into_response()
+        }
+    }
+}
+
+/// Validates and starts the request, and returns the response's body. `known` receives the authenticated client.
+async fn acknowledge(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    form: &Params,
+    known: &mut Option<Arc<ClientView>>,
+) -> Result<Value, Refusal> {
+    if !req.is_secure_enough() {
+        return Err(Refusal::HttpsRequired);
+    }
+    if !req.realm.enabled {
+        return Err(Refusal::RealmDisabled);
+    }
+    let view: &ClientView = known.insert(client_auth::authenticate(oidc, req, form).await?);
+    let client = &view.client;
+    let policy = CibaPolicy::of(&req.realm.settings, client);
+    if client.bearer_only {
+        return Err(Refusal::BearerOnly);
+    }
+    if !policy.is_enabled {
+        return Err(Refusal::Off);
+    }
+    if client.public_client {
+        return Err(Refusal::PublicClient);
+    }
+    if form.has_duplicates() {
+        return Err(ParameterError::Duplicated.into());
+    }
+    let now = oidc.core.sessions.view().await?.now();
+    let signed = signed_request::read(oidc, req, client, form, now.secs()).await?;
+    let params = request::merge(form, signed.as_ref().map(|signed| &signed.claims));
+    let user = find_user(oidc, req, view, request::login_hint(&params, &policy)?).await?;
+    let requested = request::bounded(&params, "scope")?.ok_or(ParameterError::Missing("scope"))?;
+    let scopes = GrantedScopes::request(&req.realm, view, Some(requested))?;
+    let options = Options::read(&params, &policy)?;
+    run_policies(&mut PolicyCheck::new(req, client, form), signed.as_ref(), &options, requested, now)?;
+
+    let expires = now.plus(DurationMs::from_secs(options.expires_in));
+    let ticket =
+        Ticket::new(&req.realm.id, (client.id.clone(), user.user.id.clone()), scopes.all(), expires)?;
+    let message = channel::message(client, &user.user.username, &shown(requested, &scopes), &options);
+    let token = ChannelToken::sign(&oidc.core, req, client, &ticket, now).await?;
+    let auth_req_id = start(oidc, req, &ticket, (&policy, &options), (&token, &message)).await?;
+    let mut body = json!({"auth_req_id": auth_req_id, "expires_in": options.expires_in});
+    if policy.interval > 0 {
+        body["interval"] = policy.interval.into();
+    }
+    Ok(body)
+}
+
+/// Returns the user with this username or email address, if they could get tokens from the client.
+async fn find_user(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &ClientView,
+    hint: &str,
+) -> Result<Arc<UserRecord>, Refusal> {
+    let user = oidc.core.find_user(&req.realm, hint).await?.ok_or(ParameterError::User)?;
+    let reloaded = oidc.core.realm_with_memberships(&req.realm, &user).await?;
+    let realm = reloaded.as_ref().unwrap_or(&req.realm);
+    let may_sign_in = eligibility::check(realm, client, &user).is_ok()
+        && !super::is_locked_out(oidc, realm, &user).await?
+        && oidc.core.check_client_access(realm, &client.client, &user).await?.is_ok();
+    if may_sign_in { Ok(user) } else { Err(ParameterError::User.into()) }
+}
+
+fn run_policies(
+    check: &mut PolicyCheck<'_>,
+    signed: Option<&SignedRequest>,
+    options: &Options<'_>,
+    scope: &str,
+    now: UnixMs,
+) -> Result<(), Violation> {
+    let claims: Vec<_> = signed.into_iter().flat_map(|signed| signed.claims.iter()).collect();
+    let request = BackchannelRequest {
+        has_binding_message: options.binding_message.is_some(),
+        signed: signed.map(|signed| SignedClaims {
+            all: Parameters(&claims),
+            exp: signed.times.exp,
+            nbf: signed.times.nbf,
+        }),
+        now: now.secs(),
+    };
+    check.run(Event::BackchannelAuthentication(&request), Some(scope))
+}
+
+/// Returns the scope for the channel: the requested one, then the default scopes that a consent screen would show.
+fn shown(requested: &str, scopes: &GrantedScopes<'_>) -> String {
+    let mut shown = requested.to_owned();
+    for other in scopes.iter().filter(|other| other.is_on_consent_screen()) {
+        if !scope::contains(requested, &other.name) {
+            shown.push(' ');
+            shown.push_str(&other.name);
+        }
+    }
+    shown
+}
+
+/// Stores the request and passes it to the channel. Returns the `auth_req_id`.
+async fn start(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    ticket: &Ticket,
+    (policy, options): (&CibaPolicy<'_>, &Options<'_>),
+    (token, message): (&str, &Value),
+) -> Result<String, Refusal> {
+    let (core, realm) = (&oidc.core, &req.realm.id);
+    let Some(url) = core.outbound.ciba_channel() else {
+        tracing::warn!("refused a CIBA request, because outbound.ciba_channel_uri is not set");
+        return Err(Refusal::ChannelUnreachable);
+    };
+    let auth_req_id = ticket.seal(core, realm)?;
+    let mut notes = Notes::new();
+    if let Some(token) = options.notification_token {
+        let ping = Ping { auth_req_id: auth_req_id.clone(), token: token.to_owned() };
+        notes.insert(PING_NOTE.to_owned(), ping.seal(core, realm)?);
+    }
+    let start = StartDevice {
+        realm: realm.clone(),
+        user_code: decision_key(&ticket.id),
+        device_code: ticket.poll_key(),
+        client: ticket.client.clone(),
+        scope: String::new(),
+        notes,
+        lifespan: DurationMs::from_secs(options.expires_in),
+        interval: DurationMs::from_secs(policy.interval),
+    };
+    // Stored first, because the channel may call back before it responds.
+    if !core.sessions.start_device(start).await? {
+        return Err(Error::Busy.into());
+    }
+    let refusal = match channel::post(core, (url, UrlSource::Operator), token, message).await {
+        Ok(StatusCode::CREATED) => return Ok(auth_req_id),
+        Ok(status) => {
+            tracing::warn!(%status, "the CIBA authentication channel did not answer 201");
+            Refusal::ChannelRefused
+        }
+        Err(error) => {
+            tracing::warn!(%error, "failed to reach the CIBA authentication channel");
+            Refusal::ChannelUnreachable
+        }
+    };
+    // A late callback must not send a ping for a request that the client was told has failed.
+    core.sessions.decide_device(realm, decision_key(&ticket.id), DeviceDecision::Deny).await?;
+    Err(refusal)
+}

@@ -1,0 +1,110 @@
+//! Keycloak's HTTP authentication channel: the request that it gets, and the bearer token that it calls back with.
+
+use std::sync::Arc;
+
+use http::{HeaderValue, StatusCode, header};
+use keyraft_core::{
+    Core, Error, RealmView,
+    services::outbound::{OutboundError, UrlSource},
+};
+use keyraft_crypto::jose::{self, HeaderFields};
+use keyraft_crypto::keys::Algorithm;
+use keyraft_model::{Client, UnixMs, UserId};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::{Ticket, request::Options};
+use crate::{realm_request::RealmRequest, tokens::Use};
+
+const BEARER: &str = "Bearer";
+
+/// The claims of the channel's bearer token, which are Keycloak's.
+///
+/// They would also pass as an access token of a user who has approved nothing yet. The header therefore has no `typ`,
+/// which every other kind of token needs ([`crate::tokens::verify`]).
+#[derive(Serialize, Deserialize)]
+pub(super) struct ChannelToken {
+    exp: i64,
+    iat: i64,
+    /// The request's id.
+    pub(super) jti: String,
+    iss: String,
+    aud: String,
+    pub(super) sub: UserId,
+    typ: String,
+    /// The `client_id` of the request's client.
+    pub(super) azp: String,
+}
+
+impl ChannelToken {
+    /// Signs the token for a request, with the algorithm of the client's access tokens.
+    pub(super) async fn sign(
+        core: &Core,
+        req: &RealmRequest,
+        client: &Client,
+        ticket: &Ticket,
+        now: UnixMs,
+    ) -> Result<String, Error> {
+        let realm: Arc<RealmView> =
+            core.with_signing_key(&req.realm, Use::AccessToken.algorithm(&req.realm, client)).await?;
+        let claims = Self {
+            exp: ticket.expires.secs(),
+            iat: now.secs(),
+            jti: ticket.id.clone(),
+            iss: req.issuer.clone(),
+            aud: req.issuer.clone(),
+            sub: ticket.user.clone(),
+            typ: BEARER.to_owned(),
+            azp: client.client_id.clone(),
+        };
+        jose::sign(Use::AccessToken.key(&realm, client)?, HeaderFields::default(), &claims)
+            .map_err(|error| Error::Internal(error.to_string()))
+    }
+
+    /// Returns the claims of an unexpired token of this realm.
+    pub(super) fn verify(req: &RealmRequest, token: &str, now: UnixMs) -> Option<Self> {
+        let verified = jose::verify(req.realm.keys.all_verifying(), &Algorithm::ALL, token).ok()?;
+        if verified.header.typ().is_some() {
+            return None;
+        }
+        let claims: Self = serde_json::from_value(Value::Object(verified.claims)).ok()?;
+        let is_own = claims.iss == req.issuer && claims.aud == req.issuer && claims.typ == BEARER;
+        (is_own && now.secs() < claims.exp).then_some(claims)
+    }
+}
+
+/// Builds the JSON that the channel gets. `scope` lists what the user is to be shown.
+pub(super) fn message(client: &Client, username: &str, scope: &str, options: &Options<'_>) -> Value {
+    // Without this, the channel could not know the level that the client's tokens need.
+    let acr_values =
+        options.acr_values.or_else(|| client.attribute(keyraft_model::client_attribute::MINIMUM_ACR_VALUE));
+    let own = [
+        ("scope", Some(scope)),
+        ("binding_message", options.binding_message),
+        ("login_hint", Some(username)),
+        ("acr_values", acr_values),
+    ];
+    let own = own.into_iter().filter_map(|(name, value)| Some((name, value?)));
+    let all = own.chain(options.additional.iter().copied());
+    let mut message: Map<String, Value> = all.map(|(name, value)| (name.to_owned(), value.into())).collect();
+    message.insert("is_consent_required".to_owned(), client.consent_required.into());
+    Value::Object(message)
+}
+
+/// Posts JSON with a bearer token, to the channel or to a client, and returns the status.
+pub(super) async fn post(
+    core: &Core,
+    (url, source): (&str, UrlSource),
+    token: &str,
+    body: &Value,
+) -> Result<StatusCode, OutboundError> {
+    let mut authorization =
+        HeaderValue::from_str(&format!("{BEARER} {token}")).map_err(|_| OutboundError::NotHttp)?;
+    authorization.set_sensitive(true);
+    let request = http::Request::post(url)
+        .header(header::CONTENT_TYPE, "application/json")
+        .header(header::AUTHORIZATION, authorization)
+        .body(body.to_string().into_bytes())
+        .map_err(|_| OutboundError::NotHttp)?;
+    Ok(core.outbound.exchange(request, source).await?.status())
+}

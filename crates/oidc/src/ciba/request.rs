@@ -1,0 +1,167 @@
+//! Reads the parameters of an authentication request (CIBA Core section 7.1).
+
+use keyraft_core::realm::ciba::CibaPolicy;
+use keyraft_wire::oauth::{ErrorCode, Params};
+
+const HINTS: [&str; 3] = ["login_hint", "login_hint_token", "id_token_hint"];
+
+/// The parameters that are not passed to the channel as additional ones. A client must not be able to overrule
+/// `is_consent_required`.
+const KNOWN: [&str; 27] = [
+    "request",
+    "request_uri",
+    "scope",
+    "client_notification_token",
+    "acr_values",
+    "login_hint",
+    "login_hint_token",
+    "id_token_hint",
+    "binding_message",
+    "user_code",
+    "requested_expiry",
+    "prompt",
+    "nonce",
+    "max_age",
+    "ui_locales",
+    "claims",
+    "client_id",
+    "client_secret",
+    "client_assertion",
+    "client_assertion_type",
+    "is_consent_required",
+    "aud",
+    "exp",
+    "iat",
+    "iss",
+    "jti",
+    "nbf",
+];
+
+/// The number of additional parameters and the length of their names and values. Others are dropped, as in Keycloak.
+const MAX_ADDITIONAL: usize = 5;
+const MAX_ADDITIONAL_LENGTH: usize = 200;
+const MAX_BINDING_MESSAGE: usize = 50;
+const MAX_NOTIFICATION_TOKEN: usize = 1024;
+
+/// An invalid parameter. The messages are sent to the client.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ParameterError {
+    #[error("duplicated parameter")]
+    Duplicated,
+    #[error("missing parameter : {0}")]
+    Missing(&'static str),
+    #[error("invalid parameter : {0}")]
+    Invalid(&'static str),
+    #[error("invalid user hint")]
+    HintPolicy,
+    #[error("only one of login_hint, login_hint_token and id_token_hint is allowed")]
+    ManyHints,
+    /// The user is unknown or may not sign in; the response does not say which.
+    #[error("invalid_user")]
+    User,
+    #[error(
+        "the binding_message value has to be max 50 characters in length and must contain only basic plain-text characters without spaces"
+    )]
+    BindingMessage,
+    #[error("Client Notification token supported only for the ping mode")]
+    TokenUnexpected,
+    #[error("Client Notification token length is limited to 1024 characters")]
+    TokenTooLong,
+    #[error("Client Notification token needs to be provided with the ping mode")]
+    TokenMissing,
+    #[error("User code not supported")]
+    UserCode,
+}
+
+impl ParameterError {
+    pub(super) const fn code(&self) -> ErrorCode {
+        match self {
+            Self::BindingMessage => ErrorCode::InvalidBindingMessage,
+            _ => ErrorCode::InvalidRequest,
+        }
+    }
+}
+
+/// Overrides the form's parameters with the claims of a signed request.
+pub(super) fn merge(form: &Params, claims: Option<&Params>) -> Params {
+    let outer = form.iter().filter(|(name, _)| claims.is_none_or(|claims| claims.get(name).is_none()));
+    let all = claims.into_iter().flat_map(Params::iter).chain(outer);
+    Params::new(all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+}
+
+/// Returns the username or email address of the user. As in Keycloak, the other hints identify no user.
+pub(super) fn login_hint<'a>(params: &'a Params, policy: &CibaPolicy<'_>) -> Result<&'a str, ParameterError> {
+    let name = HINTS.into_iter().find(|name| *name == policy.user_hint).ok_or(ParameterError::HintPolicy)?;
+    params.get(name).ok_or(ParameterError::Missing(name))?;
+    if HINTS.into_iter().filter(|name| params.get(name).is_some()).count() > 1 {
+        return Err(ParameterError::ManyHints);
+    }
+    params.standard("login_hint").ok_or(ParameterError::User)
+}
+
+/// Returns a parameter, and refuses one that is too long instead of dropping it.
+pub(super) fn bounded<'a>(params: &'a Params, name: &'static str) -> Result<Option<&'a str>, ParameterError> {
+    params.get(name).map(|_| params.standard(name).ok_or(ParameterError::Invalid(name))).transpose()
+}
+
+/// The optional parameters of a request.
+pub(super) struct Options<'a> {
+    pub(super) binding_message: Option<&'a str>,
+    pub(super) acr_values: Option<&'a str>,
+    /// Present exactly in the ping mode.
+    pub(super) notification_token: Option<&'a str>,
+    /// The lifespan in seconds: the realm's, or a shorter `requested_expiry`.
+    pub(super) expires_in: i64,
+    /// The parameters for the channel that this server does not know.
+    pub(super) additional: Vec<(&'a str, &'a str)>,
+}
+
+impl<'a> Options<'a> {
+    pub(super) fn read(params: &'a Params, policy: &CibaPolicy<'_>) -> Result<Self, ParameterError> {
+        let binding_message = params.get("binding_message");
+        if binding_message.is_some_and(|message| !is_binding_message(message)) {
+            return Err(ParameterError::BindingMessage);
+        }
+        let expires_in = match params.get("requested_expiry").map(str::parse::<i64>) {
+            None => policy.expires_in,
+            Some(Ok(secs)) if secs > 0 => secs.min(policy.expires_in),
+            Some(_) => return Err(ParameterError::Invalid("requested_expiry")),
+        };
+        let notification_token = notification_token(params, policy)?;
+        if params.get("user_code").is_some() {
+            return Err(ParameterError::UserCode);
+        }
+        let fits = |text: &str| !text.trim().is_empty() && text.chars().count() <= MAX_ADDITIONAL_LENGTH;
+        let additional =
+            params.iter().filter(|(name, value)| !KNOWN.contains(name) && fits(name) && fits(value));
+        Ok(Self {
+            binding_message,
+            acr_values: bounded(params, "acr_values")?,
+            notification_token,
+            expires_in,
+            additional: additional.take(MAX_ADDITIONAL).collect(),
+        })
+    }
+}
+
+fn is_binding_message(text: &str) -> bool {
+    (1..=MAX_BINDING_MESSAGE).contains(&text.len())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._+/!?#".contains(&byte))
+}
+
+fn notification_token<'a>(
+    params: &'a Params,
+    policy: &CibaPolicy<'_>,
+) -> Result<Option<&'a str>, ParameterError> {
+    const NAME: &str = "client_notification_token";
+    match params.get(NAME) {
+        None if policy.is_ping => Err(ParameterError::TokenMissing),
+        Some(_) if !policy.is_ping => Err(ParameterError::TokenUnexpected),
+        Some(token) if token.len() > MAX_NOTIFICATION_TOKEN => Err(ParameterError::TokenTooLong),
+        // It is sent in a header.
+        Some(token) if token.is_empty() || !token.bytes().all(|byte| (b' '..=b'~').contains(&byte)) => {
+            Err(ParameterError::Invalid(NAME))
+        }
+        token => Ok(token),
+    }
+}

@@ -1,0 +1,96 @@
+//! The `auth_req_id` of a request, its keys in the replicated map, and the sealed data of its ping.
+
+use keyraft_cluster::command::Hash;
+use keyraft_cluster::handle;
+use keyraft_core::{Core, Error};
+use keyraft_crypto::{digest, random};
+use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+const TICKET: &str = "ciba auth_req_id";
+const PING: &str = "ciba ping";
+
+/// The content of an `auth_req_id`. It is sealed, so a forged one costs no log entry.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Ticket {
+    /// The request's id, which is also the `jti` of the channel's bearer token.
+    pub(super) id: String,
+    /// The slot of the cluster's state that holds the request.
+    pub(crate) slot: u16,
+    /// The client that made the request.
+    pub(crate) client: ClientUuid,
+    /// The user who is asked.
+    pub(crate) user: UserId,
+    /// The requested scope, with the client's default scopes.
+    pub(crate) scope: String,
+    /// The expiry time.
+    pub(crate) expires: UnixMs,
+}
+
+impl Ticket {
+    /// Creates the ticket of a new request.
+    pub(super) fn new(
+        realm: &RealmId,
+        (client, user): (ClientUuid, UserId),
+        scope: String,
+        expires: UnixMs,
+    ) -> Result<Self, Error> {
+        let id = random::uuid();
+        let slot = handle::slot_of_device_code(&handle::new_device_code(realm, &decision_key(&id)));
+        let slot = slot.ok_or_else(|| Error::Internal("a new handle has no slot".to_owned()))?;
+        Ok(Self { id, slot, client, user, scope, expires })
+    }
+
+    /// Returns the `auth_req_id`.
+    pub(super) fn seal(&self, core: &Core, realm: &RealmId) -> Result<String, Error> {
+        seal(core, TICKET, realm, self)
+    }
+
+    /// Opens an `auth_req_id`; `None` if this realm did not issue it.
+    pub(crate) fn open(core: &Core, realm: &RealmId, auth_req_id: &str) -> Option<Self> {
+        open(core, TICKET, realm, auth_req_id)
+    }
+
+    /// Returns the key under which the client polls, in the place of a device code's hash.
+    pub(crate) fn poll_key(&self) -> Hash {
+        key(b"poll", &self.id)
+    }
+}
+
+/// Returns the key under which the channel decides a request, in the place of a user code's hash.
+pub(super) fn decision_key(id: &str) -> Hash {
+    key(b"decide", id)
+}
+
+/// Prevents confusion with the device grant in every release: that hashes only text, and `0xff` never occurs in UTF-8.
+fn key(purpose: &[u8], id: &str) -> Hash {
+    digest::sha256(&[b"\xffciba ".as_slice(), purpose, id.as_bytes()].concat())
+}
+
+/// The two credentials in a notification of the client. They are sealed, because the Raft log is not encrypted.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Ping {
+    pub(super) auth_req_id: String,
+    /// The request's `client_notification_token`.
+    pub(super) token: String,
+}
+
+impl Ping {
+    pub(super) fn seal(&self, core: &Core, realm: &RealmId) -> Result<String, Error> {
+        seal(core, PING, realm, self)
+    }
+
+    pub(super) fn open(core: &Core, realm: &RealmId, sealed: &str) -> Option<Self> {
+        open(core, PING, realm, sealed)
+    }
+}
+
+fn seal(core: &Core, purpose: &str, realm: &RealmId, value: &impl Serialize) -> Result<String, Error> {
+    let plain = serde_json::to_vec(value).map_err(|error| Error::Internal(error.to_string()))?;
+    Ok(core.keys.derive(purpose, "").seal(realm.as_str().as_bytes(), &plain))
+}
+
+fn open<T: DeserializeOwned>(core: &Core, purpose: &str, realm: &RealmId, sealed: &str) -> Option<T> {
+    let plain = core.keys.derive(purpose, "").open(realm.as_str().as_bytes(), sealed).ok()?;
+    serde_json::from_slice(&plain).ok()
+}

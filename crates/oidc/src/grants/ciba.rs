@@ -1,0 +1,219 @@
+//! `urn:openid:params:grant-type:ciba` (CIBA Core section 10.1): a client redeems a request that the user has approved.
+
+use keyraft_cluster::command::{Hash, NewClientSession, OnceKey, OnceKind, Polled, StartSession};
+use keyraft_cluster::handle;
+use keyraft_cluster::session::{Kind, Notes};
+use keyraft_core::auth::{
+    consent_screen,
+    sessions::{Started, new_limits},
+};
+use keyraft_core::realm::{ciba::CibaPolicy, client_policies::Event, limits};
+use keyraft_core::{Error, UserRecord};
+use keyraft_model::{DurationMs, ScopeId, UnixMs};
+use keyraft_wire::oauth::{ErrorCode, token_request::GrantType};
+
+use super::{GrantContext, GrantError};
+use crate::ciba::{self, ACR_NOTE, Ticket};
+use crate::client_policies::PolicyCheck;
+use crate::token::TokenError;
+use crate::tokens::GrantedScopes;
+use crate::tokens::issue::{Authorization, uses_refresh_tokens};
+use crate::{acr, notes};
+
+/// A failure to redeem an `auth_req_id`. The messages are sent to the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum CibaGrantError {
+    #[error("Client not allowed OIDC CIBA Grant")]
+    Off,
+    #[error("Missing parameter: auth_req_id")]
+    Missing,
+    #[error("Invalid Auth Req ID")]
+    Malformed,
+    #[error("Invalid auth_req_id")]
+    Unknown,
+    #[error("unauthorized client")]
+    OtherClient,
+    #[error("authentication timed out")]
+    Expired,
+    #[error("too early to access")]
+    TooFast,
+    #[error("not authorized")]
+    Denied,
+    #[error("The authorization request is still pending as the end-user hasn't yet been authenticated.")]
+    Pending,
+    #[error("The authentication channel did not report the client's minimum ACR value")]
+    Level,
+}
+
+impl CibaGrantError {
+    /// Returns the OAuth error code.
+    pub(crate) const fn code(self) -> ErrorCode {
+        match self {
+            Self::Missing => ErrorCode::InvalidRequest,
+            Self::Off | Self::Malformed | Self::Unknown | Self::OtherClient => ErrorCode::InvalidGrant,
+            Self::Expired => ErrorCode::ExpiredToken,
+            Self::TooFast => ErrorCode::SlowDown,
+            Self::Denied | Self::Level => ErrorCode::AccessDenied,
+            Self::Pending => ErrorCode::AuthorizationPending,
+        }
+    }
+
+    /// Returns the event's `error`; `None` where Keycloak emits no event.
+    pub(crate) const fn event_error(self) -> Option<&'static str> {
+        match self {
+            Self::Off => Some("not_allowed"),
+            Self::Missing => Some("invalid_code"),
+            Self::OtherClient => Some("invalid_oauth2_device_code"),
+            Self::Level => Some("access_denied"),
+            Self::Malformed
+            | Self::Unknown
+            | Self::Expired
+            | Self::TooFast
+            | Self::Denied
+            | Self::Pending => None,
+        }
+    }
+}
+
+/// Redeems the grant, always with a new session.
+pub(crate) async fn redeem(
+    cx: GrantContext<'_>,
+    check: &mut PolicyCheck<'_>,
+) -> Result<Authorization, TokenError> {
+    let ticket = ticket(&cx).map_err(GrantError::from)?;
+    // Keycloak answers `invalid_grant` here, whatever the executor's error code.
+    check
+        .run(Event::BackchannelGrant, Some(&ticket.scope))
+        .map_err(|violation| TokenError::Policy(ErrorCode::InvalidGrant, violation))?;
+    Ok(sign_in(cx, &ticket).await?)
+}
+
+fn ticket(cx: &GrantContext<'_>) -> Result<Ticket, CibaGrantError> {
+    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    if !CibaPolicy::of(&realm.settings, client).is_enabled || client.public_client {
+        return Err(CibaGrantError::Off);
+    }
+    let auth_req_id = cx.params.get("auth_req_id").ok_or(CibaGrantError::Missing)?;
+    let ticket = Ticket::open(&cx.oidc.core, &realm.id, auth_req_id).ok_or(CibaGrantError::Malformed)?;
+    if ticket.client == client.id { Ok(ticket) } else { Err(CibaGrantError::OtherClient) }
+}
+
+/// Returns the notes of the approval and the cluster's time, without consuming the approval.
+async fn approval(cx: &GrantContext<'_>, ticket: &Ticket) -> Result<(Notes, UnixMs), GrantError> {
+    let (sessions, key) = (&cx.oidc.core.sessions, ticket.poll_key());
+    let view = sessions.view().await?;
+    if ticket.expires <= view.now() {
+        return Err(CibaGrantError::Expired.into());
+    }
+    let error = match view.device_answer(ticket.slot, &key, &ticket.client) {
+        Polled::Approved { user, notes, .. } if user == ticket.user => return Ok((notes, view.now())),
+        Polled::Approved { .. } | Polled::Unknown | Polled::OtherClient => CibaGrantError::Unknown,
+        Polled::Denied => CibaGrantError::Denied,
+        // The poll is recorded under a marker of its own. `PollDevice` would consume a decision that arrives meanwhile.
+        Polled::Pending | Polled::SlowDown => {
+            if is_polling_allowed(cx, key).await? {
+                CibaGrantError::Pending
+            } else {
+                CibaGrantError::TooFast
+            }
+        }
+    };
+    Err(error.into())
+}
+
+/// Whether the polling interval has passed since the last poll that was allowed.
+async fn is_polling_allowed(cx: &GrantContext<'_>, id: Hash) -> Result<bool, Error> {
+    let interval = CibaPolicy::of(&cx.req.realm.settings, &cx.client.client).interval;
+    if interval == 0 {
+        return Ok(true);
+    }
+    let (realm, owner) = (cx.req.realm.id.clone(), cx.client.client.id.to_string());
+    // No assertion's `jti` has this hash; see `Ticket::poll_key`.
+    let key = OnceKey { kind: OnceKind::ClientAssertion, realm, owner, id };
+    cx.oidc.core.sessions.take_once(key, DurationMs::from_secs(interval)).await
+}
+
+async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization, GrantError> {
+    let (reported, now) = approval(&cx, ticket).await?;
+    cx.about.get_or_init(|| ticket.user.clone());
+    let user = cx.enabled_user(&ticket.user).await?;
+    let reloaded = cx.request_for(&user).await?;
+    let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
+    let (core, realm, client) = (&cx.oidc.core, &cx.req.realm, &cx.client.client);
+    if ciba::is_locked_out(cx.oidc, realm, &user).await? {
+        return Err(GrantError::UserDisabled);
+    }
+    if !user.user.required_actions.is_empty() {
+        return Err(GrantError::AccountIncomplete);
+    }
+    let acr = acr::of_backchannel(&realm.settings, client, reported.get(ACR_NOTE).map(String::as_str))
+        .ok_or(CibaGrantError::Level)?;
+    let scopes = GrantedScopes::of(realm, cx.client, Some(&ticket.scope));
+    let asks_for_offline = scopes.is_offline();
+    let scopes = scopes.permitted(realm, &user);
+    if asks_for_offline && !scopes.is_offline() {
+        return Err(GrantError::OfflineNotAllowed);
+    }
+    // The one command that makes an `auth_req_id` single-use in the cluster.
+    let polled = core.sessions.poll_device(ticket.slot, ticket.poll_key(), &client.id).await?;
+    if !matches!(polled, Polled::Approved { .. }) {
+        return Err(CibaGrantError::Unknown.into());
+    }
+    if client.consent_required {
+        let items = consent_screen::items(realm, client, &user, scopes.iter());
+        let ids: Vec<ScopeId> = items.into_iter().map(|item| item.id.into()).collect();
+        core.grant_consent(&realm.id, &user.user.id, &client.id, &ids, now).await?;
+    }
+    let scope = scopes.all();
+    let kind =
+        if scopes.is_offline() && uses_refresh_tokens(cx.client) { Kind::Offline } else { Kind::Online };
+    let start = new_session(&cx, &user, (scope.clone(), acr), kind, now);
+    let (session, now) = match core.sessions.start_unauthenticated(start, kind).await? {
+        Started::Started { session, now } => (*session, now),
+        other => return Err(Error::Internal(format!("failed to start a new session: {other:?}")).into()),
+    };
+    Ok(Authorization {
+        grant: GrantType::Ciba,
+        user,
+        scope,
+        narrowed: None,
+        session: Some(session),
+        notes: Notes::new(),
+        nonce: None,
+        acr: None,
+        rotation: None,
+        audience: Vec::new(),
+        key: None,
+        exchange: None,
+        now,
+    })
+}
+
+fn new_session(
+    cx: &GrantContext<'_>,
+    user: &UserRecord,
+    (scope, acr): (String, String),
+    kind: Kind,
+    now: UnixMs,
+) -> StartSession {
+    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    StartSession {
+        sid: handle::new_sid(&realm.id, &user.user.id),
+        realm: realm.id.clone(),
+        user: user.user.id.clone(),
+        limits: new_limits(realm, kind, false),
+        remember_me: false,
+        ip_address: cx.req.ip(),
+        notes: [("AUTH_TIME".to_owned(), now.secs().to_string())].into_iter().collect(),
+        client: Some(NewClientSession {
+            client: client.id.clone(),
+            limits: limits::of_client_session(&realm.settings, client, kind),
+            scope,
+            redirect_uri: None,
+            notes: [(notes::ACR.to_owned(), acr)].into_iter().collect(),
+        }),
+        code: None,
+        login: None,
+    }
+}
