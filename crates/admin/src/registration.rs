@@ -17,15 +17,13 @@ use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{
     Error as CoreError,
     admin::{
-        client_registration::{self, Metadata, RegisteredClient, Registration, RegistrationError},
+        client_registration::{self, RegisteredClient, Registration, RegistrationError},
         clients::{self, ClientInput},
         input::Input,
     },
 };
 use keyraft_model::JsonObject;
-use keyraft_oidc::{
-    Oidc, bearer, client_auth, client_descriptions, installation, realm_request::RealmRequest,
-};
+use keyraft_oidc::{Oidc, bearer, client_auth, client_metadata, installation, realm_request::RealmRequest};
 use metadata::ResponseExtras;
 use serde_json::{Value, json};
 
@@ -187,20 +185,7 @@ impl RegistrationContext {
             return Ok(Proposal { registration, openid: false });
         }
         metadata::check(&read)?;
-        let Value::Object(mut client) = client_descriptions::client(&read) else {
-            return Err(Error::malformed());
-        };
-        metadata::complete(&read, &mut client);
-        let openid = metadata::take_openid(&self.realm_request.realm, &mut client);
-        let metadata = Metadata {
-            has_client_id: read.get("client_id").is_some_and(|id| !id.is_null()),
-            secret: body::text(&read, "client_secret").filter(|secret| !secret.is_empty()).map(str::to_owned),
-            is_pairwise: body::text(&read, "subject_type") == Some("pairwise"),
-            sector: body::text(&read, "sector_identifier_uri").map(str::to_owned),
-            attributes: metadata::attributes(),
-        };
-        let registration =
-            Registration { client: ClientInput::from_object(client)?, metadata: Some(metadata) };
+        let (registration, openid) = client_metadata::registration(&self.realm_request.realm, &read)?;
         Ok(Proposal { registration, openid })
     }
 

@@ -15,6 +15,7 @@ pub mod client_auth;
 pub mod client_descriptions;
 mod client_home;
 mod client_keys;
+pub mod client_metadata;
 mod client_policies;
 mod client_times;
 mod code;

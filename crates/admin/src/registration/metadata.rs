@@ -3,7 +3,10 @@
 use http::StatusCode;
 use keyraft_core::RealmView;
 use keyraft_model::{Client, JsonObject, client_attribute};
-use keyraft_oidc::client_descriptions::{ALGORITHMS, ATTRIBUTES, GRANTS};
+use keyraft_oidc::{
+    client_descriptions::{ALGORITHMS, GRANTS},
+    client_metadata::{BOOLEAN_FIELDS, OPENID, OPTIONAL_FIELDS},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -20,25 +23,6 @@ const METHODS: [(&str, &str); 7] = [
     ("tls_client_auth", "client-x509"),
     ("self_signed_tls_client_auth", "client-x509"),
     ("none", "none"),
-];
-
-/// The scope that marks an OpenID Connect request.
-const OPENID: &str = "openid";
-
-/// Metadata fields that a response includes after the URLs, if their attribute is set.
-const OPTIONAL_FIELDS: [(&str, &str); 6] = [
-    ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE),
-    (
-        "backchannel_client_notification_endpoint",
-        client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT,
-    ),
-    (
-        "backchannel_authentication_request_signing_alg",
-        client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG,
-    ),
-    ("authorization_signed_response_alg", client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
-    ("authorization_encrypted_response_alg", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
-    ("authorization_encrypted_response_enc", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC),
 ];
 
 /// Rejects unknown or contradictory metadata.
@@ -70,85 +54,6 @@ pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
         Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_client_metadata", message))
     }
 }
-
-/// Adds the settings in which a registration differs from a plain conversion of the metadata.
-pub(super) fn complete(metadata: &JsonObject, client: &mut JsonObject) {
-    let mut put = |name: &str, value: Value| drop(client.insert(name.to_owned(), value));
-    if let Some(name) = body::text(metadata, "client_name") {
-        put("name", json!(name));
-    }
-    let list = |name: &str| metadata.get(name).and_then(Value::as_array).filter(|list| !list.is_empty());
-    match (list("grant_types"), list("response_types")) {
-        (Some(grants), None) => {
-            put("standardFlowEnabled", json!(grants.contains(&json!("authorization_code"))));
-        }
-        (None, None) => put("standardFlowEnabled", json!(true)),
-        // The `none` response type, which only confirms a login, is part of the standard flow.
-        (_, Some(responses)) if responses.contains(&json!("none")) => put("standardFlowEnabled", json!(true)),
-        _ => {}
-    }
-    // Requested scopes become optional scopes; only `basic`, which every token needs, is a default scope.
-    if body::text(metadata, "scope").is_some() {
-        put("defaultClientScopes", json!(["basic"]));
-    }
-    let method = body::text(metadata, "token_endpoint_auth_method");
-    let method = method.filter(|method| ["client_secret_basic", "client_secret_post"].contains(method));
-    let acr = list("default_acr_values")
-        .map(|values| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join("##"));
-    if let Some(Value::Object(attributes)) = client.get_mut("attributes") {
-        let mut put = |name: &str, value: Option<String>| {
-            attributes.extend(value.map(|value| (name.to_owned(), json!(value))));
-        };
-        put(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD, method.map(str::to_owned));
-        put(client_attribute::DEFAULT_ACR_VALUES, acr);
-        for (member, attribute) in OPTIONAL_FIELDS {
-            put(attribute, body::text(metadata, member).map(str::to_owned));
-        }
-        for (member, attribute) in BOOLEAN_FIELDS {
-            let is_on = metadata.get(member).and_then(Value::as_bool);
-            put(attribute, is_on.map(|is_on| is_on.to_string()));
-        }
-    }
-}
-
-/// The attributes that metadata can set, and that an update therefore deletes if it omits them.
-pub(super) fn attributes() -> Vec<&'static str> {
-    let tables = ALGORITHMS.into_iter().chain(ATTRIBUTES).chain(OPTIONAL_FIELDS).chain(BOOLEAN_FIELDS);
-    let others = [
-        client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD,
-        client_attribute::DEFAULT_ACR_VALUES,
-        client_attribute::JWKS_STRING,
-        client_attribute::JWKS_URL,
-        client_attribute::POST_LOGOUT_REDIRECT_URIS,
-        client_attribute::REQUEST_URIS,
-        client_attribute::USE_JWKS_STRING,
-        client_attribute::USE_JWKS_URL,
-    ];
-    tables.map(|(_, attribute)| attribute).chain(others).collect()
-}
-
-/// Removes `openid` from the client's scopes and returns whether it was there.
-///
-/// Every client may request it, so it needs no client scope and no policy's approval. A realm's own client scope of that
-/// name is treated like any other.
-pub(super) fn take_openid(realm: &RealmView, client: &mut JsonObject) -> bool {
-    let Some(Value::Array(scopes)) = client.get_mut("optionalClientScopes") else { return false };
-    let count = scopes.len();
-    if realm.scope_by_name(OPENID).is_none() {
-        scopes.retain(|scope| scope != OPENID);
-    }
-    scopes.len() < count
-}
-
-/// The boolean metadata fields and their attributes.
-const BOOLEAN_FIELDS: [(&str, &str); 3] = [
-    (
-        "tls_client_certificate_bound_access_tokens",
-        client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
-    ),
-    ("dpop_bound_access_tokens", client_attribute::DPOP_BOUND_ACCESS_TOKENS),
-    ("require_pushed_authorization_requests", client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS),
-];
 
 /// The response fields that depend on the operation.
 #[derive(Clone, Copy, Debug, Default)]
