@@ -89,7 +89,9 @@ fn registration_property(cx: &Context, mut property: Value) -> Value {
             let scopes = cx.realm.scopes.values().map(|scope| scope.name.as_str());
             property["options"] = scopes.chain(["openid"]).collect();
         }
-        "allowed-protocol-mapper-types" => property["options"] = server_info::mapper_kinds(),
+        "allowed-protocol-mapper-types" => {
+            property["options"] = server_info::mapper_kinds(cx.core.features())
+        }
         _ => {}
     }
     property

@@ -6,11 +6,12 @@ mod saml;
 
 use keyraft_core::{
     admin::{actor::Permission, mappers::TYPES},
-    realm::policies::password,
+    features::Features,
+    realm::{policies::password, scope_parameters},
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{EventType, ResourceType};
-use keyraft_oidc::installation;
+use keyraft_oidc::{installation, server_info};
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -44,8 +45,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     shown.insert("themes".to_owned(), themes());
     shown.insert("socialProviders".to_owned(), providers::social());
     shown.insert("identityProviders".to_owned(), providers::identity());
-    shown.insert("providers".to_owned(), providers::by_spi());
-    shown.insert("protocolMapperTypes".to_owned(), mapper_types());
+    shown.insert("providers".to_owned(), providers::by_spi(cx.core.features()));
+    shown.insert("protocolMapperTypes".to_owned(), mapper_types(cx.core.features()));
     shown.insert("builtinProtocolMappers".to_owned(), json!({"saml": saml::built_in_mappers()}));
     shown.insert("clientInstallations".to_owned(), installations());
     shown.insert("componentTypes".to_owned(), providers::component_types());
@@ -58,7 +59,9 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
             "eventType": EventType::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>(),
         }),
     );
-    shown.insert("parameterizedScopeTypes".to_owned(), json!([]));
+    let scope_types = scope_parameters::TYPES.iter().filter(|_| cx.core.features().parameterized_scopes);
+    let scope_types = scope_types.map(|(name, repeatable)| json!({"name": name, "repeatable": repeatable}));
+    shown.insert("parameterizedScopeTypes".to_owned(), scope_types.collect());
     Ok(Reply::Json(shown.into()))
 }
 
@@ -133,13 +136,14 @@ fn installations() -> Value {
 }
 
 /// Returns the ids of the protocol mapper types.
-pub(crate) fn mapper_kinds() -> Value {
-    json!(TYPES)
+pub(crate) fn mapper_kinds(switches: Features) -> Value {
+    TYPES.iter().copied().filter(|name| server_info::is_listed(switches, name)).collect()
 }
 
-fn mapper_types() -> Value {
+fn mapper_types(switches: Features) -> Value {
     let of = |prefix: &str| -> Value {
-        let types = TYPES.iter().filter(|name| name.starts_with(prefix));
+        let types =
+            TYPES.iter().filter(|name| name.starts_with(prefix) && server_info::is_listed(switches, name));
         types.map(|name| json!({"id": name, "name": name, "category": "Token mapper", "helpText": "", "priority": 0, "properties": []})).collect()
     };
     json!({"openid-connect": of("oidc-"), "saml": saml::mapper_types(), "docker-v2": of("docker-")})

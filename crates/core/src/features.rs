@@ -25,6 +25,10 @@ pub struct Features {
     pub standard_token_exchange: bool,
     /// `resource-indicators`: the `resource` parameter restricts the audience of access tokens.
     pub resource_indicators: bool,
+    /// `cimd`: client ID metadata documents.
+    pub client_id_metadata_documents: bool,
+    /// `parameterized-scopes`: scopes that are requested as `name:value`.
+    pub parameterized_scopes: bool,
     /// `jwt-authorization-grant`.
     pub jwt_authorization_grant: bool,
     /// `ciba`: client-initiated backchannel authentication.
@@ -45,6 +49,8 @@ impl Default for Features {
             legacy_token_exchange: false,
             standard_token_exchange: true,
             resource_indicators: false,
+            client_id_metadata_documents: false,
+            parameterized_scopes: false,
             jwt_authorization_grant: true,
             ciba: true,
             federated_client_authentication: true,

@@ -67,6 +67,8 @@ pub struct Parts {
     pub(crate) upstreams: broker::upstream::ProviderStates,
     /// The metadata of SAML peers.
     pub(crate) saml_metadata: saml::MetadataCache,
+    /// The limits and running fetches of client ID metadata documents.
+    pub(crate) documents: admin::client_registration::documents::Documents,
     /// The encrypted disk cache.
     pub(crate) disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
@@ -131,6 +133,7 @@ impl Core {
             images: storage::images::ImageCache::new(),
             upstreams: broker::upstream::ProviderStates::default(),
             saml_metadata: saml::MetadataCache::default(),
+            documents: admin::client_registration::documents::Documents::default(),
             disk_cache,
             writers,
             loads: storage::load::Running::default(),

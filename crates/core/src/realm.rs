@@ -16,6 +16,7 @@ pub mod required_actions;
 pub mod role_index;
 pub mod role_owners;
 pub mod saml_encryption;
+pub mod scope_parameters;
 pub mod settings;
 pub mod support;
 pub mod token_protection;

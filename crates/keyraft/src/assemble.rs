@@ -282,6 +282,7 @@ pub(crate) fn build_core(
     let copies = DiskCache::open(&config.general.data_dir.join("copies"), &keys);
     let core = Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies);
     core.set_features(config.features);
+    core.set_document_limits(config.cimd.limits());
     Ok(core)
 }
 

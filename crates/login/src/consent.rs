@@ -25,7 +25,8 @@ pub(crate) async fn is_due(cx: &AuthContext, user: &UserRecord) -> Result<bool, 
     if !cx.browser.client.client.consent_required && !demands {
         return Ok(false);
     }
-    let items = consent_items(cx, user);
+    let scope = cx.protocol().scope(&cx.request);
+    let items = consent_items(cx, user, &scope);
     if items.is_empty() || cx.request.force_consent {
         return Ok(!items.is_empty() || demands && cx.request.force_consent);
     }
@@ -35,16 +36,18 @@ pub(crate) async fn is_due(cx: &AuthContext, user: &UserRecord) -> Result<bool, 
 }
 
 /// Returns the items that the consent page lists.
-pub(crate) fn consent_items<'a>(cx: &'a AuthContext, user: &UserRecord) -> Vec<ConsentItem<'a>> {
+fn consent_items<'a>(cx: &'a AuthContext, user: &UserRecord, scope: &'a str) -> Vec<ConsentItem<'a>> {
     let (realm, client) = (&cx.browser.realm, &cx.browser.client.client);
-    consent_screen::items(realm, client, user, realm.scopes_of(&cx.request.scopes))
+    let items = consent_screen::items(realm, client, user, realm.scopes_of(&cx.request.scopes));
+    consent_screen::with_values(realm, items, &scope.split(' ').collect::<Vec<_>>())
 }
 
 /// Shows the consent page, which expires like the page of a required action.
 pub(crate) fn page(cx: &mut AuthContext, user: &UserRecord) -> Response {
     cx.auth_session.action_shown_at = Some(cx.now);
     cx.save_auth_session();
-    view::consent(cx, user, consent_items(cx, user))
+    let scope = cx.protocol().scope(&cx.request);
+    view::consent(cx, user, consent_items(cx, user, &scope))
 }
 
 /// `POST /login-actions/consent`: handles the user's decision.
@@ -67,7 +70,9 @@ async fn handle_form(cx: &mut AuthContext, form: &Fields) -> Result<Option<Respo
         return Ok(Some(cx.abort(AbortReason::AccessDenied).await));
     }
     if form.has("accept") {
-        let scopes: Vec<ScopeId> = consent_items(cx, &user).into_iter().map(|item| item.id.into()).collect();
+        let scope = cx.protocol().scope(&cx.request);
+        let scopes: Vec<ScopeId> =
+            consent_items(cx, &user, &scope).iter().map(|item| ScopeId::from(&*item.stored_id())).collect();
         let client = cx.browser.client.client.id.clone();
         let realm = cx.browser.realm.id.clone();
         cx.core().grant_consent(&realm, &user.user.id, &client, &scopes, cx.now).await?;

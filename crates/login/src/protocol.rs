@@ -219,6 +219,11 @@ pub trait Protocol: Send + Sync {
     /// Returns the lowest level of authentication that the browser's client accepts.
     fn minimum_level(&self, browser: &Browser) -> Option<i64>;
 
+    /// Returns the request's scopes with the values of parameterized ones, separated by spaces.
+    fn scope(&self, _: &LoginRequest) -> String {
+        String::new()
+    }
+
     /// Returns the aliases of the organizations that the request names.
     fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String>;
 

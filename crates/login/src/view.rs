@@ -116,6 +116,16 @@ fn disclosed_data(text: &str, user: &keyraft_model::User, t: &Messages) -> Optio
     }
 }
 
+/// Returns the text of a consent item. The value of a parameterized scope replaces `{0}`, or follows the text.
+fn consent_text(item: &ConsentItem<'_>, t: &Messages) -> String {
+    let text = t.resolve(item.text);
+    match item.value {
+        Some(value) if text.contains("{0}") => text.replace("{0}", value),
+        Some(value) => format!("{text}: {value}"),
+        None => text.into_owned(),
+    }
+}
+
 /// Renders the consent page.
 pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentItem<'_>>) -> Response {
     let t = texts(cx);
@@ -124,7 +134,7 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
     let scopes: Vec<_> = scopes
         .into_iter()
         .map(|item| ConsentScope {
-            text: t.resolve(item.text).into_owned(),
+            text: consent_text(&item, &t),
             detail: disclosed_data(item.text, &user.user, &t),
         })
         .collect();

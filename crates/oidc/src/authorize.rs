@@ -7,6 +7,7 @@
 pub mod checks;
 pub mod continuation;
 mod events;
+mod metadata_document;
 pub(crate) mod out_of_band;
 mod policies;
 mod protocol;
@@ -180,8 +181,7 @@ async fn prepare(
     check_flow_enabled(&req.realm.settings, binding)?;
     let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::ParseError)?;
     checks::check_realm(req)?;
-    let client = oidc.core.client(&req.realm, client_id).await?.filter(|_| !client_id.is_empty());
-    let client = client.ok_or(AuthorizeError::ClientUnknown)?;
+    let client = metadata_document::client(oidc, req, client_id, params).await?;
     let mut check = PolicyCheck::new(req, &client.client, received);
     policies::before_validation(&mut check, pushed)?;
     checks::check_client(&client.client)?;
@@ -232,7 +232,7 @@ async fn prepare(
         client_id: client_id.to_owned(),
         silent: request.prompt.none,
         force_login: request.prompt.login,
-        force_consent: request.prompt.consent,
+        force_consent: request.prompt.consent || scopes.always_asks(),
         max_age_secs: max_age(&request, &client.client),
         login_hint: request.login_hint,
         level: wanted.level,

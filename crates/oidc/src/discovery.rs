@@ -26,7 +26,20 @@ pub(crate) struct RootPath {
 
 /// Serves a realm's discovery document.
 pub(crate) async fn document(State(oidc): State<Oidc>, req: RealmRequest) -> Response {
+    if oidc.core.features().client_id_metadata_documents {
+        return serve(&oidc, &req, with_metadata_documents);
+    }
     serve(&oidc, &req, |document| serde_json::to_vec(document))
+}
+
+/// Renders the document with support for client ID metadata documents, most of whose clients are public.
+fn with_metadata_documents(document: &Discovery<'_>) -> serde_json::Result<Vec<u8>> {
+    let mut document = serde_json::to_value(document)?;
+    if let Some(methods) = document["token_endpoint_auth_methods_supported"].as_array_mut() {
+        methods.push("none".into());
+    }
+    document["client_id_metadata_document_supported"] = true.into();
+    serde_json::to_vec(&document)
 }
 
 /// Responds with what `render` makes of a realm's discovery document.

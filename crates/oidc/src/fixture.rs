@@ -158,6 +158,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         organization_groups: keyraft_core::realm::group_index::Groups::default(),
         organizations: keyraft_core::realm::organization_index::Organizations::default(),
         organization_scopes: Vec::new(),
+        scope_parameters: std::collections::HashMap::new(),
         keys: KeyRing::default(),
         profile: std::sync::OnceLock::new(),
         client_policies: std::sync::OnceLock::new(),

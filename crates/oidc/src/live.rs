@@ -167,6 +167,7 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
         |name: &str| words.clone().any(|word| word == name || word.split(':').next() == Some(name));
     let granted = scopes.iter().filter(|scope| !scope.is_in_token_scope() || is_named(&scope.name));
     let items = consent_screen::items(realm, &client.client, user, granted);
+    let items = consent_screen::with_values(realm, items, &words.clone().collect::<Vec<_>>());
     (stored_consent.is_some() || !token.is_exchanged()) && !consent_screen::is_missing(&items, stored_consent)
 }
 

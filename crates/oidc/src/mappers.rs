@@ -10,6 +10,7 @@ mod claim_path;
 mod compile;
 mod convert;
 pub(crate) mod organizations;
+mod parameters;
 mod requested;
 mod roles;
 pub(crate) mod subject;
@@ -99,6 +100,7 @@ enum Source {
     Amr,
     RequestedProfile,
     RequestedValue(String),
+    ScopeValues { mapper_id: String, attribute: Option<String> },
     Sub,
     PairwiseSub { salt: String, list: Option<String> },
     SessionState,
@@ -231,6 +233,9 @@ impl Mapper {
             Source::Amr => claims.other.put("amr", method_references(context)),
             Source::RequestedProfile => requested::put_profile(context, target, claims),
             Source::RequestedValue(name) => self.put(claims, requested::value(context, name)),
+            Source::ScopeValues { mapper_id, attribute } => {
+                self.put(claims, parameters::claim(context, mapper_id, attribute.as_deref(), self.json_type));
+            }
             Source::Sub => claims.sub = Some(record.user.id.as_str().into()),
             Source::PairwiseSub { salt, list } => {
                 let sector = subject::sector(&context.client.client, context.base_url, list.as_deref());

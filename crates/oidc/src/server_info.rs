@@ -57,11 +57,22 @@ pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
             "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
             "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
             "CIBA" => switches.ciba,
+            "CIMD" => switches.client_id_metadata_documents,
+            "PARAMETERIZED_SCOPES" => switches.parameterized_scopes,
             "SPIFFE" => switches.spiffe,
             _ => is_built,
         };
         Some(Feature { is_enabled, name, kind, dependencies: words.collect() })
     })
+}
+
+/// Whether a provider is listed. As in Keycloak, those of an experimental feature are listed only while it is on.
+pub fn is_listed(switches: Features, provider_id: &str) -> bool {
+    match provider_id {
+        "client-id-metadata-document" | "client-id-uri" => switches.client_id_metadata_documents,
+        id if id.starts_with("oidc-parameterized-scope-") => switches.parameterized_scopes,
+        _ => true,
+    }
 }
 
 /// The providers of one of Keycloak's service provider interfaces.

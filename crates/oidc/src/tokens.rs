@@ -9,6 +9,7 @@ mod context;
 pub mod front_channel;
 pub mod issue;
 mod organizations;
+pub(crate) mod parameters;
 mod plan;
 pub(crate) mod rpt;
 mod scopes;

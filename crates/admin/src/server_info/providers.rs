@@ -5,6 +5,7 @@ use keyraft_core::admin::{
     flows::catalog::{self as steps, Provider},
     identity_providers,
 };
+use keyraft_core::features::Features;
 use keyraft_oidc::{
     installation,
     server_info::{self, identity_providers, running_steps},
@@ -14,10 +15,11 @@ use serde_json::{Map, Value, json};
 use crate::components::{described, property};
 
 /// The `providers` field: provider ids by the name of Keycloak's SPI.
-pub(super) fn by_spi() -> Value {
+pub(super) fn by_spi(features: Features) -> Value {
     let mut all = Map::new();
     for server_info::Spi { name, providers } in server_info::providers() {
-        let shown = spi(providers.iter().map(|(id, _)| *id));
+        let shown =
+            spi(providers.iter().map(|(id, _)| *id).filter(|id| server_info::is_listed(features, id)));
         all.insert(name.to_owned(), shown.clone());
         let next = match name {
             "client-authenticator" => {

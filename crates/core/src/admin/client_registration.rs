@@ -5,15 +5,21 @@
 //! apply to both. These operations write user events, and no admin events.
 
 mod access;
+pub(crate) mod documents;
 mod metadata;
 mod policies;
+mod reserved;
 
 use std::sync::Arc;
 
 use keyraft_model::{Client, ClientUuid, EventType};
 
 use self::access::{Step, classify, keep_restriction, require_access, require_role};
-pub use self::{metadata::Metadata, policies::web_origins};
+pub use self::{
+    documents::{DocumentLimits, DocumentRequest},
+    metadata::Metadata,
+    policies::web_origins,
+};
 use crate::{
     ClientView, Core, Error, RealmView,
     admin::{
@@ -77,7 +83,7 @@ impl Core {
             return Err(invalid_metadata("Client Identifier included"));
         }
         if let Some(id) = registration.client.client_id.as_deref().filter(|id| !id.is_empty())
-            && self.client(realm, id).await?.is_some()
+            && (self.is_document_url(realm, id) || self.client(realm, id).await?.is_some())
         {
             return Err(invalid_metadata("Client Identifier in use"));
         }
@@ -259,6 +265,7 @@ impl Core {
     ) -> Result<(ClientInput, Effects), RegistrationError> {
         let Registration { client: mut input, metadata } = registration;
         keep_restriction(actor, is_changed_by(stored, &input))?;
+        reserved::check(actor, stored, &input)?;
         let step = if stored.is_some() { Step::Update } else { Step::Create };
         let (introduced, source) = classify(actor.registration_caller(realm)?, step);
         let updater = self.client_updater(actor, realm, source).await?;

@@ -14,6 +14,7 @@ use crate::{
         merge::{fits, invalid},
         roles::taken,
     },
+    realm::scope_parameters,
 };
 
 /// Longest name of a client scope.
@@ -102,6 +103,7 @@ impl Core {
         fits("id", id.as_str(), 36)?;
         let mut scope = ClientScope { id, protocol_mappers, ..ClientScope::default() };
         input.apply_to(&mut scope);
+        self.check_scope_parameter(&scope)?;
         let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScope, "client-scopes");
         let audit = audit.created(&scope.id);
         let (of, stored) = (&realm.id, &scope);
@@ -133,9 +135,14 @@ impl Core {
         let audit = actor.audit(realm, Operation::Update, ResourceType::ClientScope, path);
         let changed = self.change_client_scope(&audit, realm, id, |scope| {
             input.apply_to(scope);
-            Ok(())
+            self.check_scope_parameter(scope)
         });
         changed.await.map_err(|error| taken(error, "client scope", name))
+    }
+
+    /// Validates the settings of a parameterized scope. Without the feature they have no effect.
+    fn check_scope_parameter(&self, scope: &ClientScope) -> Result<(), Error> {
+        if self.features().parameterized_scopes { scope_parameters::check(scope) } else { Ok(()) }
     }
 
     /// Reads, changes and writes a client scope in one transaction.
@@ -238,6 +245,12 @@ impl Core {
         self.require_manage_client(actor, realm, client).await?;
         actor.require(realm, Permission::ManageClients, Resource::ClientScope(scope))?;
         let scope = realm.scopes.get(scope).ok_or(Error::NotFound("client scope"))?;
+        if list == ScopeList::Default && realm.scope_parameters.contains_key(&scope.id) {
+            return Err(invalid(
+                "scope",
+                "Can't assign a Parameterized Scope to a Client as a Default Scope",
+            ));
+        }
         let path = format!("clients/{client}/{}/{}", list.segment(), scope.id);
         let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {

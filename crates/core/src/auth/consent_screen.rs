@@ -1,6 +1,8 @@
 //! Determines the items on the consent screen.
 
-use keyraft_model::{Client, ClientScope, Consent, client_attribute, scope_attribute};
+use std::borrow::Cow;
+
+use keyraft_model::{Client, ClientScope, Consent, ScopeId, client_attribute, scope_attribute};
 
 use crate::{RealmView, UserRecord, realm::authz};
 
@@ -11,6 +13,15 @@ pub struct ConsentItem<'a> {
     pub id: &'a str,
     /// The display text, with message keys still unresolved.
     pub text: &'a str,
+    /// The value of a parameterized scope.
+    pub value: Option<&'a str>,
+}
+
+impl<'a> ConsentItem<'a> {
+    /// The entry in a stored consent. Each value of a parameterized scope has its own.
+    pub fn stored_id(&self) -> Cow<'a, str> {
+        self.value.map_or(Cow::Borrowed(self.id), |value| format!("{}:{value}", self.id).into())
+    }
 }
 
 /// Returns the client's scopes that the user may have and that are displayed on the consent screen. As in Keycloak, a
@@ -27,19 +38,45 @@ pub fn items<'a>(
         .map(|scope| ConsentItem {
             id: scope.id.as_str(),
             text: scope.attribute(scope_attribute::CONSENT_SCREEN_TEXT).unwrap_or(&scope.name),
+            value: None,
         });
     let itself = client.is_attribute(client_attribute::DISPLAY_ON_CONSENT_SCREEN).then(|| ConsentItem {
         id: client.id.as_str(),
         text: client.attribute(client_attribute::CONSENT_SCREEN_TEXT).unwrap_or(&client.client_id),
+        value: None,
     });
     shown.chain(itself).collect()
 }
 
+/// Replaces the item of each parameterized scope by one for each of its values among the words of `scope`.
+pub fn with_values<'a>(
+    realm: &RealmView,
+    items: Vec<ConsentItem<'a>>,
+    words: &[&'a str],
+) -> Vec<ConsentItem<'a>> {
+    if realm.scope_parameters.is_empty() {
+        return items;
+    }
+    let mut all = Vec::new();
+    for item in items {
+        let id = ScopeId::from(item.id);
+        match realm.scopes.get(&id).zip(realm.scope_parameters.get(&id)) {
+            Some((scope, rules)) => {
+                let values = words.iter().copied().filter_map(|word| rules.value_in(scope, word));
+                all.extend(values.map(|value| ConsentItem { value: Some(value), ..item }));
+            }
+            None => all.push(item),
+        }
+    }
+    all
+}
+
 /// Whether any item still needs consent. Returns `false` if there are no items.
 pub fn is_missing(items: &[ConsentItem<'_>], consent: Option<&Consent>) -> bool {
-    items.iter().any(|items| {
-        !consent.is_some_and(|consent| consent.scopes.iter().any(|scope| scope.as_str() == items.id))
-    })
+    items
+        .iter()
+        .map(ConsentItem::stored_id)
+        .any(|id| !consent.is_some_and(|consent| consent.scopes.iter().any(|scope| scope.as_str() == id)))
 }
 
 #[cfg(test)]
@@ -75,7 +112,7 @@ mod tests {
 
     #[test]
     fn consent_is_not_missing_without_items() {
-        let items = [ConsentItem { id: "loud", text: "" }];
+        let items = [ConsentItem { id: "loud", text: "", value: None }];
         let consent = |scopes: &[&str]| Consent {
             client: "shop".into(),
             scopes: scopes.iter().map(|id| (*id).into()).collect(),

@@ -7,6 +7,7 @@
 mod conditions;
 mod context;
 mod descriptions;
+mod domains;
 mod engine;
 mod executors;
 mod proposal;
@@ -24,8 +25,10 @@ pub use context::{
     SamlAuthnRequest, SignedClaims,
 };
 pub use descriptions::{Description, descriptions, global_profiles};
+pub(crate) use domains::host;
 pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;
+pub(crate) use executors::DocumentRules;
 pub use executors::{IntentCheck, selected_flows};
 pub use save::{
     ClientPoliciesInput, ClientPolicyInput, ClientProfileInput, ClientProfilesInput, ConditionInput,

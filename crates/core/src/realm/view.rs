@@ -13,9 +13,15 @@ use tokio::sync::OnceCell;
 
 use crate::{
     admin::{actor::Management, organizations::is_organization_scope},
+    features::Features,
     realm::{
-        client_policies::ClientPolicies, group_index::Groups, keys::KeyRing,
-        organization_index::Organizations, role_index::Roles, user_profile::UserProfile,
+        client_policies::ClientPolicies,
+        group_index::Groups,
+        keys::KeyRing,
+        organization_index::Organizations,
+        role_index::Roles,
+        scope_parameters::{ScopeParameter, ScopeParameters},
+        user_profile::UserProfile,
     },
 };
 
@@ -50,6 +56,8 @@ pub struct RealmView {
     pub organizations: Organizations,
     /// The client scopes that request organizations, precomputed because every request checks for them.
     pub organization_scopes: Vec<ScopeId>,
+    /// Its parameterized scopes; see [`RealmView::with_features`].
+    pub scope_parameters: ScopeParameters,
     /// Its keys, parsed.
     pub keys: KeyRing,
     /// Its user profile, parsed on first use; see [`RealmView::profile`].
@@ -91,10 +99,21 @@ impl RealmView {
             organization_groups,
             organizations: Organizations::new(parts.organizations),
             organization_scopes,
+            scope_parameters: ScopeParameters::new(),
             profile: OnceLock::new(),
             client_policies: OnceLock::new(),
             management: OnceCell::new(),
         }
+    }
+
+    /// Adds the indexes of the features that are on.
+    #[must_use]
+    pub fn with_features(mut self, features: Features) -> Self {
+        if features.parameterized_scopes {
+            let rules = |scope: &ClientScope| Some((scope.id.clone(), ScopeParameter::of(scope)?));
+            self.scope_parameters = self.scopes.values().filter_map(rules).collect();
+        }
+        self
     }
 
     /// Returns its user profile. It is parsed only once, because every login checks whether the user's is complete.

@@ -79,7 +79,7 @@ impl Core {
     fn cache_realm(&self, reading: ReadStart, parts: RealmParts) -> Arc<RealmView> {
         let invalidations = self.caches.invalidations();
         self.disk_cache.offer(invalidations, || Entry::realm(invalidations, reading.as_of, &parts));
-        let view = Arc::new(RealmView::of(parts));
+        let view = Arc::new(RealmView::of(parts).with_features(self.features()));
         self.caches.cache_realm(reading, &view);
         view
     }

@@ -66,7 +66,7 @@ impl Core {
             })
             .await?;
         let reading = reading.with_as_of(copy.as_of());
-        let view = Arc::new(RealmView::of(copy.doc));
+        let view = Arc::new(RealmView::of(copy.doc).with_features(self.features()));
         self.caches.cache_realm(reading, &view);
         Some(view)
     }

@@ -7,6 +7,7 @@
 mod bootstrap;
 mod check;
 mod check_cluster;
+mod cimd;
 mod cluster;
 mod database;
 mod general;
@@ -36,6 +37,7 @@ use rustls::pki_types::CertificateDer;
 
 pub(crate) use self::{
     bootstrap::BootstrapAdmin,
+    cimd::Cimd,
     cluster::Cluster,
     database::{ALLOW_PLAIN, Database, Kind as DatabaseKind, Target, TlsMode},
     general::General,
@@ -86,6 +88,8 @@ pub(crate) struct Config {
     pub truststore: Truststore,
     /// Files that password policies read.
     pub password_policy: PasswordPolicy,
+    /// Client ID metadata documents.
+    pub cimd: Cimd,
     /// The theme folders.
     pub themes: Themes,
     /// The port for probes and metrics.
@@ -126,7 +130,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 16] {
+pub(crate) fn sections() -> [&'static Section; 17] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -136,6 +140,7 @@ pub(crate) fn sections() -> [&'static Section; 16] {
         Outbound::SECTION,
         Truststore::SECTION,
         PasswordPolicy::SECTION,
+        Cimd::SECTION,
         Themes::SECTION,
         Management::SECTION,
         Database::SECTION,
@@ -178,6 +183,7 @@ impl Config {
             outbound: Outbound::read(v, mode, p),
             truststore: Truststore::read(v, mode, p),
             password_policy: PasswordPolicy::read(v, mode, p),
+            cimd: Cimd::read(v, mode, p),
             themes: Themes::read(v, mode, p),
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),

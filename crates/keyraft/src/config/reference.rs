@@ -68,7 +68,7 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<EffectiveSetting>; 16] = [
+    let sections: [Vec<EffectiveSetting>; 17] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
@@ -77,6 +77,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.outbound.show(values),
         config.truststore.show(values),
         config.password_policy.show(values),
+        config.cimd.show(values),
         config.themes.show(values),
         config.management.show(values),
         config.database.show(values),

@@ -101,6 +101,12 @@ impl Protocol for OpenIdConnect {
         acr::minimum(&browser.realm.settings, &browser.client.client)
     }
 
+    fn scope(&self, request: &LoginRequest) -> String {
+        Continuation::from_bytes(&request.continuation)
+            .map(|continuation| continuation.scope)
+            .unwrap_or_default()
+    }
+
     fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String> {
         let realm = &browser.realm;
         let scope = Continuation::from_bytes(&request.continuation)

@@ -90,7 +90,7 @@ pub(super) async fn check_consent(
     if !client.consent_required {
         return Ok(());
     }
-    let items = consent_screen::items(realm, client, user, granted.iter());
+    let items = granted.consent_items(realm, client, user);
     if items.is_empty() {
         return Ok(());
     }

@@ -311,9 +311,12 @@ pub(super) async fn check_consent(
         return Ok(());
     }
     let granted = GrantedScopes::of(realm, cx.client, Some(scope));
-    let items = consent_screen::items(realm, client, user, granted.iter());
+    let items = granted.consent_items(realm, client, user);
     let stored_consent = cx.oidc.core.consent(&realm.id, &user.user.id, &client.id).await?;
-    if stored_consent.is_none() || consent_screen::is_missing(&items, stored_consent.as_ref()) {
+    if stored_consent.is_none()
+        || granted.always_asks()
+        || consent_screen::is_missing(&items, stored_consent.as_ref())
+    {
         return Err(ExchangeError::Consent(client.client_id.clone()).into());
     }
     Ok(())

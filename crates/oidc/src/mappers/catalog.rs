@@ -90,6 +90,16 @@ pub const TYPES: &[MapperType] = &[
         "Claims parameter with value",
         "Copies the value of one essential claim from the claims parameter into the ID token.",
     ),
+    described(
+        "oidc-parameterized-scope-mapper",
+        "Parameterized scope parameter",
+        "Writes the requested values of the parameterized scope that it belongs to.",
+    ),
+    described(
+        "oidc-parameterized-scope-user-property-mapper",
+        "Parameterized scope user property",
+        "Writes an attribute of the users whom the values of its parameterized scope name.",
+    ),
     described("oidc-sub-mapper", "Subject", "Writes the user's id as the sub claim."),
     described(
         pairwise::KIND,
@@ -266,7 +276,7 @@ pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
             if Mapper::compile(mapper).is_some() {
                 return None;
             }
-            if matches!(compile::source(mapper), Some(Source::RequestedValue(_)))
+            if matches!(compile::source(mapper), Some(Source::RequestedValue(_) | Source::ScopeValues { .. }))
                 && bounds::excess(mapper).is_none()
             {
                 return Some("A request cannot choose the value of this claim.".to_owned());

@@ -43,6 +43,7 @@ impl Mapper {
                 | Source::HardcodedClaim(_)
                 | Source::SessionNote(_)
                 | Source::RequestedValue(_)
+                | Source::ScopeValues { .. }
                 | Source::RealmRoles { .. }
                 | Source::ClientRoles { .. }
         );
@@ -50,7 +51,9 @@ impl Mapper {
             return None;
         }
         // Prevents forgery: the request would choose a claim such as `auth_time` or `aud`.
-        if matches!(source, Source::RequestedValue(_)) && Reserved::of(claim.segments()).is_some() {
+        if matches!(source, Source::RequestedValue(_) | Source::ScopeValues { .. })
+            && Reserved::of(claim.segments()).is_some()
+        {
             return None;
         }
         Some(Self {
@@ -134,6 +137,12 @@ pub(super) fn source(mapper: &ProtocolMapper) -> Option<Source> {
         "oidc-amr-mapper" => Source::Amr,
         "oidc-claims-param-token-mapper" => Source::RequestedProfile,
         "oidc-claims-param-value-idtoken-mapper" => Source::RequestedValue(text("claim.name")?),
+        "oidc-parameterized-scope-mapper" => {
+            Source::ScopeValues { mapper_id: mapper.id.clone(), attribute: None }
+        }
+        "oidc-parameterized-scope-user-property-mapper" => {
+            Source::ScopeValues { mapper_id: mapper.id.clone(), attribute: Some(text("user.attribute")?) }
+        }
         "oidc-sub-mapper" => Source::Sub,
         pairwise::KIND => Source::PairwiseSub {
             salt: text(pairwise::SALT).unwrap_or_default(),
@@ -190,7 +199,7 @@ pub(super) fn targets(mapper: &ProtocolMapper, source: &Source) -> Targets {
         Source::Sub | Source::AllowedOrigins | Source::AudienceResolve => {
             Targets { id: false, userinfo: false, ..all }
         }
-        Source::Acr | Source::Audience(_) => Targets { userinfo: false, ..all },
+        Source::Acr | Source::Audience(_) | Source::ScopeValues { .. } => Targets { userinfo: false, ..all },
         Source::Amr => Targets { userinfo: false, introspection: false, ..all },
         Source::RequestedProfile => Targets { id, userinfo: all.userinfo, ..Targets::default() },
         Source::RequestedValue(_) => Targets { id, ..Targets::default() },

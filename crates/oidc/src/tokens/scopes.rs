@@ -1,16 +1,20 @@
 //! Determines the client scopes that a request is granted.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use keyraft_core::{
-    ClientView, RealmView, UserRecord,
+    ClientView, Core, Error, RealmView, UserRecord,
     admin::organizations::{are_enabled, is_organization_scope},
+    auth::consent_screen::{self, ConsentItem},
     realm::authz,
 };
-use keyraft_model::{ClientScope, Organization, RoleId, ScopeId};
+use keyraft_model::{Client, ClientScope, Organization, RoleId, ScopeId};
 use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
 
-use super::organizations;
+use super::{
+    organizations,
+    parameters::{MAX_VALUES, ScopeValue},
+};
 
 /// The `scope` parameter has a value that the client may not request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,6 +31,8 @@ pub struct GrantedScopes<'a> {
     scopes: Vec<&'a ClientScope>,
     /// The scope values that select specific organizations, in place of the scope's own name.
     organizations: Vec<String>,
+    /// The values of the parameterized scopes, each of which has at least one.
+    values: Vec<ScopeValue<'a>>,
 }
 
 impl<'a> GrantedScopes<'a> {
@@ -40,8 +46,10 @@ impl<'a> GrantedScopes<'a> {
         client: &'a ClientView,
         requested: Option<&str>,
     ) -> Result<Self, InvalidScope> {
+        let granted = Self::of(realm, client, requested);
+        let is_value = |word: &str| granted.values.iter().any(|value| value.word == word);
         if let Some(requested) = requested
-            && !(scope::words(requested).all(|word| is_known(realm, client, word))
+            && !(scope::words(requested).all(|word| is_value(word) || is_known(realm, client, word))
                 && organizations::are_known(realm, scope::words(requested)))
         {
             // An error description must not contain control characters (RFC 6749 section 5.2).
@@ -49,7 +57,7 @@ impl<'a> GrantedScopes<'a> {
                 requested.chars().filter(|character| !character.is_control()).collect(),
             ));
         }
-        Ok(Self::of(realm, client, requested))
+        Ok(granted)
     }
 
     /// Like [`Self::request`], but ignores unknown values.
@@ -66,12 +74,74 @@ impl<'a> GrantedScopes<'a> {
             let is_off = realm.organization_scopes.contains(&scope.id) && !are_enabled(realm);
             // All scopes come from one realm view, so comparing pointers is enough.
             let is_known = scopes.iter().any(|known| std::ptr::eq(*known, scope));
-            if is_openid_connect(scope) && !is_off && !is_known {
+            if is_openid_connect(scope) && !is_off && !is_known && !is_parameterized(realm, scope) {
                 scopes.push(scope);
             }
         }
         let organizations = selectors(&scopes, requested);
-        Self { openid: words.contains(&OPENID), scopes, organizations }
+        let mut granted = Self { openid: words.contains(&OPENID), scopes, organizations, values: Vec::new() };
+        for value in words.iter().filter_map(|word| ScopeValue::parse(realm, client, word)) {
+            granted.add_value(value);
+        }
+        granted
+    }
+
+    /// Adds a value with its scope, unless it repeats one or is one too many.
+    fn add_value(&mut self, value: ScopeValue<'a>) {
+        let has_scope = self.values.iter().any(|known| known.is_of(value.scope));
+        let is_new = self.values.iter().all(|known| known.word != value.word);
+        let has_room = self.values.len() < MAX_VALUES && (value.rules.is_repeatable || !has_scope);
+        if is_new && has_room && is_openid_connect(value.scope) {
+            self.scopes.extend((!has_scope).then_some(value.scope));
+            self.values.push(value);
+        }
+    }
+
+    /// Keeps the values that `keeps` accepts. A parameterized scope is removed with its last value.
+    fn retain_values(&mut self, keeps: impl Fn(&ScopeValue<'a>) -> bool) {
+        let (kept, dropped): (Vec<_>, Vec<_>) = std::mem::take(&mut self.values).into_iter().partition(keeps);
+        self.scopes.retain(|scope| has_value(scope, &kept) || !has_value(scope, &dropped));
+        self.values = kept;
+        self.values.retain(|value| self.scopes.iter().any(|scope| value.is_of(scope)));
+    }
+
+    /// Looks up the users whom values name, and removes the values that must name a user but do not.
+    pub(super) async fn resolve_values(
+        &mut self,
+        core: &Core,
+        subject: (&Arc<RealmView>, &Arc<ClientView>, &UserRecord),
+    ) -> Result<(), Error> {
+        let mut invalid = Vec::new();
+        for value in &mut self.values {
+            if !value.resolve(core, subject).await? {
+                invalid.push(value.word.clone());
+            }
+        }
+        self.retain_values(|value| !invalid.contains(&value.word));
+        Ok(())
+    }
+
+    /// The values of parameterized scopes.
+    pub(crate) fn values(&self) -> &[ScopeValue<'a>] {
+        &self.values
+    }
+
+    /// Whether a scope needs the user's consent on every request.
+    pub fn always_asks(&self) -> bool {
+        self.values.iter().any(|value| value.rules.always_asks)
+    }
+
+    /// Returns the items that the user must have consented to.
+    pub fn consent_items<'s>(
+        &'s self,
+        realm: &RealmView,
+        client: &'s Client,
+        user: &UserRecord,
+    ) -> Vec<ConsentItem<'s>> {
+        let scopes: &'s [&'s ClientScope] = &self.scopes;
+        let items = consent_screen::items(realm, client, user, scopes.iter().copied());
+        let words: Vec<&str> = self.values.iter().map(|value| value.word.as_str()).collect();
+        consent_screen::with_values(realm, items, &words)
     }
 
     /// Removes the scopes that require roles which the user lacks, and the organizations that the user is not a member
@@ -79,6 +149,7 @@ impl<'a> GrantedScopes<'a> {
     #[must_use]
     pub fn permitted(mut self, realm: &RealmView, user: &UserRecord) -> Self {
         self.scopes.retain(|scope| authz::may_have_scope(realm, user, scope));
+        self.retain_values(|_| true);
         let is_member = |word: &&String| {
             !organizations::of_user(realm, &user.user, std::slice::from_ref(*word)).is_empty()
         };
@@ -102,8 +173,10 @@ impl<'a> GrantedScopes<'a> {
     pub fn narrowed(mut self, client: &ClientView, requested: &str) -> Self {
         let default = &client.client.default_client_scopes;
         self.openid &= scope::contains(requested, OPENID);
+        self.retain_values(|value| scope::contains(requested, &value.word));
         self.scopes.retain(|scope| {
             default.contains(&scope.id)
+                || has_value(scope, &self.values)
                 || scope.name == OFFLINE_ACCESS
                 || scope::words(requested).any(|word| names(scope, word))
         });
@@ -120,7 +193,12 @@ impl<'a> GrantedScopes<'a> {
             self.organizations.iter().filter(|word| allowed.contains(word)).cloned().collect();
         let mut kept = self.with_selectors(organizations.clone());
         kept.openid &= allowed.iter().any(|word| word == OPENID);
-        kept.scopes.retain(|scope| allowed.contains(&scope.name) || has_selector(scope, &organizations));
+        kept.retain_values(|value| allowed.contains(&value.word));
+        kept.scopes.retain(|scope| {
+            allowed.contains(&scope.name)
+                || has_selector(scope, &organizations)
+                || has_value(scope, &kept.values)
+        });
         kept
     }
 
@@ -177,13 +255,15 @@ impl<'a> GrantedScopes<'a> {
     fn join(&self, shows: impl Fn(&ClientScope) -> bool) -> String {
         let mut words = String::with_capacity(USUAL_LENGTH);
         let shown = || self.scopes.iter().filter(|scope| shows(scope));
-        let names = shown().filter(|scope| !has_selector(scope, &self.organizations));
+        let names = shown()
+            .filter(|scope| !has_selector(scope, &self.organizations) && !has_value(scope, &self.values));
         let names = names.map(|scope| scope.name.as_str());
         let is_shown = |word: &&String| shown().any(|scope| organizations::is_selector_of(scope, word));
         let selectors = self.organizations.iter().filter(is_shown).map(String::as_str);
+        let values = self.values.iter().filter(|value| shows(value.scope)).map(|value| value.word.as_str());
         // A realm may have a client scope named `openid`.
         let names = names.filter(|name| !self.openid || *name != OPENID);
-        for word in self.openid.then_some(OPENID).into_iter().chain(names).chain(selectors) {
+        for word in self.openid.then_some(OPENID).into_iter().chain(names).chain(selectors).chain(values) {
             if !words.is_empty() {
                 words.push(' ');
             }
@@ -199,7 +279,15 @@ fn is_known(realm: &RealmView, client: &ClientView, word: &str) -> bool {
         || realm
             .scopes_of(&client.default_client_scopes)
             .chain(realm.scopes_of(&client.optional_client_scopes))
-            .any(|scope| is_openid_connect(scope) && names(scope, word))
+            .any(|scope| is_openid_connect(scope) && names(scope, word) && !is_parameterized(realm, scope))
+}
+
+fn is_parameterized(realm: &RealmView, scope: &ClientScope) -> bool {
+    realm.scope_parameters.contains_key(&scope.id)
+}
+
+fn has_value(scope: &ClientScope, values: &[ScopeValue<'_>]) -> bool {
+    values.iter().any(|value| value.is_of(scope))
 }
 
 /// Whether a scope value requests this scope, by its name or as an organization selector.

@@ -71,9 +71,12 @@ impl<'a> Subject<'a> {
     pub(crate) async fn gather_within(
         sources: Sources<'_>,
         (realm, client, user): (&'a Arc<RealmView>, &'a Arc<ClientView>, &'a UserRecord),
-        scopes: GrantedScopes<'a>,
+        mut scopes: GrantedScopes<'a>,
         limit: Option<&HashSet<RoleId>>,
     ) -> Result<Self, Error> {
+        if !scopes.values().is_empty() {
+            Box::pin(scopes.resolve_values(sources.core, (realm, client, user))).await?;
+        }
         let plan = sources.plans.get(realm, client, &scopes);
         let mut granted = authz::granted_roles(realm, client, user, scopes.as_slice());
         if let Some(limit) = limit {

@@ -1,6 +1,6 @@
 //! Client scopes, and the realm's choice of those that new clients get.
 
-use keyraft_core::admin::client_scopes::ScopeList;
+use keyraft_core::{admin::client_scopes::ScopeList, realm::scope_parameters};
 use keyraft_model::{ClientScope, ScopeId, scope_attribute, text};
 
 use super::{
@@ -170,22 +170,51 @@ pub(super) fn frame(cx: &Context, scope: &ClientScope) -> Page {
         .with_all(idle)
 }
 
-fn with_fields(form: Form<'_>) -> Form<'_> {
+fn with_fields<'a>(cx: &Context, form: Form<'a>) -> Form<'a> {
     let toggle = |name, label| Field::toggle(Field::key_in("attributes", name), label).default("true");
-    form.fields([
-        Field::text("name", "Name").hint("Clients ask for it by this name, which has no spaces.").required(),
-        Field::text("description", "Description"),
-        toggle(scope_attribute::INCLUDE_IN_TOKEN_SCOPE, "Include in token scope")
-            .hint("Lists the name in the scope claim of access tokens."),
-        toggle(scope_attribute::INCLUDE_IN_OPENID_PROVIDER_METADATA, "Include in discovery")
-            .hint("Lists the name in scopes_supported."),
-    ])
-    .heading("Consent")
-    .fields([
-        toggle(scope_attribute::DISPLAY_ON_CONSENT_SCREEN, "Display on consent screen")
-            .hint("It applies to clients that require consent."),
-        Field::text(Field::key_in("attributes", scope_attribute::CONSENT_SCREEN_TEXT), "Consent screen text")
+    let form = form
+        .fields([
+            Field::text("name", "Name")
+                .hint("Clients ask for it by this name, which has no spaces.")
+                .required(),
+            Field::text("description", "Description"),
+            toggle(scope_attribute::INCLUDE_IN_TOKEN_SCOPE, "Include in token scope")
+                .hint("Lists the name in the scope claim of access tokens."),
+            toggle(scope_attribute::INCLUDE_IN_OPENID_PROVIDER_METADATA, "Include in discovery")
+                .hint("Lists the name in scopes_supported."),
+        ])
+        .heading("Consent")
+        .fields([
+            toggle(scope_attribute::DISPLAY_ON_CONSENT_SCREEN, "Display on consent screen")
+                .hint("It applies to clients that require consent."),
+            Field::text(
+                Field::key_in("attributes", scope_attribute::CONSENT_SCREEN_TEXT),
+                "Consent screen text",
+            )
             .hint("Users see the name if this is empty. ${key} stands for a translated message."),
+        ]);
+    if cx.core.features().parameterized_scopes { with_parameter_fields(form) } else { form }
+}
+
+fn with_parameter_fields(form: Form<'_>) -> Form<'_> {
+    let key = |name: &str| Field::key_in("attributes", name);
+    let repeats = [("", "As the type says"), ("true", "Yes"), ("false", "No")];
+    form.heading("Parameter").fields([
+        Field::toggle(key(scope_parameters::IS_PARAMETERIZED), "Parameterized scope")
+            .hint("Clients ask for it as name:value. It must be one of their optional scopes."),
+        Field::select(
+            key(scope_parameters::TYPE),
+            "Type of the value",
+            scope_parameters::TYPES.map(|(name, _)| name),
+        )
+        .default("string"),
+        Field::text(key(scope_parameters::PATTERN), "Pattern")
+            .hint("A regular expression, for the type custom."),
+        Field::select(key(scope_parameters::REPEATABLE), "Several values in one request", repeats),
+        Field::toggle(key(scope_parameters::ALWAYS_CONSENT), "Ask for consent on every request"),
+        Field::toggle(key(scope_parameters::ALLOW_USER_DATA), "Allow user data access").hint(
+            "Mappers may read the user whom a value names, even if the signed-in user may not view users.",
+        ),
     ])
 }
 
@@ -195,7 +224,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         Field::radios("protocol", "Protocol", [(OPENID_CONNECT, "OpenID Connect"), (SAML, "SAML")])
             .hint("Only clients of this protocol can use it. It cannot be changed later.")
             .required();
-    let form = with_fields(Form::action("Create client scope").field(protocol))
+    let form = with_fields(&cx, Form::action("Create client scope").field(protocol))
         .initial(json!({"protocol": OPENID_CONNECT}))
         .cancel(cx.link("Cancel", "client-scopes"));
     form.serve(&cx, page, async |submission| {
@@ -209,7 +238,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let scope = scope(&cx)?;
     let stored =
         json!({"name": scope.name, "description": scope.description, "attributes": scope.attributes});
-    let form = with_fields(Form::edit(stored)).partial(&[]);
+    let form = with_fields(&cx, Form::edit(stored)).partial(&[]);
     form.serve(&cx, frame(&cx, scope), async |submission| {
         cx.core.update_client_scope(&cx.actor, &cx.realm, &scope.id, &submission.input()?).await?;
         Ok(cx.saved())

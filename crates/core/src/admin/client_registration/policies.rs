@@ -13,7 +13,7 @@ use crate::{
         actor::{Actor, RegistrationCaller},
         clients::{ClientInput, saml},
         initial_access::RegistrationAuth,
-        input::AttributesInput,
+        input::{AttributesInput, List},
         mappers::MapperInput,
     },
 };
@@ -191,6 +191,15 @@ fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: 
     let lists = [&client.default_client_scopes, &client.optional_client_scopes];
     let mut wanted = lists.into_iter().flatten().flat_map(|names| &names.0).map(String::as_str);
     if wanted.all(is_allowed) { Ok(()) } else { Err("Not permitted to use specified clientScope".to_owned()) }
+}
+
+/// Whether the policies for anonymous callers let a new client have this scope.
+pub(super) fn is_scope_for_anonymous(realm: &RealmView, name: &str) -> bool {
+    let client =
+        ClientInput { optional_client_scopes: Some(List(vec![name.to_owned()])), ..ClientInput::default() };
+    of(realm, RegistrationAuth::Anonymous)
+        .filter(|policy| policy.provider_id == "allowed-client-templates")
+        .all(|policy| scopes(realm, policy, &client, None).is_ok())
 }
 
 /// Allows only listed mapper types. Existing mappers may stay if they are unchanged.

@@ -4,6 +4,7 @@ mod acr;
 mod any_client;
 mod client_access_type;
 mod client_attributes;
+mod client_id_uri;
 mod client_roles;
 mod client_scopes;
 mod client_type;
@@ -25,11 +26,12 @@ const NEGATIVE_LOGIC: (&str, Support) = ("is-negative-logic", Support::Run);
 
 pub(super) type Row = Provider<dyn Condition>;
 
-pub(super) static REGISTRY: [Row; 13] = [
+pub(super) static REGISTRY: [Row; 14] = [
     acr::PROVIDER,
     any_client::PROVIDER,
     client_access_type::PROVIDER,
     client_attributes::PROVIDER,
+    client_id_uri::PROVIDER,
     client_roles::PROVIDER,
     client_scopes::PROVIDER,
     client_type::PROVIDER,

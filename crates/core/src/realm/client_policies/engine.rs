@@ -11,7 +11,7 @@ use keyraft_model::{
 use super::{
     Context, Effects, Violation,
     conditions::{self, Condition, Vote, Voter},
-    executors::{self, Executor},
+    executors::{self, DocumentRules, Executor},
     proposal::Proposal,
     provider::Config,
     stored::{self, GLOBAL_PROFILES, Mode},
@@ -83,6 +83,16 @@ impl ClientPolicies {
             executor.on_event(cx, effects)?;
             executor.on_proposal(proposal)
         })
+    }
+
+    /// The rules for client ID metadata documents in the policies that apply to an authorization request.
+    pub(crate) fn document_rules(&self, cx: &Context<'_>) -> Result<Vec<DocumentRules>, Violation> {
+        let mut rules = Vec::new();
+        self.for_each_executor(cx, |executor| {
+            rules.extend(executor.document_rules().cloned());
+            Ok(())
+        })?;
+        Ok(rules)
     }
 
     /// The conditions of all policies.

@@ -11,6 +11,7 @@ mod confidential_client;
 mod dpop;
 mod fapi;
 mod intent;
+mod metadata_document;
 mod par_content;
 mod pkce;
 mod redirect_uris;
@@ -26,6 +27,7 @@ mod token_options;
 mod unsupported;
 
 pub(super) use self::fapi::additions;
+pub(crate) use self::metadata_document::DocumentRules;
 pub use self::{auth_flow::selected_flows, intent::IntentCheck};
 use super::{Context, Effects, Event, proposal::Proposal, provider::Provider, violation::Verdict};
 use crate::realm::support::Support;
@@ -38,7 +40,7 @@ const FAPI_ALGORITHMS: [&str; 6] = ["PS256", "PS384", "PS512", "ES256", "ES384",
 
 pub(super) type Row = Provider<dyn Executor>;
 
-pub(super) static REGISTRY: [Row; 35] = [
+pub(super) static REGISTRY: [Row; 36] = [
     auth_flow::PROVIDER,
     ciba::SESSION,
     ciba::SIGNED_REQUEST,
@@ -52,6 +54,7 @@ pub(super) static REGISTRY: [Row; 35] = [
     confidential_client::PROVIDER,
     dpop::PROVIDER,
     intent::PROVIDER,
+    metadata_document::PROVIDER,
     par_content::PROVIDER,
     pkce::PROVIDER,
     redirect_uris::PROVIDER,
@@ -84,6 +87,11 @@ pub(super) trait Executor: std::fmt::Debug + Send + Sync {
     /// Checks, and may change, a client that is about to be created or updated.
     fn on_proposal(&self, _proposal: &mut Proposal<'_>) -> Verdict {
         Ok(())
+    }
+
+    /// The rules for client ID metadata documents, if this executor enables them.
+    fn document_rules(&self) -> Option<&DocumentRules> {
+        None
     }
 
     /// Runs on every event, including those that propose a client.

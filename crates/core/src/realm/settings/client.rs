@@ -157,9 +157,5 @@ pub const ATTRIBUTES: &[Settings] = &[
         IfTrue,
         "the client is not treated as Keycloak's admin console",
     ),
-    Settings::harmless(
-        &["cimd.cache.expiry.time.in.sec"],
-        Never,
-        "client metadata documents are never fetched",
-    ),
+    Settings::run(&["cimd.cache.expiry.time.in.sec"]),
 ];

@@ -84,6 +84,14 @@ pub const MAPPERS: &[Provider] = &[
             ],
         ],
     ),
+    Provider::run(
+        "oidc-parameterized-scope-mapper",
+        &[ACCESS_TOKENS, TYPED_CLAIM, &[("id.token.claim", Run)]],
+    ),
+    Provider::run(
+        "oidc-parameterized-scope-user-property-mapper",
+        &[ACCESS_TOKENS, TYPED_CLAIM, &[("id.token.claim", Run), ("user.attribute", Run)]],
+    ),
     Provider::run("oidc-role-name-mapper", &[&[("role", Run), ("new.role.name", Run)]]),
     Provider::run("oidc-session-state-mapper", &[ALL_TOKENS]),
     Provider::run(

@@ -2,6 +2,8 @@
 
 use keyraft_model::{Client, client_attribute};
 
+use crate::admin::client_registration::documents;
+
 /// The party that chose a URL or host. It determines which networks the connection may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum UrlSource {
@@ -26,9 +28,15 @@ impl UrlSource {
     ///
     /// A client that has a registration access token can rewrite its own URLs, so none of them counts as an
     /// administrator's. Dynamic registration stores the token's id with the client, as every release has done. No
-    /// representation sets or clears that id, and it survives an export and import.
+    /// representation sets or clears that id, and it survives an export and import. A client from a metadata document
+    /// chooses its URLs too, and has no such id if Keycloak stored it.
     pub fn of_client(client: &Client) -> Self {
-        if client.registration_access_token.is_some() { Self::Registration } else { Self::Administrator }
+        let is_from_document = client.attribute(documents::EXPIRY).is_some();
+        if client.registration_access_token.is_some() || is_from_document {
+            Self::Registration
+        } else {
+            Self::Administrator
+        }
     }
 
     /// The source of a `request_uri` that matches one of the client's `request.uris`.

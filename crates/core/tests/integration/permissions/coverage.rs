@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, path::Path};
 
 /// The public operations of `core::admin` that take no actor. None of them changes anything for an administrator.
-const WITHOUT_ACTOR: [&str; 24] = [
+const WITHOUT_ACTOR: [&str; 25] = [
     // These build an actor.
     "administrator",
     "privileges",
@@ -31,6 +31,7 @@ const WITHOUT_ACTOR: [&str; 24] = [
     "resolve_targets",
     "target_name",
     // Completes what a stored setting of the realm asks for.
+    "load_client_document",
     "with_admin_permissions_client",
     // Steps of a login, which the authentication flow authorizes.
     "accept_invitation",

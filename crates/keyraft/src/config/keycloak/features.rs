@@ -9,7 +9,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, cimd, client-authba, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -19,19 +19,23 @@ const ADMIN_PERMISSIONS: &str = "admin-fine-grained-authz";
 const LEGACY_EXCHANGE: &str = "token-exchange";
 const STANDARD_EXCHANGE: &str = "token-exchange-standard";
 const RESOURCE_INDICATORS: &str = "resource-indicators";
+const CIMD: &str = "cimd";
+const PARAMETERIZED_SCOPES: &str = "parameterized-scopes";
 const JWT_GRANT: &str = "jwt-authorization-grant";
 const CIBA: &str = "ciba";
 const FEDERATED_CLIENTS: &str = "client-auth-federated";
 const KUBERNETES: &str = "kubernetes-service-accounts";
 const SPIFFE: &str = "spiffe";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 10] = [
+const OF_CORE: [&str; 12] = [
     JWT_GRANT,
     CIBA,
     FEDERATED_CLIENTS,
     KUBERNETES,
     SPIFFE,
     RESOURCE_INDICATORS,
+    CIMD,
+    PARAMETERIZED_SCOPES,
     AUTHORIZATION,
     ADMIN_PERMISSIONS,
     LEGACY_EXCHANGE,
@@ -75,6 +79,8 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         legacy_token_exchange,
         standard_token_exchange: state(STANDARD_EXCHANGE).unwrap_or(true),
         resource_indicators: state(RESOURCE_INDICATORS).unwrap_or(false),
+        client_id_metadata_documents: state(CIMD).unwrap_or(false),
+        parameterized_scopes: state(PARAMETERIZED_SCOPES).unwrap_or(false),
         jwt_authorization_grant: state(JWT_GRANT).unwrap_or(true),
         ciba: state(CIBA).unwrap_or(true),
         federated_client_authentication: state(FEDERATED_CLIENTS).unwrap_or(true),
@@ -93,6 +99,8 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (LEGACY_EXCHANGE, "enabled", features.legacy_token_exchange),
         (STANDARD_EXCHANGE, "disabled", !features.standard_token_exchange),
         (RESOURCE_INDICATORS, "enabled", features.resource_indicators),
+        (CIMD, "enabled", features.client_id_metadata_documents),
+        (PARAMETERIZED_SCOPES, "enabled", features.parameterized_scopes),
         (JWT_GRANT, "disabled", !features.jwt_authorization_grant),
         (CIBA, "disabled", !features.ciba),
         (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),

@@ -1,0 +1,45 @@
+//! The settings of a client that a registrant may not choose.
+
+use keyraft_model::{Client, client_attribute};
+
+use super::{RegistrationError, documents};
+use crate::admin::{
+    actor::{Actor, Permission},
+    clients::ClientInput,
+};
+
+/// The attributes that only an administrator may set or change.
+const ATTRIBUTES: [&str; 7] = [
+    // The client would get tokens for every user whose assertion it sees, with an audience of its own choice.
+    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP,
+    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE,
+    // A second client with a workload's subject would lock that workload out, or sign it in as the wrong client.
+    client_attribute::JWT_CREDENTIAL_ISSUER,
+    client_attribute::JWT_CREDENTIAL_SUB,
+    // The client would pass as another API when it introspects tokens.
+    client_attribute::RESOURCE_URL,
+    // The client would introspect the tokens of every other client.
+    client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK,
+    // The client would pass as one that a metadata document describes.
+    documents::EXPIRY,
+];
+
+/// Refuses an input that sets, changes or removes a reserved attribute, unless the caller manages clients.
+pub(super) fn check(
+    actor: &Actor,
+    stored: Option<&Client>,
+    input: &ClientInput,
+) -> Result<(), RegistrationError> {
+    let is_set = |value: &&str| !matches!(*value, "" | "false");
+    let is_changed = |name: &&str| {
+        let wanted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(*name));
+        let kept = stored.and_then(|client| client.attribute(name));
+        wanted.is_some_and(|wanted| wanted.as_deref().filter(is_set) != kept.filter(is_set))
+    };
+    match ATTRIBUTES.into_iter().find(is_changed) {
+        Some(name) if !actor.has(Permission::ManageClients) => Err(RegistrationError::Forbidden(format!(
+            "Only an administrator can change the attribute {name}"
+        ))),
+        _ => Ok(()),
+    }
+}

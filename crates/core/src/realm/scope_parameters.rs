@@ -1,0 +1,152 @@
+//! Parameterized client scopes, which a client requests as `name:value`.
+
+use std::{collections::HashMap, sync::Arc};
+
+use keyraft_model::{ClientScope, ScopeId};
+
+use super::pattern::Pattern;
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    admin::{
+        actor::{Permission, Principal},
+        merge::invalid,
+    },
+};
+
+/// The attribute that makes a scope parameterized.
+pub const IS_PARAMETERIZED: &str = "is.parameterized.scope";
+/// The attribute with the type of the value, one of [`TYPES`].
+pub const TYPE: &str = "parameterized.scope.type";
+/// The attribute with the pattern of the type `custom`.
+pub const PATTERN: &str = "parameterized.scope.regexp";
+/// The attribute that overrides whether a request may have several values.
+pub const REPEATABLE: &str = "parameterized.scope.repeatable";
+/// The attribute that lets mappers read the user whom a value names, without a permission.
+pub const ALLOW_USER_DATA: &str = "parameterized.scope.allow.user.data";
+/// The attribute that shows the consent page on every request.
+pub const ALWAYS_CONSENT: &str = "always.display.consent";
+
+/// The types of values, each with whether it is repeatable by default.
+pub const TYPES: [(&str, bool); 5] =
+    [("boolean", false), ("string", true), ("custom", true), ("integer", true), ("username", true)];
+
+/// The longest value, in bytes.
+const MAX_VALUE: usize = 255;
+
+#[derive(Debug)]
+enum Kind {
+    Text,
+    Boolean,
+    Integer,
+    Username,
+    Custom(Pattern),
+    /// A type that is not built, or a pattern that does not compile. It accepts no value.
+    Unusable,
+}
+
+/// The rules for the values of one scope.
+#[derive(Debug)]
+pub struct ScopeParameter {
+    kind: Kind,
+    /// Whether a request may have several values.
+    pub is_repeatable: bool,
+    /// Whether the user must consent on every request.
+    pub always_asks: bool,
+    allows_user_data: bool,
+}
+
+/// The parameterized scopes of a realm. There are none unless the feature `parameterized-scopes` is on.
+pub type ScopeParameters = HashMap<ScopeId, ScopeParameter>;
+
+fn is_on(scope: &ClientScope, name: &str) -> Option<bool> {
+    scope.attribute(name).map(|value| value.eq_ignore_ascii_case("true"))
+}
+
+impl ScopeParameter {
+    /// Reads the rules of a scope; `None` if it is not parameterized.
+    pub(crate) fn of(scope: &ClientScope) -> Option<Self> {
+        if is_on(scope, IS_PARAMETERIZED) != Some(true) {
+            return None;
+        }
+        let kind = match scope.attribute(TYPE).unwrap_or("string") {
+            "string" => Kind::Text,
+            "boolean" => Kind::Boolean,
+            "integer" => Kind::Integer,
+            "username" => Kind::Username,
+            "custom" => scope.attribute(PATTERN).and_then(Pattern::new).map_or(Kind::Unusable, Kind::Custom),
+            _ => Kind::Unusable,
+        };
+        Some(Self {
+            is_repeatable: is_on(scope, REPEATABLE).unwrap_or(!matches!(kind, Kind::Boolean)),
+            always_asks: scope.is_on_consent_screen() && is_on(scope, ALWAYS_CONSENT) == Some(true),
+            allows_user_data: is_on(scope, ALLOW_USER_DATA) == Some(true),
+            kind,
+        })
+    }
+
+    /// Returns the valid value in a word of the `scope` parameter, if that word requests this scope.
+    pub fn value_in<'w>(&self, scope: &ClientScope, word: &'w str) -> Option<&'w str> {
+        let value = word.strip_prefix(scope.name.as_str())?.strip_prefix(':')?;
+        let is_odd = |letter: char| letter.is_control() || letter.is_whitespace();
+        if !(1..=MAX_VALUE).contains(&value.len()) || value.contains(is_odd) {
+            return None;
+        }
+        let fits = match &self.kind {
+            Kind::Text | Kind::Username => true,
+            Kind::Boolean => value.eq_ignore_ascii_case("true") || value.eq_ignore_ascii_case("false"),
+            Kind::Integer => value.parse::<i64>().is_ok(),
+            Kind::Custom(pattern) => pattern.matches(value),
+            Kind::Unusable => false,
+        };
+        fits.then_some(value)
+    }
+
+    /// Whether a value must name another enabled user.
+    pub fn is_username(&self) -> bool {
+        matches!(self.kind, Kind::Username)
+    }
+}
+
+/// Validates the attributes of a scope that is about to be stored.
+pub(crate) fn check(scope: &ClientScope) -> Result<(), Error> {
+    let Some(parameter) = ScopeParameter::of(scope) else { return Ok(()) };
+    let rule = match (scope.attribute(TYPE), scope.attribute(PATTERN)) {
+        (None, _) => "Parameterized scope must have a parameter type".to_owned(),
+        _ if !matches!(parameter.kind, Kind::Unusable) => return Ok(()),
+        (Some("custom"), None) => "Custom parameterized scope type requires a regex pattern".to_owned(),
+        (Some("custom"), Some(pattern)) => {
+            format!("Invalid regex for the Parameterized Scope regexp {pattern}")
+        }
+        (Some(other), _) => format!("Invalid parameter type '{other}'"),
+    };
+    Err(invalid("attributes", rule))
+}
+
+impl Core {
+    /// Whether the tokens of `user` at this client may have claims about `named`, whom a value of the scope names.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_disclose_named_user(
+        &self,
+        (realm, client, user): (&Arc<RealmView>, &Arc<ClientView>, &UserRecord),
+        parameter: &ScopeParameter,
+        named: &UserRecord,
+    ) -> Result<bool, Error> {
+        if parameter.allows_user_data {
+            return Ok(true);
+        }
+        let principal = Principal {
+            realm: Arc::clone(realm),
+            user: Arc::new(user.clone()),
+            client: Arc::clone(client),
+            scopes: Vec::new(),
+        };
+        let actor = self.administrator(&principal, realm).await?;
+        match self.require_user_or_self(&actor, realm, Permission::ViewUsers, &named.user.id).await {
+            Ok(()) => Ok(true),
+            Err(Error::Denied(_) | Error::NotFound(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! Finds the client of an authorization request, which a client ID metadata document may describe.
+
+use std::sync::Arc;
+
+use keyraft_core::admin::{actor::RequestInfo, client_registration::DocumentRequest};
+use keyraft_core::{ClientView, Error};
+use keyraft_wire::oauth::Params;
+
+use super::checks::AuthorizeError;
+use crate::realm_request::RealmRequest;
+use crate::{Oidc, client_metadata};
+
+/// Returns the client, after creating or updating it from its document if a client policy says so.
+pub(super) async fn client(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client_id: &str,
+    params: &Params,
+) -> Result<Arc<ClientView>, AuthorizeError> {
+    let core = &oidc.core;
+    if core.features().client_id_metadata_documents && !req.realm.client_policies().is_empty() {
+        let parameters: Vec<_> = params.iter().collect();
+        let request = DocumentRequest {
+            client_id,
+            parameters: &parameters,
+            request: RequestInfo { ip: req.ip(), issuer: Some(req.issuer.clone()), resource_path: None },
+            convert: |realm, document| Ok(client_metadata::registration(realm, document)?.0),
+        };
+        Box::pin(core.load_client_document(&req.realm, request)).await.map_err(|error| match error {
+            Error::ClientPolicy(violation) => AuthorizeError::Policy(None, violation),
+            other => AuthorizeError::Failure(other),
+        })?;
+    }
+    let client = core.client(&req.realm, client_id).await?.filter(|_| !client_id.is_empty());
+    client.ok_or(AuthorizeError::ClientUnknown)
+}

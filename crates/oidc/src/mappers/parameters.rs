@@ -1,0 +1,40 @@
+//! The mappers that write the values of their own parameterized scope.
+
+use keyraft_core::realm::user_values::{self, Property};
+use keyraft_wire::oidc::claims::{Claim, Text};
+
+use super::convert::JsonType;
+use crate::tokens::TokenContext;
+
+/// Returns the values of the scope that has this mapper or, with `attribute`, that attribute of the users whom they name.
+/// The claim is a list if the scope is repeatable.
+pub(super) fn claim<'a>(
+    context: &TokenContext<'a>,
+    mapper_id: &str,
+    attribute: Option<&str>,
+    kind: JsonType,
+) -> Option<Claim<'a>> {
+    let (mut texts, mut is_list) = (Vec::<Text<'a>>::new(), false);
+    for value in context.scopes.values() {
+        if value.scope.protocol_mappers.iter().all(|mapper| mapper.id != mapper_id) {
+            continue;
+        }
+        is_list = value.rules.is_repeatable;
+        match (attribute, value.user.as_deref()) {
+            (None, _) => texts.push(value.text().into()),
+            (Some(name), Some(record)) => {
+                let before = texts.len();
+                texts.extend(user_values::attribute(context.realm, record, name, false).map(Text::from));
+                let field = Property::parse(name).and_then(|property| property.read(&record.user));
+                if let Some(field) = field.filter(|_| texts.len() == before) {
+                    texts.push(field.into_text());
+                }
+            }
+            (Some(_), None) => {}
+        }
+    }
+    if is_list && !texts.is_empty() {
+        return Some(Claim::List(kind.list(texts.into_iter())));
+    }
+    kind.convert_text(texts.into_iter().next()?)
+}

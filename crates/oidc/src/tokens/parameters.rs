@@ -1,0 +1,76 @@
+//! The values of parameterized scopes in a request.
+
+use std::sync::Arc;
+
+use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::scope_parameters::ScopeParameter};
+use keyraft_model::{Client, ClientScope};
+
+/// The most values in one request.
+pub(super) const MAX_VALUES: usize = 32;
+
+/// The mapper type that reads the user whom a value names.
+const USER_MAPPER: &str = "oidc-parameterized-scope-user-property-mapper";
+
+/// One requested value of a parameterized scope.
+#[derive(Clone, Debug)]
+pub(crate) struct ScopeValue<'a> {
+    pub(crate) scope: &'a ClientScope,
+    pub(crate) rules: &'a ScopeParameter,
+    /// The request's `name:value`.
+    pub(super) word: String,
+    /// The user whom the value names, if a mapper reads that user and may disclose them.
+    pub(crate) user: Option<Arc<UserRecord>>,
+}
+
+impl<'a> ScopeValue<'a> {
+    /// Reads a word that requests one of the client's optional scopes. The longest name wins, so `a:b:c` is a value of
+    /// the scope `a:b` rather than of `a`.
+    pub(super) fn parse(realm: &'a RealmView, client: &Client, word: &str) -> Option<Self> {
+        if realm.scope_parameters.is_empty() {
+            return None;
+        }
+        let is_named = |scope: &&ClientScope| {
+            word.strip_prefix(scope.name.as_str()).is_some_and(|rest| {
+                rest.is_empty() || (rest.starts_with(':') && realm.scope_parameters.contains_key(&scope.id))
+            })
+        };
+        let assigned = client.optional_client_scopes.iter().chain(&client.default_client_scopes);
+        let scopes = assigned.filter_map(|id| realm.scopes.get(id));
+        let scope = scopes.filter(is_named).max_by_key(|scope| scope.name.len())?;
+        let rules = realm.scope_parameters.get(&scope.id)?;
+        rules.value_in(scope, word)?;
+        let is_usable = client.optional_client_scopes.contains(&scope.id)
+            && (client.consent_required || !rules.always_asks);
+        is_usable.then(|| Self { scope, rules, word: word.to_owned(), user: None })
+    }
+
+    /// The part after the scope's name.
+    pub(crate) fn text(&self) -> &str {
+        self.word.get(self.scope.name.len() + 1..).unwrap_or_default()
+    }
+
+    pub(super) fn is_of(&self, scope: &ClientScope) -> bool {
+        self.scope.id == scope.id
+    }
+
+    /// Looks up the user whom the value names. Returns whether the value is valid.
+    pub(super) async fn resolve(
+        &mut self,
+        core: &Core,
+        subject: (&Arc<RealmView>, &Arc<ClientView>, &UserRecord),
+    ) -> Result<bool, Error> {
+        let is_read = self.scope.protocol_mappers.iter().any(|mapper| mapper.protocol_mapper == USER_MAPPER);
+        if !is_read && !self.rules.is_username() {
+            return Ok(true);
+        }
+        let (realm, _, user) = subject;
+        let named = core.find_stored_user(realm, self.text()).await?;
+        let Some(named) = named.filter(|named| named.user.enabled && named.user.id != user.user.id) else {
+            return Ok(!self.rules.is_username());
+        };
+        if is_read && core.may_disclose_named_user(subject, self.rules, &named).await? {
+            self.user = Some(named);
+        }
+        Ok(true)
+    }
+}
