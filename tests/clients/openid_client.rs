@@ -200,3 +200,40 @@ async fn openid_client_presents_assertions_as_grants_and_as_credentials() -> Res
     assert_eq!(application.hear()?, expected);
     Ok(())
 }
+
+/// Keycloak gives the same answers.
+#[tokio::test]
+async fn openid_client_signs_in_through_the_backchannel() -> Result<()> {
+    let Some(mut application) = program("openid_client_ciba.js")? else { return Ok(()) };
+    let mut wanted = application.hear()?;
+    let variable = "KC_SPI_CIBA_AUTH_CHANNEL__CIBA_HTTP_AUTH_CHANNEL__HTTP_AUTHENTICATION_CHANNEL_URI";
+    let channel = wanted["channel"].as_str().context("no channel")?;
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[(variable, channel)]).await?;
+    let realm = keyraft.realm("backchannel", wanted["realm"].take()).await?;
+    realm.person("alice").await?;
+    let path = realm.path("/clients-initial-access");
+    let initial =
+        keyraft.admin(Method::POST, &path, Some(json!({ "count": 2 }))).await?.json::<Value>().await?;
+
+    application.say(&json!({ "issuer": realm.issuer(), "initial": initial["token"] }))?;
+
+    let expected = json!({
+        "poll": "alice bearer",
+        "denied": "access_denied: not authorized",
+        "bound": "alice dpop",
+        "unbound": "invalid_grant: DPoP proof is missing",
+        "signed": "alice bearer",
+        "unsigned": "invalid_request: Missing parameter: 'request' or 'request_uri'",
+        "foreign key": "invalid_request: Failed to verify signature",
+        "expired": "invalid_request: Request Expired",
+        "early": "invalid_request: Request not yet being processed",
+        "long": "invalid_request: signed authentication request's available period is long",
+        "other aud": "invalid_request: Invalid parameter in the 'request' object: aud",
+        "other iss": "invalid_request: Invalid parameter in the 'request' object: iss",
+        "no binding_message": "invalid_request: Missing parameter: binding_message",
+        "missing": ["exp", "nbf", "aud", "iss", "iat", "jti"],
+        "ping": ["alice bearer", "Bearer n0tify"],
+    });
+    assert_eq!(application.hear()?, expected);
+    Ok(())
+}

@@ -14,6 +14,7 @@ mod authorization;
 mod branding;
 mod brokering;
 mod browser;
+mod ciba;
 mod client_policies;
 mod clock;
 mod console;

@@ -19,6 +19,7 @@ mod authorization;
 mod back_channel;
 mod bad_rows;
 mod brokering;
+mod ciba;
 mod client_jwts;
 mod client_policies;
 mod client_registration;

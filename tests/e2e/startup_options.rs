@@ -58,7 +58,7 @@ fn keycloaks_other_commands_take_its_options() -> Result<()> {
 #[tokio::test]
 async fn disabled_features_are_not_served() -> Result<()> {
     let line =
-        ["start-dev", "--features-disabled=impersonation,device-flow", "--feature-account-api=disabled"];
+        ["start-dev", "--features-disabled=impersonation,device-flow,ciba", "--feature-account-api=disabled"];
     let keyraft = Keyraft::start_with(BINARY, &line, &[]).await?;
     let realm = keyraft.realm("features", json!({})).await?;
     let user = realm.path(&format!("/users/{}", realm.person("alice").await?.id));
@@ -68,6 +68,8 @@ async fn disabled_features_are_not_served() -> Result<()> {
         format!("{user}/%69mpersonation/"),
         "/realms/features/protocol/openid-connect/auth/device".to_owned(),
         "/realms/features/device".to_owned(),
+        "/realms/features/protocol/openid-connect/ext/ciba/auth".to_owned(),
+        "/realms/features/protocol/openid-connect/ext/ciba/auth/callback".to_owned(),
         "/realms/features/account".to_owned(),
     ] {
         let request =

@@ -14,6 +14,7 @@ mod app;
 mod browser;
 mod certificate;
 mod child;
+mod ciba;
 mod database;
 mod dns;
 mod edges;
@@ -46,6 +47,7 @@ pub use app::{App, Library, Metadata, More, PendingLogin, Rp, Tokens, Unreachabl
 pub use browser::{Browser, Window};
 pub use certificate::Certificate;
 pub use child::{Child, free_port, many_files};
+pub use ciba::{CibaCall, CibaChannel};
 pub use database::Database;
 pub use dns::{Dns, DnsMode};
 pub use edges::Edges;

@@ -204,5 +204,11 @@ async fn required_actions_and_policies_are_edited() -> Result<()> {
     let stored = keyraft.read(&realm.path("")).await?;
     let otp = json!([stored["otpPolicyType"], stored["otpPolicyDigits"], stored["otpPolicyPeriod"]]);
     assert_eq!(otp, json!(["totp", 8, 60]));
+
+    let (page, lifespan) = ("authentication/ciba-policy", "attributes/cibaExpiresIn");
+    assert_eq!(console.try_submit(page, &[(lifespan, "0")]).await?.status(), 400);
+    console.submit(page, &[(lifespan, "5 minutes")]).await?;
+    let stored = &keyraft.read(&realm.path("")).await?["attributes"];
+    assert_eq!(json!([stored["cibaExpiresIn"], stored["cibaInterval"]]), json!(["300", "5"]));
     Ok(())
 }

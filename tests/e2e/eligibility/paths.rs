@@ -3,7 +3,7 @@
 use anyhow::Result;
 use http::Method;
 use keyraft_harness::{
-    Agent, Answer, Mailbox, Person, Realm,
+    Agent, Answer, CibaChannel, Mailbox, Person, Realm,
     saml::{Message, ServiceProvider},
 };
 use serde_json::{Value, json};
@@ -14,10 +14,9 @@ use super::{
 };
 use crate::{
     authorization::uma_grant::{GRANT, ask},
-    device,
+    ciba, device,
     exchange::{exchange, service},
     jwt_grant::Partner,
-    keyraft,
     shop::{Reply, Shop, parameter, reply},
 };
 
@@ -208,17 +207,16 @@ async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
     let server = json!({ "serviceAccountsEnabled": true, "authorizationServicesEnabled": true, "authorizationSettings": open });
     realm.client("resources", server).await?;
     let shop = service(realm, "shop", &["api"]).await?;
-    let device = json!({ "attributes": { "oauth2.device.authorization.grant.enabled": "true" } });
-    put(realm, &format!("/clients/{}", shop.uuid), device).await?;
+    let grants =
+        json!({ "oauth2.device.authorization.grant.enabled": "true", "oidc.ciba.grant.enabled": "true" });
+    put(realm, &format!("/clients/{}", shop.uuid), json!({ "attributes": grants })).await?;
     Ok(shop)
 }
 
 #[tokio::test]
 async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
-    let (keyraft, alice) = (keyraft().await?, person("alice"));
-    if !keyraft.is_own() {
-        return Ok(());
-    }
+    let channel = CibaChannel::start().await?;
+    let (keyraft, alice) = (ciba::server(&channel).await?, person("alice"));
     let mut wrong = Vec::new();
     for cause in [
         Cause::Nothing,
@@ -241,6 +239,7 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         add_provider(&realm, DIRECTORY, "UNSYNCED").await?;
         let (api, shop) = (service(&realm, "api", &[]).await?, shop(&realm).await?);
         let mut held = Held::obtain(&shop, &alice, &mailbox, cause).await?;
+        let auth_req_id = ciba::approved(&shop, &channel).await?;
 
         let provider = ServiceProvider::create(&realm, "wiki", json!({}), json!({})).await?;
         let mut saml_browser = Agent::new(&keyraft);
@@ -250,6 +249,11 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
 
         let mut outcomes = held.use_tokens(&shop, &api, &alice).await?;
         outcomes.extend(held.use_browsers(&shop, &alice).await?);
+        outcomes.push((
+            "CIBA grant",
+            Needs::UserAndClient,
+            ciba::poll(&shop, &auth_req_id).await?.status == 200,
+        ));
         let answer = saml_browser.open(&provider.redirect(&provider.authn_request("", ""), None)?).await?;
         let has_assertion = Message::of(&answer).is_ok_and(|response| response.text("NameID").is_some());
         outcomes.push(("SAML single sign-on", Needs::UserAndClient, has_assertion));
