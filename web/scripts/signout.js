@@ -1,15 +1,14 @@
-// Every application is told in a hidden frame. When all have answered, or after 3 seconds, go on.
+// Each client is notified in a hidden frame. The logout continues when all frames have loaded, or after 3 seconds.
+// Headless test browsers such as HtmlUnit must be able to parse this file: no spread, `for (const … of …)` or `async`.
 {
-  const on = document.getElementById('continue')
-  const frames = [...document.querySelectorAll('iframe')]
-  let left = frames.length
+  const link = document.getElementById('continue')
   // The link may be valid only once.
   let isLeaving = false
-  const go = () => {
-    if (on && !isLeaving) location.replace(on.href)
+  const leave = () => {
+    if (link && !isLeaving) location.replace(link.href)
     isLeaving = true
   }
-  on?.addEventListener('click', () => { isLeaving = true })
-  for (const frame of frames) frame.addEventListener('load', () => { if (--left === 0) go() })
-  if (left) setTimeout(go, 3000); else go()
+  if (link) link.addEventListener('click', () => { isLeaving = true })
+  addEventListener('load', leave)
+  setTimeout(leave, 3000)
 }
