@@ -6,6 +6,7 @@
 use axum::extract::State;
 use axum::response::{Html, IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
+use keyraft_login::identity;
 use keyraft_web::Query;
 use keyraft_web::headers::ContentPolicy;
 
@@ -18,6 +19,9 @@ const IFRAME: &str = include_str!("../../../web/templates/oidc/session_iframe.ht
 const STEP_1: &str = include_str!("../../../web/templates/oidc/third_party_step1.html");
 const STEP_2: &str = include_str!("../../../web/templates/oidc/third_party_step2.html");
 
+/// The response header with the digest of `session_state`.
+const DIGEST: &str = "keyraft-session-digest";
+
 /// Keycloak's `Cache-Control` for documents that must be fresh.
 pub(crate) const NEVER_STORED: HeaderValue =
     HeaderValue::from_static("no-cache, must-revalidate, no-transform, no-store");
@@ -28,6 +32,8 @@ pub(crate) async fn iframe(_: RealmRequest, Query(query): Query) -> Response {
 }
 
 /// Checks whether a client's origin may use the iframe.
+///
+/// For a browser without Web Crypto, it also returns the digest of `session_state`. No session is looked up.
 pub(crate) async fn init(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
     let (Some(client_id), Some(origin)) = (query.filled("client_id"), query.filled("origin")) else {
         return StatusCode::FORBIDDEN.into_response();
@@ -41,7 +47,11 @@ pub(crate) async fn init(State(oidc): State<Oidc>, req: RealmRequest, Query(quer
         let origins = web_origins(&client, req.client_base(&client.client));
         own == Some(origin) || origins.iter().any(|one| one == "*" || one == origin)
     });
-    if is_allowed { StatusCode::NO_CONTENT.into_response() } else { StatusCode::FORBIDDEN.into_response() }
+    if !is_allowed {
+        return StatusCode::FORBIDDEN.into_response();
+    }
+    let digest = query.filled("session_state").map(|sid| [(DIGEST, identity::session_digest(sid))]);
+    (StatusCode::NO_CONTENT, digest, ()).into_response()
 }
 
 /// Serves the page that sets a third-party cookie.
