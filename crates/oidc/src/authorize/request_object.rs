@@ -208,17 +208,19 @@ pub(crate) fn check_transport(client: &Client, sent: Transport) -> Result<(), Re
 }
 
 /// Prevents SSRF: only a `request_uri` that the client registered is fetched.
+///
+/// Fragments are ignored: they are never sent, and change with the object's content (OpenID Connect Core section 6.2).
 pub(crate) fn check_request_uri(
     req: &RealmRequest,
     client: &Client,
     address: &str,
 ) -> Result<(), RequestObjectError> {
     let registered = client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default();
-    let patterns: Vec<String> =
-        registered.split("##").filter(|uri| !uri.is_empty()).map(str::to_owned).collect();
+    let resource = |uri: &str| uri.split('#').next().unwrap_or_default().to_owned();
+    let patterns: Vec<String> = registered.split("##").map(resource).filter(|uri| !uri.is_empty()).collect();
     let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
     let uris = RedirectUris { patterns: &patterns, root_url: &root_url };
-    if uris.allow(address) { Ok(()) } else { Err(RequestObjectError::Foreign) }
+    if uris.allow(&resource(address)) { Ok(()) } else { Err(RequestObjectError::Foreign) }
 }
 
 /// Returns the object's claims, and whether it was encrypted. Anyone can encrypt, so that replaces no signature.
