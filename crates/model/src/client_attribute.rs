@@ -32,6 +32,7 @@ crate::names::attribute_keys! {
     ID_TOKEN_ENCRYPTED_RESPONSE_ALG = "id.token.encrypted.response.alg",
     ID_TOKEN_ENCRYPTED_RESPONSE_ENC = "id.token.encrypted.response.enc",
     ID_TOKEN_SIGNED_RESPONSE_ALG = "id.token.signed.response.alg",
+    INITIATE_LOGIN_URI = "keyraft.initiate-login-uri",
     INTROSPECTION_JWT_CLAIM_ENABLED = "client.introspection.response.allow.jwt.claim.enabled",
     INTROSPECTION_WITHOUT_AUDIENCE_CHECK = "allow.token.introspection.without.audience.check",
     JWKS_STRING = "jwks.string",

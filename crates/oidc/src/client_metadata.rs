@@ -41,7 +41,8 @@ fn text<'a>(metadata: &'a JsonObject, name: &str) -> Option<&'a str> {
 pub const OPENID: &str = "openid";
 
 /// Metadata fields that a response includes after the URLs, if their attribute is set.
-pub const OPTIONAL_FIELDS: [(&str, &str); 6] = [
+pub const OPTIONAL_FIELDS: [(&str, &str); 7] = [
+    ("initiate_login_uri", client_attribute::INITIATE_LOGIN_URI),
     ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE),
     (
         "backchannel_client_notification_endpoint",

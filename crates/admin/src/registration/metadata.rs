@@ -1,6 +1,6 @@
 //! Client metadata as defined by OpenID Connect Dynamic Client Registration 1.0 section 2 and RFC 7591 section 2.
 
-use http::StatusCode;
+use http::{StatusCode, Uri};
 use keyraft_core::RealmView;
 use keyraft_model::{Client, JsonObject, client_attribute};
 use keyraft_oidc::{
@@ -25,6 +25,9 @@ const METHODS: [(&str, &str); 7] = [
     ("none", "none"),
 ];
 
+/// The maximum length of `initiate_login_uri`, as of a client's other URLs.
+const MAX_URL: usize = 2000;
+
 /// Rejects unknown or contradictory metadata.
 ///
 /// # Errors
@@ -42,6 +45,10 @@ pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
     if metadata.get("jwks").is_some_and(|jwks| !jwks.is_null() && !jwks.is_object()) {
         return Err(Fault::Mismatch.into());
     }
+    if body::text(metadata, "initiate_login_uri").is_some_and(|uri| !uri.is_empty() && !is_https_url(uri)) {
+        let message = format!("initiate_login_uri must be an https URL of at most {MAX_URL} bytes");
+        return Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_client_metadata", message));
+    }
     if has("software_statement") {
         // Verifying a software statement would require a trusted issuer (RFC 7591 section 3.2.2).
         let message = "Software statements are not read: send what it says as members".to_owned();
@@ -53,6 +60,12 @@ pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
         let message = "Client metadata invalid".to_owned();
         Err(Error::Described(StatusCode::BAD_REQUEST, "invalid_client_metadata", message))
     }
+}
+
+fn is_https_url(text: &str) -> bool {
+    let is_https =
+        |uri: Uri| uri.scheme_str() == Some("https") && uri.host().is_some_and(|host| !host.is_empty());
+    text.len() <= MAX_URL && text.parse::<Uri>().is_ok_and(is_https)
 }
 
 /// The response fields that depend on the operation.
