@@ -26,6 +26,8 @@ crate::names::attribute_keys! {
     DPOP_BOUND_ACCESS_TOKENS = "dpop.bound.access.tokens",
     EXCLUDE_ISSUER_FROM_AUTH_RESPONSE = "exclude.issuer.from.auth.response",
     EXCLUDE_SESSION_STATE_FROM_AUTH_RESPONSE = "exclude.session.state.from.auth.response",
+    FORWARD_AUTH_ENABLED = "keyraft.forward-auth.enabled",
+    FORWARD_AUTH_PATH = "keyraft.forward-auth.path",
     FRONTCHANNEL_LOGOUT_SESSION_REQUIRED = "frontchannel.logout.session.required",
     FRONTCHANNEL_LOGOUT_URL = "frontchannel.logout.url",
     ID_TOKEN_AS_DETACHED_SIGNATURE = "id.token.as.detached.signature",

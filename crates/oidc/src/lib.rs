@@ -31,6 +31,7 @@ mod events;
 pub mod example;
 #[cfg(test)]
 mod fixture;
+mod forward_auth;
 pub mod grants;
 pub mod impersonation;
 pub mod inspect;

@@ -209,7 +209,7 @@ impl LogoutRequest {
 
 /// Whether a URI matches the client's `post.logout.redirect.uris`, where `+` (the default) means its redirect URIs and
 /// `-` means none.
-fn is_post_logout_uri(req: &RealmRequest, client: &Client, uri: &str) -> bool {
+pub(crate) fn is_post_logout_uri(req: &RealmRequest, client: &Client, uri: &str) -> bool {
     let mut patterns = Vec::new();
     for pattern in client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or("+").split("##") {
         match pattern {

@@ -6,8 +6,8 @@ use axum::routing::{any, get, options, post};
 use crate::cors::{self, allow, preflight};
 use crate::realm_request::RealmRequest;
 use crate::{
-    Oidc, authorize, broker, ciba, client_home, device, discovery, introspection, jwks, logout, par,
-    realm_info, revocation, session_iframe, token, uma, unbuilt, userinfo,
+    Oidc, authorize, broker, ciba, client_home, device, discovery, forward_auth, introspection, jwks, logout,
+    par, realm_info, revocation, session_iframe, token, uma, unbuilt, userinfo,
 };
 
 const READ_ONLY: &str = "HEAD, GET, OPTIONS";
@@ -46,6 +46,8 @@ pub fn router(oidc: Oidc) -> Router {
         )
         .route("/realms/{realm}/broker/{alias}/link", get(broker::link::get))
         .route("/realms/{realm}/broker/{alias}/endpoint/logout_response", get(logout::logout_response))
+        .route("/realms/{realm}/forward-auth/{*rest}", any(forward_auth::check))
+        .route("/realms/{realm}/forward-auth-error", get(forward_auth::error_page::get))
         .route("/realms/{realm}/{*rest}", any(unbuilt::unknown))
         .method_not_allowed_fallback(unbuilt::wrong_method)
         .with_state(oidc)

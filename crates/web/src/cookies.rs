@@ -80,6 +80,17 @@ impl CookieJar {
         Self { secure, path: origin.console_path(realm), ..Self::read(headers, origin, realm) }
     }
 
+    /// Reads the cookies of a request to an application behind forward authentication. They apply to its whole host.
+    pub fn for_application(headers: &HeaderMap, secure: bool, realm: &Realm) -> Self {
+        Self {
+            received: pairs(headers).map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            secure,
+            realm: in_name(&realm.name),
+            path: "/".to_owned(),
+            changes: Vec::new(),
+        }
+    }
+
     /// Returns the value of a cookie; `None` if it is absent or repeated.
     pub fn get(&self, cookie: Cookie) -> Option<&str> {
         self.only(&self.name(cookie, ""))

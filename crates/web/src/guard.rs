@@ -8,6 +8,8 @@ use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri, header};
 use percent_encoding::percent_decode_str;
 
+use crate::hostname::forward_auth::Endpoint;
+
 /// Returns the error response for an ambiguous URL, or `None` if it is safe.
 pub fn refuse(uri: &Uri) -> Option<Response> {
     let path = uri.path();
@@ -29,6 +31,10 @@ pub fn refuse(uri: &Uri) -> Option<Response> {
 pub fn normalize(uri: &Uri) -> Option<Uri> {
     let path = uri.path();
     if !path.contains("//") && !path.contains(';') && !path.split('/').any(is_dots) {
+        return None;
+    }
+    // Prevents an authentication bypass: Envoy appends the caller's path, and lets the request pass on any 200.
+    if Endpoint::is_in(path) {
         return None;
     }
     let mut segments = Vec::new();

@@ -5,6 +5,8 @@
 //! is a trusted proxy, and only the entry that the nearest proxy wrote, because the caller can forge earlier ones. A
 //! `Host` that is not a plain host and port is rejected.
 
+pub mod forward_auth;
+
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 

@@ -34,6 +34,7 @@ use tracing::Span;
 use crate::failure::{HERE, Here};
 use crate::headers::{BodyKind, BrowserHeaders};
 use crate::hostname::Hostname;
+use crate::hostname::forward_auth::Endpoint;
 use crate::request_id::{self, MakeRandomId};
 use crate::{RequestId, RequestOrigin, failure, guard};
 
@@ -188,6 +189,7 @@ where
         let mut here = Here { root: Arc::clone(&kit.root), id };
         let (asked, wishes) = (BodyKind::of(request.headers()), wishes(request.headers()));
         let realm = realm_in(request.uri().path(), &kit.hostname.relative_path);
+        let is_for_application = Endpoint::parse(request.uri().path(), &kit.root).is_some();
         let admitted = HERE.sync_scope(here.clone(), || kit.admit(request, id, is_known));
         let origin = admitted.as_ref().ok().and_then(|request| request.extensions().get::<RequestOrigin>());
         if let Some(origin) = origin.filter(|origin| origin.root != *here.root) {
@@ -203,6 +205,10 @@ where
                 response = failure::internal(&wishes, Some(id));
             }
             kit.put_headers(realm, asked, &mut response).await;
+            if is_for_application {
+                // The browser would apply it to the application's host and its subdomains.
+                response.headers_mut().remove(header::STRICT_TRANSPORT_SECURITY);
+            }
             if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
                 name(id, &mut response);
             }
@@ -215,7 +221,11 @@ where
 impl<R: RealmSource> Kit<R> {
     /// Checks the request and adds the extensions that handlers need.
     fn admit(&self, mut request: Request, id: RequestId, is_known: bool) -> Result<Request, Box<Response>> {
-        if let Some(refusal) = guard::refuse(request.uri()) {
+        let endpoint = Endpoint::parse(request.uri().path(), &self.root);
+        // The rest of a forward authentication URL is the application's, and selects no route here.
+        if endpoint.is_none()
+            && let Some(refusal) = guard::refuse(request.uri())
+        {
             return Err(Box::new(refusal));
         }
         if !is_known {
@@ -224,6 +234,14 @@ impl<R: RealmSource> Kit<R> {
         let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
         let peer = peer.unwrap_or_else(|| SocketAddr::from(([0, 0, 0, 0], 0)));
         let tls = request.extensions().get::<Encrypted>().is_some();
+        if let Some(endpoint) = endpoint {
+            let read = self.hostname.proxy_check(endpoint, (request.uri(), request.headers()), peer, tls);
+            let (origin, check) = read.map_err(|_| Box::new(failure::bad_host()))?;
+            request.extensions_mut().insert(origin);
+            request.extensions_mut().insert(check);
+            request.extensions_mut().insert(id);
+            return Ok(request);
+        }
         let origin = self.hostname.origin(request.uri(), request.headers(), peer, tls);
         let origin = origin.map_err(|_| Box::new(failure::bad_host()))?;
         request.extensions_mut().insert(origin);

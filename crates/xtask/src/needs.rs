@@ -68,6 +68,11 @@ const APACHE: Prerequisite = Prerequisite {
     packages: &["apache2", "libapache2-mod-auth-openidc"],
     is_installed: || Path::new("/usr/lib/apache2/modules/mod_auth_openidc.so").exists(),
 };
+const NGINX: Prerequisite = Prerequisite {
+    description: "nginx",
+    packages: &["nginx-light"],
+    is_installed: || program("nginx") || Path::new("/usr/sbin/nginx").exists(),
+};
 const XMLSEC: Prerequisite =
     Prerequisite { description: "xmlsec1", packages: &["xmlsec1"], is_installed: || program("xmlsec1") };
 const SAML_SERVERS: Prerequisite = Prerequisite {
@@ -159,6 +164,19 @@ pub(crate) fn apache() -> Result<(), String> {
     APACHE.ensure_installed()
 }
 
+/// Ensures that nginx is installed.
+pub(crate) fn nginx() -> Result<(), String> {
+    NGINX.ensure_installed()
+}
+
+/// Checks for Traefik and Caddy, or for `micromamba`, with which the tests fetch them from conda-forge.
+pub(crate) fn proxies() -> Result<(), String> {
+    if program("micromamba") || (program("traefik") && program("caddy")) {
+        return Ok(());
+    }
+    Err("traefik and caddy are missing, and so is micromamba, which would fetch them".to_owned())
+}
+
 /// Ensures that the command-line tool for XML signature and encryption is installed.
 pub(crate) fn xmlsec() -> Result<(), String> {
     XMLSEC.ensure_installed()
@@ -201,7 +219,7 @@ pub(crate) fn is_ci() -> bool {
 
 /// Returns the command that installs the missing prerequisites.
 pub(crate) fn remedy() -> Option<String> {
-    let missing = [POSTGRES, PGBOUNCER, OPENLDAP, CHROMIUM, NODE, APACHE, PYTHON, XMLSEC]
+    let missing = [POSTGRES, PGBOUNCER, OPENLDAP, CHROMIUM, NODE, APACHE, NGINX, PYTHON, XMLSEC]
         .into_iter()
         .filter(|prerequisite| !(prerequisite.is_installed)());
     let packages: Vec<&str> = missing.flat_map(|prerequisite| prerequisite.packages).copied().collect();

@@ -270,17 +270,24 @@ fn slow_tests(outcome: &mut Outcome, command: &mut Command, full: bool, what: &s
 /// Tests third-party libraries and tools. A test whose program is missing skips itself, and so do the slow ones without
 /// `full`.
 fn clients(outcome: &mut Outcome, full: bool) -> Result<()> {
-    for found in
-        [needs::node(), needs::chromium(), needs::apache(), needs::python(), needs::xmlsec(), needs::go()]
-    {
+    for found in [
+        needs::node(),
+        needs::chromium(),
+        needs::apache(),
+        needs::nginx(),
+        needs::python(),
+        needs::xmlsec(),
+        needs::go(),
+    ] {
         outcome.require(found);
     }
     let mut command = test(["--test", "clients"]);
     if full {
         outcome.require(needs::java());
         outcome.require(needs::saml_servers());
+        outcome.require(needs::proxies());
     }
-    slow_tests(outcome, &mut command, full, "kcadm.sh and SAML software in Chromium");
+    slow_tests(outcome, &mut command, full, "kcadm.sh, Traefik, Caddy and SAML software in Chromium");
     if std::env::var_os("KEYRAFT_CONFIG_CLI").is_none() {
         outcome.left_out.push("keycloak-config-cli: KEYRAFT_CONFIG_CLI is not set".to_owned());
     }

@@ -9,7 +9,7 @@ use crate::admin::{
 };
 
 /// The attributes that only an administrator may set or change.
-const ATTRIBUTES: [&str; 7] = [
+const ATTRIBUTES: [&str; 9] = [
     // The client would get tokens for every user whose assertion it sees, with an audience of its own choice.
     client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP,
     client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE,
@@ -22,6 +22,9 @@ const ATTRIBUTES: [&str; 7] = [
     client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK,
     // The client would pass as one that a metadata document describes.
     documents::EXPIRY,
+    // The identity headers would reveal more about users than the client's scopes do.
+    client_attribute::FORWARD_AUTH_ENABLED,
+    client_attribute::FORWARD_AUTH_PATH,
 ];
 
 /// Refuses an input that sets, changes or removes a reserved attribute, unless the caller manages clients.

@@ -3,7 +3,7 @@
 //! A rename or move rewrites the lists in its own transaction, so the old name admits nobody afterwards. Giving a listed
 //! name to another role or group admits new users, and so needs the permission to change the lists.
 
-use keyraft_model::{Client, Group, RealmId, Role};
+use keyraft_model::{Client, Group, RealmId, Role, client_attribute};
 use keyraft_store::{Tx, clients, groups};
 
 use super::{ClientInput, rules::RuleResult};
@@ -13,7 +13,10 @@ use crate::{
         actor::{Actor, MASTER, Permission},
         merge::invalid,
     },
-    auth::client_access::{AccessList, SEPARATOR, client_role_name, group_path, may_be_restricted},
+    auth::{
+        client_access::{AccessList, SEPARATOR, client_role_name, group_path, may_be_restricted},
+        forward_auth,
+    },
 };
 
 /// The start of the attributes of all lists.
@@ -22,10 +25,13 @@ const PREFIX: &str = "keyraft.access.";
 /// The most ancestors of a group that are read, so that a corrupt row cannot cause an endless loop.
 const MAX_ANCESTORS: usize = 64;
 
-/// Checks that the lists are well-formed, and that the client may be restricted.
+/// Checks that the lists and the forward authentication path are well-formed, and that the client may be restricted.
 ///
 /// The names need not exist: declarative tools create a client before its roles.
 pub(crate) fn validate(client: &Client) -> RuleResult {
+    if forward_auth::path(client).is_none() {
+        return Err(invalid(client_attribute::FORWARD_AUTH_PATH, forward_auth::PATH_RULE));
+    }
     for list in AccessList::ALL {
         let names = list.names(client).map_err(|rule| invalid(list.attribute(), rule))?;
         if !names.is_empty() && !may_be_restricted(&client.client_id) {

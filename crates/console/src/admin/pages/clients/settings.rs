@@ -162,9 +162,21 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
         ("General", general),
         ("URLs", urls),
         (access::HEADING, access::fields()),
+        ("Forward authentication", forward_auth()),
         ("Grants", grants()),
         ("Consent", consent()),
         ("Logout", logout()),
+    ]
+}
+
+fn forward_auth() -> Vec<Field> {
+    vec![
+        Field::toggle(attribute(names::FORWARD_AUTH_ENABLED), "Forward authentication").hint(
+            "Traefik, Caddy, nginx or Envoy signs users in for an application that has no login. The Setup tab then \
+             shows the proxy's configuration.",
+        ),
+        Field::text(attribute(names::FORWARD_AUTH_PATH), "Path on the application's host")
+            .hint("The callback and the sign-out link are below it. Empty stands for /_keyraft."),
     ]
 }
 

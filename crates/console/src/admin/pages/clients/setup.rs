@@ -1,8 +1,10 @@
 //! The Setup tab: the configuration of a client's application, ready to copy.
 
 mod libraries;
+mod proxies;
 mod quote;
 
+use keyraft_core::auth::forward_auth;
 use keyraft_model::{Client, client_attribute as names};
 use keyraft_oidc::installation::{self, FORMATS};
 
@@ -31,6 +33,9 @@ async fn setup(cx: Context) -> Result<Page, Error> {
     let page = frame(&cx, &view).await?;
     if !client.is_openid_connect() {
         return Ok(saml::setup::show(&cx, client, page));
+    }
+    if forward_auth::is_enabled(client) {
+        return Ok(page.with(proxies::section(&cx, client)));
     }
     let (secret, notice) = match credentials::readable_secret(&cx, &view.client).await? {
         _ if client.public_client || client.secret.is_none() => (None, None),

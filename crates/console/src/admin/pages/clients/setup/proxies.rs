@@ -1,0 +1,68 @@
+//! The configuration of the reverse proxies that protect a client's application by forward authentication.
+
+use keyraft_core::auth::forward_auth;
+use keyraft_model::Client;
+use keyraft_web::{extract::query_value, hostname::is_host};
+use keyraft_wire::oauth::{RedirectUris, redirect_uri};
+
+use super::client_path;
+use crate::admin::prelude::*;
+
+/// The id, name and configuration of each proxy.
+const PROXIES: [(&str, &str, &str); 4] = [
+    ("", "Traefik", include_str!("proxies/traefik.yml")),
+    ("caddy", "Caddy", include_str!("proxies/Caddyfile")),
+    ("nginx", "nginx", include_str!("proxies/nginx.conf")),
+    ("envoy", "Envoy", include_str!("proxies/envoy.yaml")),
+];
+
+/// The endpoint's path in the configurations.
+const EXAMPLE_PATH: &str = "/realms/demo/forward-auth/wiki";
+
+/// The application's host in the configurations.
+const EXAMPLE_HOST: &str = "wiki.example.com";
+
+/// The section with the configuration of the proxy that the query parameter `proxy` selects.
+pub(super) fn section(cx: &Context, client: &Client) -> Section {
+    let own_path = forward_auth::path(client).unwrap_or(forward_auth::DEFAULT_PATH);
+    let server = cx.origin.client_base(&cx.realm.settings, client);
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), server);
+    let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
+    let origin = uris.origins().into_iter().find(|origin| {
+        origin.split_once("://").is_some_and(|(_, host)| is_host(host))
+            && uris.allow(&format!("{origin}{own_path}/callback"))
+    });
+    let missing = origin.is_none().then(|| {
+        Text::from("Add the application's URL, such as ")
+            + Text::code(format!("https://{EXAMPLE_HOST}/*"))
+            + ", to the "
+            + cx.link("redirect URIs", &client_path(client, ""))
+            + "."
+    });
+    let origin = origin.unwrap_or_else(|| format!("https://{EXAMPLE_HOST}"));
+    let (realm, client_id) = (query_value(&cx.realm.name), query_value(&client.client_id));
+    let path = format!("{}/realms/{realm}/forward-auth/{client_id}", cx.origin.root);
+    let chosen = PROXIES.into_iter().find(|(id, ..)| cx.query.get("proxy") == Some(*id));
+    let (id, name, example) = chosen.unwrap_or(PROXIES[0]);
+    let host = origin.split_once("://").map_or(EXAMPLE_HOST, |(_, host)| host);
+    let site = match id {
+        "caddy" => origin.as_str(),
+        _ => host.rsplit_once(':').filter(|_| !host.ends_with(']')).map_or(host, |(name, _)| name),
+    };
+    let code = example.replace(EXAMPLE_HOST, site).replace(EXAMPLE_PATH, &path);
+    let facts = Facts::new()
+        .with("Endpoint", Text::code(path))
+        .with("Sign-out link", Text::code(format!("{origin}{own_path}/sign-out")));
+    let advice = Text::from("Replace ")
+        + Text::code("app:3000")
+        + " with the application's address, and "
+        + Text::code("keyraft:8080")
+        + " with an address at which the proxy reaches Keyraft directly. The application must be reachable only \
+           through the proxy.";
+    Section::new("Forward authentication")
+        .with_all(missing.map(Notice::warning))
+        .with(facts)
+        .with(Filters::new(cx).facets("proxy", PROXIES.map(|(id, name, _)| (id, name))))
+        .with(Paragraph::new(advice))
+        .with(Code::new(format!("the configuration for {name}"), code))
+}

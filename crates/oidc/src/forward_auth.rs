@@ -1,0 +1,153 @@
+//! `/realms/{realm}/forward-auth/{client_id}`: tells a reverse proxy whether a request may reach an application.
+//!
+//! Only an admitted request gets a 2xx, because the proxy passes the request on for any of them. The proxy sends every
+//! other response to the browser, which is how redirects and cookies reach the application's host. A check opens one
+//! cookie and reads the session, the user and the client from memory, so a change to any of them applies at once.
+
+mod cookies;
+pub(crate) mod error_page;
+mod identity;
+mod refusal;
+mod sign_in;
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{Request, State},
+    response::{IntoResponse as _, Response},
+};
+use http::{HeaderMap, StatusCode, header};
+use keyraft_core::{
+    ClientView, Error,
+    auth::{eligibility, forward_auth},
+};
+use keyraft_model::Client;
+use keyraft_web::{
+    RequestId, RequestOrigin, accept, failure,
+    hostname::forward_auth::{OriginalRequest, ProxyCheck},
+    page::NO_STORE,
+};
+use keyraft_wire::oauth::{RedirectUris, redirect_uri};
+
+use self::{cookies::Cookies, refusal::Refusal};
+use crate::{
+    Oidc,
+    local_client::{self, ActiveSession},
+    realm_request::RealmRequest,
+};
+
+/// A request to an application, at an origin whose callback is registered for the client.
+struct Visit<'a> {
+    oidc: &'a Oidc,
+    req: RealmRequest,
+    client: Arc<ClientView>,
+    original: &'a OriginalRequest,
+    /// The path below which the callback and the sign-out are served.
+    own_path: String,
+    /// The redirect URI.
+    callback: String,
+    /// Whether the issuer is a URL of this server.
+    knows_own_url: bool,
+    cookies: Cookies,
+}
+
+/// Handles a proxy's check, whatever its method. The body is not read.
+pub(crate) async fn check(State(oidc): State<Oidc>, origin: RequestOrigin, request: Request) -> Response {
+    let (mut parts, _) = request.into_parts();
+    let id = parts.extensions.get::<RequestId>().copied();
+    let Some(check) = parts.extensions.remove::<ProxyCheck>() else {
+        return failure::no_page(&parts.headers, id, "Unable to find matching target resource method");
+    };
+    let result = match Visit::read(&oidc, &check, (origin, parts.headers, id)).await {
+        Ok(visit) => visit.respond(check.is_status_only).await,
+        Err(refusal) => Err(refusal),
+    };
+    let mut response = match result {
+        Ok(response) => response,
+        Err(refusal) => refusal.respond(&check),
+    };
+    response.headers_mut().insert(header::CACHE_CONTROL, NO_STORE);
+    response
+}
+
+impl<'a> Visit<'a> {
+    async fn read(
+        oidc: &'a Oidc,
+        check: &'a ProxyCheck,
+        (origin, headers, id): (RequestOrigin, HeaderMap, Option<RequestId>),
+    ) -> Result<Self, Refusal> {
+        let original = check.original.as_ref().map_err(|cause| Refusal::from(*cause))?;
+        let realm = oidc.core.realm(&check.realm).await?.ok_or(Refusal::NotEnabled)?;
+        let client = oidc.core.client(&realm, &check.client_id).await?.ok_or(Refusal::NotEnabled)?;
+        if !forward_auth::is_enabled(&client.client) || eligibility::check_client(&realm, &client).is_err() {
+            return Err(Refusal::NotEnabled);
+        }
+        let own_path = forward_auth::path(&client.client).ok_or(Refusal::NotEnabled)?.to_owned();
+        let req = RealmRequest { issuer: origin.issuer(&realm.settings), realm, origin, headers, id };
+        let callback = [original.origin.as_str(), own_path.as_str(), "/callback"].concat();
+        if !is_registered(&req, &client.client, &callback) {
+            return Err(Refusal::NotRegistered(callback));
+        }
+        let knows_own_url = check.knows_own_url || req.realm.settings.frontend_url().is_some();
+        let cookies = Cookies::read(&oidc.core, &req, &client.client, &original.origin);
+        Ok(Self { oidc, req, client, original, own_path, callback, knows_own_url, cookies })
+    }
+
+    async fn respond(mut self, is_status_only: bool) -> Result<Response, Refusal> {
+        let target = self.original.target.as_str();
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        let response = match path.strip_prefix(self.own_path.as_str()) {
+            Some("/callback" | "/sign-out") if is_status_only => return Err(Refusal::SignedOut),
+            Some("/callback") => Box::pin(self.finish_sign_in(query)).await?,
+            Some("/sign-out") => self.sign_out()?,
+            _ => match self.admit().await {
+                // The login shows a user without access its own page, where they can change the account.
+                Err(Refusal::SignedOut | Refusal::NotAdmitted)
+                    if !is_status_only && is_navigation(&self.req.headers) =>
+                {
+                    self.start_sign_in()?
+                }
+                result => return result,
+            },
+        };
+        Ok((self.cookies.into_jar(), response).into_response())
+    }
+
+    /// Returns the response that lets the request pass, and postpones the session's idle timeout.
+    async fn admit(&self) -> Result<Response, Refusal> {
+        if identity::is_imitated(&self.req.headers) {
+            return Err(Refusal::ImitatedHeader);
+        }
+        let (core, realm) = (&self.oidc.core, &self.req.realm);
+        let active = self.session().await?.ok_or(Refusal::SignedOut)?;
+        let client = &active.client.client;
+        core.check_client_access(realm, client, &active.user).await?.map_err(|_| Refusal::NotAdmitted)?;
+        let headers = identity::headers(core, realm, &active).await?.ok_or(Refusal::TooLarge)?;
+        core.sessions.touch(realm, &active.session, Some(client), active.now).await?;
+        Ok((StatusCode::OK, headers).into_response())
+    }
+
+    /// Returns the session that the browser's cookie names, if it is still valid.
+    async fn session(&self) -> Result<Option<ActiveSession>, Error> {
+        let Some(ticket) = self.cookies.ticket() else { return Ok(None) };
+        let client_id = &self.client.client.client_id;
+        local_client::find(self.oidc, &self.req.realm, client_id, &ticket.sid, ticket.issued).await
+    }
+}
+
+/// Whether a URL matches one of the client's redirect URIs.
+fn is_registered(req: &RealmRequest, client: &Client, url: &str) -> bool {
+    let root_url = redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
+    RedirectUris { patterns: &client.redirect_uris, root_url: &root_url }.allow(url)
+}
+
+/// Whether the browser would show the response as a page. Browsers send `Sec-Fetch-Mode` only to secure origins.
+fn is_navigation(headers: &HeaderMap) -> bool {
+    match headers.get("sec-fetch-mode") {
+        Some(mode) => mode == "navigate",
+        None => {
+            accept::names_html(headers)
+                && headers.get("x-requested-with").is_none_or(|sender| sender != "XMLHttpRequest")
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The cookies on an application's host. Each is sealed for one realm, client and origin, and holds no token.
+
+use keyraft_core::Core;
+use keyraft_crypto::{digest, seal::DataKeys};
+use keyraft_model::{Client, DurationMs, UnixMs};
+use keyraft_web::{
+    CookieJar,
+    cookies::{Cookie, Lifetime, SameSite},
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::realm_request::RealmRequest;
+
+/// The cookies that hold a [`Ticket`], one for each client and port of a host.
+const SESSION: Cookie = cookie("keyraft-forward");
+
+/// The cookies that hold a [`Pending`] sign-in, one for each `state`.
+const PENDING: Cookie = cookie("keyraft-forward-login");
+
+/// The lifetime of such a cookie.
+const PENDING_FOR: DurationMs = DurationMs::from_secs(60 * 60);
+
+/// The maximum number of sign-ins in progress on one host. Any site can start them, and proxies limit `Cookie`.
+const MAX_PENDING: usize = 4;
+
+const fn cookie(name: &'static str) -> Cookie {
+    Cookie { name, scripts: false, same_site: SameSite::Lax, keycloak: false }
+}
+
+/// The reference to a client session.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Ticket {
+    pub(super) sid: String,
+    /// The time at which the authorization code was redeemed.
+    pub(super) issued: UnixMs,
+}
+
+/// A sign-in in progress.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Pending {
+    /// The PKCE verifier.
+    pub(super) verifier: String,
+    /// The URL to return to.
+    pub(super) next: String,
+}
+
+/// The cookies of one request.
+pub(super) struct Cookies {
+    jar: CookieJar,
+    keys: DataKeys,
+    /// The client's id and the application's origin.
+    binding: String,
+    /// The end of the session cookie's name.
+    part: String,
+}
+
+impl Cookies {
+    pub(super) fn read(core: &Core, req: &RealmRequest, client: &Client, origin: &str) -> Self {
+        let binding = format!("{} {origin}", client.id);
+        Self {
+            jar: CookieJar::for_application(&req.headers, origin.starts_with("https:"), &req.realm.settings),
+            keys: core.keys.derive("forward authentication", req.realm.id.as_str()),
+            part: digest::sha256_base64url(binding.as_bytes()).chars().take(8).collect(),
+            binding,
+        }
+    }
+
+    pub(super) fn ticket(&self) -> Option<Ticket> {
+        self.open(SESSION, &self.part)
+    }
+
+    pub(super) fn set_ticket(&mut self, ticket: &Ticket) {
+        let sealed = self.seal(SESSION, &self.part, ticket);
+        self.jar.set_part(SESSION, &self.part, &sealed, Lifetime::Browser);
+    }
+
+    pub(super) fn clear_ticket(&mut self) {
+        self.jar.clear_part(SESSION, &self.part);
+    }
+
+    /// Adds a sign-in, and drops the oldest ones beyond the limit.
+    pub(super) fn add_pending(&mut self, state: &str, pending: &Pending) {
+        for oldest in self.jar.parts(PENDING).iter().rev().skip(MAX_PENDING - 1) {
+            self.jar.clear_part(PENDING, oldest);
+        }
+        let sealed = self.seal(PENDING, state, pending);
+        self.jar.set_part(PENDING, state, &sealed, Lifetime::For(PENDING_FOR));
+    }
+
+    /// Removes and returns the sign-in that this browser started with that `state`.
+    pub(super) fn take_pending(&mut self, state: &str) -> Option<Pending> {
+        let pending = self.open(PENDING, state)?;
+        self.jar.clear_part(PENDING, state);
+        Some(pending)
+    }
+
+    /// Returns the changes for the response.
+    pub(super) fn into_jar(self) -> CookieJar {
+        self.jar
+    }
+
+    fn open<T: DeserializeOwned>(&self, cookie: Cookie, part: &str) -> Option<T> {
+        let sealed = self.jar.get_part(cookie, part)?;
+        serde_json::from_slice(&self.keys.open(self.label(cookie, part).as_bytes(), sealed).ok()?).ok()
+    }
+
+    fn seal(&self, cookie: Cookie, part: &str, value: &impl Serialize) -> String {
+        self.keys.seal(self.label(cookie, part).as_bytes(), serde_json::json!(value).to_string().as_bytes())
+    }
+
+    fn label(&self, cookie: Cookie, part: &str) -> String {
+        [cookie.name, part, self.binding.as_str()].join(" ")
+    }
+}

@@ -1,0 +1,61 @@
+//! The responses to requests that neither pass nor are redirected.
+
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use keyraft_web::hostname::forward_auth::{ProxyCheck, UnusableCheck};
+
+use crate::error_response::ErrorResponse;
+
+/// The reason why a request does not reach the application. The text is the response's body.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Refusal {
+    #[error("Sign in to use this application.")]
+    SignedOut,
+    #[error("Your account does not have access to this application.")]
+    NotAdmitted,
+    #[error("The request has a header that imitates an identity header.")]
+    ImitatedHeader,
+    #[error("The user's groups and roles do not fit in the identity headers.")]
+    TooLarge,
+    #[error("The proxy's IP address is not among Keyraft's proxy.trusted_addresses.")]
+    Untrusted,
+    #[error("The proxy must send one valid {0} header.")]
+    Header(&'static str),
+    #[error("No enabled client of this name has forward authentication and the authorization code flow on.")]
+    NotEnabled,
+    #[error("{0} is not among the client's redirect URIs.")]
+    NotRegistered(String),
+    #[error(
+        "Keyraft does not know its own URL. Set hostname.url, or send Keyraft's name in the Host header."
+    )]
+    NoOwnUrl,
+    #[error("internal error")]
+    Failure(#[from] keyraft_core::Error),
+}
+
+impl From<UnusableCheck> for Refusal {
+    fn from(cause: UnusableCheck) -> Self {
+        match cause {
+            UnusableCheck::Untrusted => Self::Untrusted,
+            UnusableCheck::Header(name) => Self::Header(name),
+        }
+    }
+}
+
+impl Refusal {
+    /// Responds in plain text, because the styles of a page cannot be loaded from the application's host.
+    pub(super) fn respond(&self, check: &ProxyCheck) -> Response {
+        let status = match self {
+            Self::Failure(error) => return ErrorResponse::failure(error).into_response(),
+            // nginx then fetches the whole response from the standard endpoint.
+            _ if check.is_status_only => StatusCode::UNAUTHORIZED,
+            Self::SignedOut => StatusCode::UNAUTHORIZED,
+            Self::NotAdmitted => StatusCode::FORBIDDEN,
+            _ => {
+                tracing::warn!(why = %self, "forward authentication refused a request");
+                StatusCode::FORBIDDEN
+            }
+        };
+        (status, format!("{self}\n")).into_response()
+    }
+}

@@ -1,0 +1,162 @@
+//! Reads a proxy's request to the forward authentication endpoint.
+//!
+//! Its forwarded headers describe a request to an application, so they must not choose the server's own URLs as they do
+//! on every other path. The endpoint's URL names the proxy's dialect, so that a caller cannot switch to the headers
+//! that their proxy leaves alone.
+
+use std::net::SocketAddr;
+
+use http::{HeaderMap, Uri, header};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
+
+use super::{Hostname, OriginError, host_of, is_host, scheme, without_default_port};
+use crate::RequestOrigin;
+
+/// The characters that browsers leave in a URL, although RFC 3986 does not allow them there.
+const NOT_IN_URLS: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'<')
+    .add(b'>')
+    .add(b'[')
+    .add(b'\\')
+    .add(b']')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
+
+/// The way in which a proxy describes the original request and reads the response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Dialect<'a> {
+    /// `X-Forwarded-Proto`, `-Host` and `-Uri`; a refusal is passed to the browser.
+    Standard,
+    /// The same headers; only the status is read.
+    Nginx,
+    /// `X-Forwarded-Proto` and `Host`, with this original path appended to the endpoint's.
+    Envoy(&'a str),
+}
+
+/// The path `/realms/{realm}/forward-auth/{client_id}`, optionally followed by `/nginx` or by `/envoy` and a path.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Endpoint<'a> {
+    realm: &'a str,
+    client_id: &'a str,
+    dialect: Dialect<'a>,
+}
+
+/// A request extension that holds a proxy's question about a request to an application.
+#[derive(Clone, Debug)]
+pub struct ProxyCheck {
+    /// The name of the realm.
+    pub realm: String,
+    /// The client that protects the application.
+    pub client_id: String,
+    /// Whether the proxy reads only the status, and asks again for the response to a refused request.
+    pub is_status_only: bool,
+    /// Whether the request's [`RequestOrigin`] names this server. Otherwise it was built from the application's `Host`.
+    pub knows_own_url: bool,
+    /// The request to the application.
+    pub original: Result<OriginalRequest, UnusableCheck>,
+}
+
+/// The URL of a request to an application.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OriginalRequest {
+    /// The scheme, the host in lower case, and the port unless it is the default.
+    pub origin: String,
+    /// The path and query. It starts with a slash, and is ASCII.
+    pub target: String,
+}
+
+/// The reason why a check does not describe a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnusableCheck {
+    /// The peer is not a trusted proxy.
+    Untrusted,
+    /// This header is missing, repeated or malformed.
+    Header(&'static str),
+}
+
+impl<'a> Endpoint<'a> {
+    /// Parses a path below the server's path prefix `root`.
+    pub(crate) fn parse(path: &'a str, root: &str) -> Option<Self> {
+        let rest = path.strip_prefix(root.trim_end_matches('/'))?.strip_prefix("/realms/")?;
+        let (realm, rest) = rest.split_once('/')?;
+        let rest = rest.strip_prefix("forward-auth/")?;
+        let (client_id, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        let dialect = match rest {
+            "" => Dialect::Standard,
+            "/nginx" => Dialect::Nginx,
+            _ => Dialect::Envoy(rest.strip_prefix("/envoy").filter(|path| path.starts_with('/'))?),
+        };
+        Some(Self { realm, client_id, dialect })
+    }
+
+    /// Whether a path is the endpoint's below any path prefix.
+    pub(crate) fn is_in(path: &str) -> bool {
+        path.match_indices("/realms/").any(|(at, _)| Endpoint::parse(&path[at..], "").is_some())
+    }
+
+    fn original(self, uri: &Uri, headers: &HeaderMap) -> Result<OriginalRequest, UnusableCheck> {
+        let single = |name: &'static str| {
+            let mut lines = headers.get_all(name).iter();
+            lines.next().filter(|_| lines.next().is_none()).ok_or(UnusableCheck::Header(name))
+        };
+        let scheme = single("X-Forwarded-Proto")?.to_str().ok().and_then(scheme);
+        let scheme = scheme.ok_or(UnusableCheck::Header("X-Forwarded-Proto"))?;
+        let (host_header, host, target) = if let Dialect::Envoy(path) = self.dialect {
+            let target = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
+            ("Host", host_of(uri, headers), target.into_bytes())
+        } else {
+            let host = single("X-Forwarded-Host")?.to_str().ok().map(str::to_ascii_lowercase);
+            ("X-Forwarded-Host", host, single("X-Forwarded-Uri")?.as_bytes().to_vec())
+        };
+        let host = host.filter(|host| is_host(host)).ok_or(UnusableCheck::Header(host_header))?;
+        // Prevents an open redirect: the target is appended to the origin.
+        if !target.starts_with(b"/") {
+            return Err(UnusableCheck::Header("X-Forwarded-Uri"));
+        }
+        Ok(OriginalRequest {
+            origin: [scheme, "://", without_default_port(&host, scheme)].concat(),
+            target: percent_encode(&target, NOT_IN_URLS).to_string(),
+        })
+    }
+}
+
+impl Hostname {
+    /// Reads a check, and resolves the server's URLs without the headers that describe the application.
+    pub(crate) fn proxy_check(
+        &self,
+        endpoint: Endpoint<'_>,
+        (uri, headers): (&Uri, &HeaderMap),
+        peer: SocketAddr,
+        tls: bool,
+    ) -> Result<(RequestOrigin, ProxyCheck), OriginError> {
+        let mut own = HeaderMap::new();
+        for name in [header::HOST, header::HeaderName::from_static("x-forwarded-for")] {
+            for line in headers.get_all(&name) {
+                own.append(name.clone(), line.clone());
+            }
+        }
+        let is_trusted = self.trusted.iter().any(|range| range.contains(peer.ip()));
+        let original =
+            if is_trusted { endpoint.original(uri, headers) } else { Err(UnusableCheck::Untrusted) };
+        let is_applications = |host: String| {
+            let named = original.as_ref().ok().and_then(|original| original.origin.split_once("://"));
+            named.is_some_and(|(scheme, named)| named == without_default_port(&host, scheme))
+        };
+        let knows_own_url = self.frontend.is_some() || !host_of(uri, headers).is_some_and(is_applications);
+        let decoded = |segment: &str| percent_decode_str(segment).decode_utf8_lossy().into_owned();
+        let check = ProxyCheck {
+            realm: decoded(endpoint.realm),
+            client_id: decoded(endpoint.client_id),
+            is_status_only: endpoint.dialect == Dialect::Nginx,
+            knows_own_url,
+            original,
+        };
+        Ok((self.origin(uri, &own, peer, tls)?, check))
+    }
+}
