@@ -26,6 +26,7 @@ mod schemathesis;
 mod script;
 mod terraform;
 mod uma;
+mod x509;
 
 use anyhow::Result;
 use keyraft_harness::Realm;

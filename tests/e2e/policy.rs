@@ -307,7 +307,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
         { "username": "bob", "enabled": true, "requiredActions": ["sms-enrolment"],
           "credentials": [{ "type": "password", "value": "walks" }] },
     ]);
-    let cards = flows::flow("cards", true, vec![flows::step("direct-grant-auth-x509-username", "REQUIRED")]);
+    let cards = flows::flow("cards", true, vec![flows::step("http-basic-authenticator", "REQUIRED")]);
     let realm = keyraft
         .realm("named", json!({ "eventsEnabled": true, "users": users, "authenticationFlows": [cards] }))
         .await?;
@@ -322,9 +322,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     assert_eq!(direct(&shop, "bob", "walks").await?.body, nobody.body);
 
     let events = keyraft.read(&realm.path("/events")).await?.to_string();
-    for name in
-        ["credential_not_supported", "sms-enrolment", "client-x509", "direct-grant-auth-x509-username"]
-    {
+    for name in ["credential_not_supported", "sms-enrolment", "client-x509", "http-basic-authenticator"] {
         assert!(events.contains(name), "{name}: {events}");
     }
     Ok(())

@@ -1,9 +1,12 @@
 //! Regular expressions from realm settings and policies. They must match the whole string, like Java's `matches()`.
 
 mod dialect;
+mod extractor;
 mod properties;
 
 use regex_lite::{Regex, RegexBuilder};
+
+pub use self::extractor::Extractor;
 
 /// The maximum size of a pattern's source, in bytes.
 const MAX_TEXT: usize = 64 * 1024;

@@ -23,3 +23,4 @@ pub(crate) mod sign_ins;
 pub(crate) mod timing_equalization;
 pub mod trusted_devices;
 pub mod webauthn_keys;
+pub mod x509;

@@ -69,6 +69,8 @@ pub struct Parts {
     pub(crate) saml_metadata: saml::MetadataCache,
     /// The limits and running fetches of client ID metadata documents.
     pub(crate) documents: admin::client_registration::documents::Documents,
+    /// The certificate revocation lists.
+    pub(crate) crls: auth::x509::CrlCache,
     /// The encrypted disk cache.
     pub(crate) disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
@@ -134,6 +136,7 @@ impl Core {
             upstreams: broker::upstream::ProviderStates::default(),
             saml_metadata: saml::MetadataCache::default(),
             documents: admin::client_registration::documents::Documents::default(),
+            crls: auth::x509::CrlCache::default(),
             disk_cache,
             writers,
             loads: storage::load::Running::default(),

@@ -34,6 +34,7 @@ pub(crate) mod trust_device;
 mod username_form;
 mod username_password_form;
 pub(crate) mod webauthn;
+pub(crate) mod x509_form;
 
 use axum::response::Response;
 use keyraft_core::{Error, admin::flows::providers::Authenticator};
@@ -84,13 +85,13 @@ pub(crate) fn authenticate(
         A::IdpUsernamePasswordForm => {
             context.in_first_login(node, |_, _, context| Ok(webauthn::passkey::unless_used(context)))
         }
-        // The server never asks for a client certificate, and without one Keycloak moves on too.
-        A::X509Form => Ok(Outcome::Attempted),
+        A::X509Form => Ok(x509_form::authenticate(node, context)),
         A::PasswordForm | A::UsernamePasswordForm => Ok(webauthn::passkey::unless_used(context)),
         A::ChooseUser
         | A::DirectOtp
         | A::DirectPassword
         | A::DirectUsername
+        | A::DirectX509
         | A::OtpForm
         | A::RecoveryCodeForm
         | A::WebAuthn
@@ -114,6 +115,7 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
         | A::TrustDevice
         | A::WebAuthn
         | A::WebAuthnPasswordless
+        | A::X509Form
         | A::ConditionalOtpForm => true,
         A::ChooseUser | A::ResetEmail => binding == FlowBinding::ResetCredentials,
         A::RegistrationForm => binding == FlowBinding::Registration,
@@ -205,6 +207,7 @@ pub(crate) async fn verify(
         }
         A::TrustDevice => Box::pin(trust_device::verify(cx, prompt, form)).await,
         A::WebAuthn | A::WebAuthnPasswordless => Box::pin(webauthn::verify(cx, prompt, form)).await,
+        A::X509Form => Box::pin(x509_form::verify(cx, prompt, form)).await,
         // Only the emailed link passes `ResetEmail`, and the others have no form.
         _ => Ok(None),
     }

@@ -16,7 +16,7 @@ use crate::{
     actions,
     auth_context::AuthContext,
     auth_session::{FlowBinding, FollowedLink},
-    authenticators::organization,
+    authenticators::{organization, x509_form},
     consent,
     flow::{FlowFailure, Step},
     invited,
@@ -74,6 +74,9 @@ impl AuthContext {
                     Box::pin(self.next()).await
                 }
                 Authenticator::ResetEmail => Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await),
+                Authenticator::X509Form if x509_form::bypasses_page(self, &prompt, &notice) => {
+                    self.page(&prompt, notice).await
+                }
                 _ if self.request.silent && self.auth_session.binding.is_brokered() => {
                     Ok(self.abort(AbortReason::InteractionRequired).await)
                 }

@@ -143,5 +143,10 @@ pub fn next(alias: &str, progress: &Progress, facts: &Facts<'_>) -> Result<Step,
     interpreter::run(&tree, progress, facts)
 }
 
+/// Whether the flow `alias` has an enabled step of this authenticator.
+pub fn has_step(flows: Flows<'_>, alias: &str, authenticator: Authenticator) -> bool {
+    tree::Tree::build(flows, alias).is_ok_and(|tree| tree.steps_of(authenticator).count() > 0)
+}
+
 #[cfg(test)]
 mod tests;

@@ -32,6 +32,7 @@ mod update_password;
 mod update_profile;
 mod verify_email;
 mod webauthn;
+mod x509;
 
 pub use configure_totp::{ConfigureTotpPage, qr_code};
 pub use confirm_deletion::ConfirmDeletionPage;
@@ -62,6 +63,7 @@ pub use update_password::{UpdatePasswordPage, password_rules};
 pub use update_profile::{Control, FieldGroup, FieldOption, ProfileField, UpdateProfilePage};
 pub use verify_email::VerifyEmailPage;
 pub use webauthn::{Ceremony, WebAuthnErrorPage, WebAuthnPage, WebAuthnRegisterPage};
+pub use x509::X509Page;
 
 #[cfg(test)]
 mod tests;

@@ -1,13 +1,15 @@
 //! Runs the realm's direct grant flow with the same interpreter as a browser login, answering steps from the request's
 //! parameters.
 
+pub(crate) mod x509;
+
 use std::sync::Arc;
 
 use keyraft_cluster::session::Notes;
 use keyraft_core::realm::user_profile::{Change, Editor};
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    admin::flows::providers::Authenticator,
+    admin::flows::providers::{Authenticator, CERTIFICATE},
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, credential_check::CredentialCheck},
     realm::{federation, policies::password::PasswordPolicy, required_actions::Action, user_profile},
 };
@@ -16,9 +18,9 @@ use keyraft_login::authenticators::{
     organization,
     session_limits::{LimitedLogin, SessionLimits},
 };
-use keyraft_login::flow::{self, Completion, Facts, FlowFailure, Flows, Progress, Step};
+use keyraft_login::flow::{self, Completion, Facts, FlowFailure, Flows, Progress, Prompt, Step};
 use keyraft_login::second_factor;
-use keyraft_model::{Credential, action_id, credential_type};
+use keyraft_model::{Client, Credential, action_id, credential_type};
 
 use crate::{
     acr,
@@ -84,7 +86,7 @@ pub(crate) async fn authenticate(
         identified: UserState::default(),
         progress: Progress::default(),
     };
-    let alias = flow_alias(&cx, Flows::of(realm));
+    let alias = flow_alias(realm, &cx.client.client);
     // Each turn answers another execution, so the loop ends.
     let completion = loop {
         let step = run.step(alias).map_err(|refusal| refused(&refusal, alias));
@@ -98,7 +100,7 @@ pub(crate) async fn authenticate(
                 return Err(GrantError::StepNotBuilt("identity-provider-redirector".to_owned()));
             }
             Step::Ask(prompt) => {
-                let kind = run.answer_step(prompt.authenticator).await?;
+                let kind = run.answer_step(&prompt).await?;
                 run.progress.passed.insert(prompt.execution, kind.to_owned());
             }
         }
@@ -127,11 +129,11 @@ fn otp<'a>(cx: &GrantContext<'a>) -> &'a str {
 
 /// Returns the client's flow override, or else the realm's flow. An override that no longer exists fails, because the
 /// realm's flow might require less.
-fn flow_alias<'a>(cx: &GrantContext<'a>, flows: Flows<'a>) -> &'a str {
-    let own = cx.client.client.authentication_flow_binding_overrides.get("direct_grant");
+fn flow_alias<'a>(realm: &'a RealmView, client: &'a Client) -> &'a str {
+    let own = client.authentication_flow_binding_overrides.get("direct_grant");
     match own.filter(|id| !id.is_empty()) {
-        Some(id) => flows.find(&id.as_str().into()).map_or(id, |flow| &flow.alias),
-        None => &cx.req.realm.direct_grant_flow,
+        Some(id) => Flows::of(realm).find(&id.as_str().into()).map_or(id, |flow| &flow.alias),
+        None => &realm.direct_grant_flow,
     }
 }
 
@@ -152,6 +154,10 @@ fn refused(refusal: &FlowFailure, flow: &str) -> GrantError {
 /// Reports an uncheckable credential as wrong credentials, so as not to reveal that it exists. It has its own event.
 fn unchecked(error: Error) -> GrantError {
     if matches!(error, Error::Invalid { .. }) { GrantError::Credentials } else { error.into() }
+}
+
+fn is_same(user: Option<&UserRecord>, other: &UserRecord) -> bool {
+    user.is_some_and(|user| user.user.id == other.user.id)
 }
 
 #[derive(Default)]
@@ -198,7 +204,8 @@ impl FlowRun<'_> {
     }
 
     /// Answers one step from the request's parameters and returns the credential type.
-    async fn answer_step(&mut self, authenticator: Authenticator) -> Result<&'static str, GrantError> {
+    async fn answer_step(&mut self, prompt: &Prompt) -> Result<&'static str, GrantError> {
+        let authenticator = prompt.authenticator;
         if authenticator != Authenticator::DirectOtp {
             self.attempt.settle(&self.cx.oidc.core.sessions).await?;
         }
@@ -206,6 +213,7 @@ impl FlowRun<'_> {
             Authenticator::DirectUsername => self.username().await.map(|()| ""),
             Authenticator::DirectPassword => self.password().await.map(|()| credential_type::PASSWORD),
             Authenticator::DirectOtp => self.verify_otp().await.map(|()| credential_type::OTP),
+            Authenticator::DirectX509 => Box::pin(self.certificate(prompt)).await.map(|()| CERTIFICATE),
             other => {
                 tracing::warn!(?other, "the direct grant flow has a step that a token request cannot answer");
                 Err(GrantError::Credentials)
@@ -214,15 +222,23 @@ impl FlowRun<'_> {
     }
 
     async fn username(&mut self) -> Result<(), GrantError> {
-        let GrantContext { oidc, req, params, about, .. } = self.cx;
+        let GrantContext { oidc, req, params, .. } = self.cx;
         let name = params.get("username").ok_or(GrantError::UsernameMissing)?;
-        name.clone_into(&mut self.identified.name);
         // Unlike on a login page, whitespace is not trimmed: from a program it means another username.
-        if name.trim() == name {
-            self.identified.user = oidc.core.find_user(&req.realm, name).await?;
+        let user = if name.trim() == name { oidc.core.find_user(&req.realm, name).await? } else { None };
+        // Prevents impersonation: a username must not replace the user of a certificate.
+        if self.identified.user.as_ref().is_some_and(|known| !is_same(user.as_deref(), known)) {
+            return Err(GrantError::Credentials);
         }
+        name.clone_into(&mut self.identified.name);
+        self.identify(user).await
+    }
+
+    async fn identify(&mut self, user: Option<Arc<UserRecord>>) -> Result<(), GrantError> {
+        let GrantContext { oidc, req, about, .. } = self.cx;
+        self.identified.user = user;
         if let Some(user) = &self.identified.user {
-            // It is set only once, because a flow asks for the username once.
+            // Every step that identifies a user identifies the same one.
             let _ = about.set(user.user.id.clone());
             self.identified.realm = oidc.core.realm_with_memberships(&req.realm, user).await?;
             self.identified.credentials =

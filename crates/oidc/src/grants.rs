@@ -17,7 +17,7 @@ use http::StatusCode;
 use keyraft_core::directory::Purpose;
 use keyraft_core::{
     ClientView, UserRecord,
-    auth::{client_access::NotAdmitted, eligibility},
+    auth::{client_access::NotAdmitted, eligibility, x509},
 };
 use keyraft_model::{Client, UserId};
 pub use keyraft_wire::oauth::token_request::GrantType;
@@ -117,6 +117,9 @@ pub enum GrantError {
     /// The user has a required action that this release does not run; the event names it.
     #[error("Account is not fully set up")]
     ActionNotBuilt(String),
+    /// The client certificate is refused. The event has the identity in it, if one was extracted.
+    #[error("{0}")]
+    UserCertificate(x509::Refusal, Option<String>),
     #[error("Account disabled")]
     AccountDisabled,
     #[error("Account is not fully set up")]
@@ -231,6 +234,7 @@ impl GrantError {
             Self::ConsentGone | Self::ConsentMissing(_) | Self::Scope(_) => ErrorCode::InvalidScope,
             Self::Ciba(error) => error.code(),
             Self::Exchange(error) => return error.error_response(),
+            Self::UserCertificate(refusal, _) => return crate::direct_grant::x509::error_response(refusal),
             Self::Failure(error) => return ErrorResponse::failure(error),
         };
         let status = match self {

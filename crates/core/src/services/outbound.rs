@@ -35,6 +35,7 @@ use self::{guard::Reach, proxy::Proxy};
 /// The maximum size of a response body.
 pub const MAX_RESPONSE: usize = 256 * 1024;
 const DEADLINE: Duration = Duration::from_secs(5);
+const LARGE_DEADLINE: Duration = Duration::from_secs(30);
 
 /// The reason why an outbound request failed.
 #[derive(Debug, thiserror::Error)]
@@ -203,6 +204,20 @@ impl Outbound {
         send(self.request(Method::GET, url, source).await?).await
     }
 
+    /// Fetches a document of up to `limit` bytes within 30 s.
+    ///
+    /// # Errors
+    /// As [`Outbound::get`].
+    pub async fn get_large(
+        &self,
+        url: &str,
+        source: UrlSource,
+        limit: usize,
+    ) -> Result<Vec<u8>, OutboundError> {
+        let request = self.request(Method::GET, url, source).await?.timeout(LARGE_DEADLINE);
+        traced_within(request, StatusCode::is_success, limit).await.map(http::Response::into_body)
+    }
+
     /// Posts a form and discards the response body.
     ///
     /// # Errors
@@ -319,10 +334,18 @@ async fn send(request: RequestBuilder) -> Result<Vec<u8>, OutboundError> {
     traced(request, StatusCode::is_success).await.map(http::Response::into_body)
 }
 
-/// Sends a request in a client span. The span has no path or query, which may contain a secret.
 async fn traced(
     request: RequestBuilder,
     accepts: fn(&StatusCode) -> bool,
+) -> Result<http::Response<Vec<u8>>, OutboundError> {
+    traced_within(request, accepts, MAX_RESPONSE).await
+}
+
+/// Sends a request in a client span. The span has no path or query, which may contain a secret.
+async fn traced_within(
+    request: RequestBuilder,
+    accepts: fn(&StatusCode) -> bool,
+    limit: usize,
 ) -> Result<http::Response<Vec<u8>>, OutboundError> {
     let (client, request) = request.build_split();
     let request = request?;
@@ -340,7 +363,7 @@ async fn traced(
     if let Some(parent) = span.in_scope(crate::services::spans::traceparent) {
         request = request.header("traceparent", parent);
     }
-    let result = fetch(request, accepts, &span).instrument(span.clone()).await;
+    let result = fetch(request, accepts, limit, &span).instrument(span.clone()).await;
     if result.is_err() {
         span.record("otel.status_code", "error");
     }
@@ -350,6 +373,7 @@ async fn traced(
 async fn fetch(
     request: RequestBuilder,
     accepts: fn(&StatusCode) -> bool,
+    limit: usize,
     span: &tracing::Span,
 ) -> Result<http::Response<Vec<u8>>, OutboundError> {
     let mut response = request.send().await?;
@@ -359,7 +383,7 @@ async fn fetch(
     }
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
-        if body.len() + chunk.len() > MAX_RESPONSE {
+        if body.len() + chunk.len() > limit {
             return Err(OutboundError::TooLong);
         }
         body.extend_from_slice(&chunk);

@@ -354,8 +354,7 @@ async fn import_report_says_what_happens_to_each_flow_step() {
 
     let report = server.import(representation).await;
 
-    let ([webauthn], [x509]) = (&report.unbuilt[..], &report.ignored[..]) else { panic!("{report}") };
-    assert!(x509.contains("no client certificate"), "{report}");
+    let ([webauthn], []) = (&report.unbuilt[..], &report.ignored[..]) else { panic!("{report}") };
     assert!(webauthn.contains("unless another alternative verifies a credential"), "{report}");
 }
 

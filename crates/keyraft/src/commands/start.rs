@@ -49,6 +49,7 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
         tracing::warn!("tracing is off: {error:#}");
     }
     config.use_blacklists_folder();
+    config.use_crl_folder();
     config.themes.install(&config.general);
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");

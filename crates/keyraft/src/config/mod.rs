@@ -259,6 +259,13 @@ impl Config {
         keyraft_core::realm::policies::blacklist::set_folder(folder);
     }
 
+    /// Makes the X.509 authenticators read CRL files from `conf` in the data folder, or else in Keycloak's folder.
+    pub(crate) fn use_crl_folder(&self) {
+        let own = self.general.data_dir.join("conf");
+        let keycloaks = self.general.keycloak_home.as_ref().map(|home| home.join("conf"));
+        keyraft_core::auth::x509::set_crl_folder(keycloaks.filter(|_| !own.exists()).unwrap_or(own));
+    }
+
     /// Returns the database to connect to.
     ///
     /// # Errors

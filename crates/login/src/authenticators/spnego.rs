@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use keyraft_core::{
     Error,
-    admin::flows::providers::KERBEROS,
+    admin::flows::providers::{CERTIFICATE, KERBEROS},
     auth::eligibility,
     directory::kerberos::{self, Negotiated},
 };
@@ -57,12 +57,12 @@ fn is_required(cx: &AuthContext, prompt: &Prompt) -> bool {
     executions.any(|one| one.id == prompt.execution && one.requirement != Requirement::Alternative)
 }
 
-/// Whether this login verified a ticket and nothing that can be guessed. Like a passkey, it then leaves the user's login
-/// failures alone.
+/// Whether this login verified a ticket or a client certificate, and nothing that can be guessed. Like a passkey, it
+/// then leaves the user's login failures alone.
 pub(crate) fn is_only_credential(cx: &AuthContext) -> bool {
     let mut verified = cx.auth_session.passed.values().map(String::as_str);
-    verified.clone().any(|kind| kind == KERBEROS)
-        && verified.all(|kind| ["", KERBEROS, WEBAUTHN, WEBAUTHN_PASSWORDLESS].contains(&kind))
+    verified.clone().any(|kind| kind == KERBEROS || kind == CERTIFICATE)
+        && verified.all(|kind| ["", KERBEROS, CERTIFICATE, WEBAUTHN, WEBAUTHN_PASSWORDLESS].contains(&kind))
 }
 
 /// Verifies the request's token and continues the login, or else asks for a token.

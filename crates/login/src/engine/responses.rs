@@ -29,6 +29,9 @@ impl AuthContext {
         if prompt.authenticator == Authenticator::Spnego {
             return authenticators::spnego::negotiate(self, prompt, notice).await;
         }
+        if prompt.authenticator == Authenticator::X509Form {
+            return authenticators::x509_form::present(self, prompt, notice).await;
+        }
         self.load_credentials().await?;
         authenticators::webauthn::load_keys(self, prompt).await?;
         authenticators::recovery_code_form::prepare(self, prompt).await?;

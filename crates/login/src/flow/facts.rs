@@ -28,6 +28,8 @@ pub struct Facts<'a> {
     pub idp_hint: Option<&'a str>,
     /// The request's headers; `None` outside a browser's request.
     pub headers: Option<&'a HeaderLines>,
+    /// Whether a browser's request has a client certificate.
+    pub has_certificate: bool,
     /// The trust that the user has in this browser.
     pub device: Device,
     /// Whether the user can pick another way. False in the direct grant.
@@ -49,6 +51,7 @@ impl<'a> Facts<'a> {
             session: None,
             idp_hint: None,
             headers: None,
+            has_certificate: false,
             device: Device::Ineligible,
             is_interactive: true,
             first_login: None,

@@ -129,8 +129,11 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
                 context.resume(step)
             }
             Err(Stop::Challenge(..)) => {
-                let built =
-                    |id: &NodeId| Some((tree.nodes[*id].id.clone(), tree.nodes[*id].authenticator()?));
+                let is_usable =
+                    |kind: &Authenticator| facts.has_certificate || *kind != Authenticator::X509Form;
+                let built = |id: &NodeId| {
+                    Some((tree.nodes[*id].id.clone(), tree.nodes[*id].authenticator().filter(is_usable)?))
+                };
                 return Ok(Step::Ask(Prompt {
                     execution: tree.nodes[step].id.clone(),
                     authenticator,

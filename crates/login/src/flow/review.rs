@@ -303,6 +303,7 @@ impl<'a> Trial<'a> {
                     scopes: &scopes,
                     level,
                     device: if purpose == Purpose::Browser { device } else { Device::Ineligible },
+                    has_certificate: purpose != Purpose::DirectGrant,
                     is_interactive: purpose != Purpose::DirectGrant,
                     ..Facts::anonymous(realm)
                 });
@@ -367,7 +368,9 @@ impl<'a> Trial<'a> {
             Purpose::Browser => is_answerable(step, FlowBinding::SignIn),
             Purpose::Registration => is_answerable(step, FlowBinding::Registration),
             Purpose::ResetCredentials => is_answerable(step, FlowBinding::ResetCredentials),
-            Purpose::DirectGrant => matches!(step, A::DirectUsername | A::DirectPassword | A::DirectOtp),
+            Purpose::DirectGrant => {
+                matches!(step, A::DirectUsername | A::DirectPassword | A::DirectOtp | A::DirectX509)
+            }
             Purpose::FirstBrokerLogin => is_answerable(step, FlowBinding::FirstBrokerLogin),
             Purpose::Clients => false,
         };

@@ -41,6 +41,12 @@ impl<'a> Flows<'a> {
         Config(execution.config.as_ref().and_then(|id| self.configs.iter().find(|config| config.id == *id)))
     }
 
+    /// The configuration of the execution with this id.
+    pub fn config_of(&self, execution: &FlowId) -> Config<'a> {
+        let found = self.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
+        found.map(|found| self.config(found)).unwrap_or_default()
+    }
+
     /// The enabled parts of the form that the execution with this id shows, in order.
     pub(crate) fn form_parts(&self, execution: &FlowId) -> Vec<&'a Execution> {
         let mut executions = self.flows.iter().flat_map(|flow| &flow.executions);

@@ -272,6 +272,8 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         generated_at: 1_700_000_000_000,
         may_cancel: true,
     };
+    let x509 =
+        X509Page { t, frame: &frame, action: &action, notice: None, subject: "alice", username: "alice" };
     let render = |page: Result<String, askama::Error>| page.unwrap();
     vec![
         ("sign-in", render(sign_in("", false).render())),
@@ -301,6 +303,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("reset-password", render(reset_password.render())),
         ("verify-email", render(verify_email.render())),
         ("configure-totp", render(configure_totp.render())),
+        ("x509", render(x509.render())),
         ("confirm-link", render(confirm_link.render())),
         ("registration", render(registration.render())),
     ]

@@ -161,6 +161,7 @@ fn label(authenticator: Authenticator) -> Option<&'static str> {
         A::RecoveryCodeForm => Some("recovery-authn-codes"),
         A::WebAuthn => Some("webauthn"),
         A::WebAuthnPasswordless => Some("webauthn-passwordless"),
+        A::X509Form => Some("auth-x509-client-username-form"),
         _ => None,
     }
 }

@@ -13,6 +13,7 @@ use super::TokenError;
 use crate::Oidc;
 use crate::client_auth;
 use crate::code::Code;
+use crate::direct_grant::x509;
 use crate::events::{self, client_auth_method};
 use crate::grants::GrantError;
 use crate::realm_request::RealmRequest;
@@ -68,7 +69,11 @@ impl GrantEvents<'_> {
                 details.insert("consent".to_owned(), "consent_granted".to_owned());
                 details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
             }
-            GrantType::Password => self.of_password(&mut details, true),
+            GrantType::Password => {
+                self.of_password(&mut details, true);
+                details.entry("username".to_owned()).or_insert_with(|| made.username.clone());
+                details.extend(x509::event_details(self.req, client));
+            }
             GrantType::ClientCredentials | GrantType::JwtBearer | GrantType::UmaTicket => {
                 details.insert("username".to_owned(), made.username.clone());
             }
@@ -128,6 +133,13 @@ impl GrantEvents<'_> {
         if let TokenError::Grant(GrantError::NotAdmitted(client_id, cause)) = error {
             details.insert("reason".to_owned(), cause.to_string());
             details.insert("restricted_client_id".to_owned(), client_id.clone());
+        }
+        if let (TokenError::Grant(GrantError::UserCertificate(refusal, identity)), Some(client)) =
+            (error, client)
+        {
+            details.extend(x509::event_details(self.req, client));
+            details.extend(identity.iter().map(|identity| ("username".to_owned(), identity.clone())));
+            details.insert("reason".to_owned(), refusal.to_string());
         }
         if let TokenError::Policy(_, violation) = error {
             details.extend(violation.details());
@@ -325,6 +337,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::ResourceInvalid | GrantError::ResourceMismatch => "invalid_target",
         GrantError::Ciba(error) => error.event_error().unwrap_or("invalid_grant"),
         GrantError::Exchange(error) => error.event_error(),
+        GrantError::UserCertificate(refusal, _) => x509::event_error(refusal),
         GrantError::RefreshWithoutProof
         | GrantError::RefreshByOtherKey
         | GrantError::CodeWithoutProof

@@ -6,9 +6,12 @@
 use keyraft_model::{AuthenticatorConfig, action_id, credential_type};
 
 use super::email_options::{CODE_LENGTH, LIFESPAN, RESEND_COOLDOWN};
-use crate::realm::support::{
-    Keys,
-    Support::{self, Harmless, Refuses, Run},
+use crate::{
+    auth::x509,
+    realm::support::{
+        Keys,
+        Support::{self, Refuses, Run},
+    },
 };
 
 /// An authenticator that is built. The `login` crate has one file for each.
@@ -23,6 +26,7 @@ pub enum Authenticator {
     DirectOtp,
     DirectPassword,
     DirectUsername,
+    DirectX509,
     EmailCode,
     EmailLink,
     IdentityProviderRedirector,
@@ -137,6 +141,8 @@ pub const EMAIL: &str = "email";
 pub const EMAIL_FACTOR: &str = "keyraft-email";
 /// Verified by a Kerberos ticket.
 pub const KERBEROS: &str = "kerberos";
+/// Verified by a client certificate.
+pub const CERTIFICATE: &str = "cert";
 /// Verified by creating the account.
 pub const NEW_ACCOUNT: &str = "new-account";
 
@@ -179,10 +185,6 @@ impl Provider {
     const fn configured(self, configured: Configured) -> Self {
         Self { configured, ..self }
     }
-
-    const fn support(self, support: Support) -> Self {
-        Self { support, ..self }
-    }
 }
 
 const fn step(id: &'static str, authenticator: Authenticator, keys: Keys) -> Provider {
@@ -224,12 +226,12 @@ pub static PROVIDERS: &[Provider] = {
         step("user-session-limits", A::SessionLimits,
             &[("userRealmLimit", Run), ("userClientLimit", Run), ("behavior", Run), ("errorMessage", Run)]),
         step("auth-spnego", A::Spnego, &[]).verifying(KERBEROS),
-        step("auth-x509-client-username-form", A::X509Form, &[])
-            .support(Harmless("no client certificate is accepted, so users sign in by another alternative")),
+        step("auth-x509-client-username-form", A::X509Form, x509::KEYS).verifying(CERTIFICATE),
 
         step("direct-grant-validate-username", A::DirectUsername, &[]),
         step("direct-grant-validate-password", A::DirectPassword, &[]).of_user().verifying(credential_type::PASSWORD),
         step("direct-grant-validate-otp", A::DirectOtp, &[]).checking(credential_type::OTP),
+        step("direct-grant-auth-x509-username", A::DirectX509, x509::KEYS).verifying(CERTIFICATE),
 
         step("reset-credentials-choose-user", A::ChooseUser, &[]),
         step("reset-credential-email", A::ResetEmail, &[("force-login", Run)]).verifying(EMAIL),
@@ -282,7 +284,6 @@ pub static PROVIDERS: &[Provider] = {
         step("keyraft-trust-device", A::TrustDevice, &[("days", Run)]).of_user(),
         condition("keyraft-conditional-trusted-device", C::TrustedDevice, &[("negate", Run)]),
 
-        not_built("direct-grant-auth-x509-username"),
         not_built("docker-http-basic-authenticator"),
         not_built("http-basic-authenticator"),
 

@@ -1,6 +1,6 @@
 //! The configuration of a step.
 
-use keyraft_core::admin::flows::providers;
+use keyraft_core::{admin::flows::providers, auth::x509::CRL_MUST_BE_CURRENT};
 
 use super::{
     editor::limitation,
@@ -56,8 +56,11 @@ async fn configure(cx: Context) -> Result<Reply, Error> {
     let stored = placed.config(&cx).and_then(|config| cx.realm.masked_config(config.id.as_str()));
     let alias = Field::text("alias", "Name of the configuration").required();
     let (form, method, api) = if let Some(stored) = &stored {
-        // A default is only a proposal for a new configuration: a step does not apply it to a missing key.
-        let fields = fields(&placed).into_iter().map(|field| field.default(""));
+        // A default is only a proposal for a new configuration: a step does not apply it to a missing key, with
+        // one exception.
+        let applied = Field::key_in("config", CRL_MUST_BE_CURRENT);
+        let fields = fields(&placed).into_iter();
+        let fields = fields.map(|field| if field.key == applied { field } else { field.default("") });
         let form = Form::edit(json!(stored)).field(alias).fields(fields);
         (form, "PUT", path!("authentication/config/{}", stored.id))
     } else {

@@ -1,0 +1,54 @@
+//! Finds the first match of a regular expression and returns its one group, like Java's `find()` and `group(1)`.
+
+use regex_lite::Regex;
+
+use super::{MAX_SIZE, MAX_TEXT, compile, dialect, group_end};
+
+/// A compiled expression with exactly one capturing group. It ignores the case of ASCII letters.
+#[derive(Clone, Debug)]
+pub struct Extractor(Regex);
+
+impl Extractor {
+    /// Compiles an expression; `None` if it is invalid, has another meaning in Java, or has not exactly one group.
+    pub fn new(text: &str) -> Option<Self> {
+        if text.len() > MAX_TEXT {
+            return None;
+        }
+        // At either end of the expression, consuming the text of a look-around leaves the group as it is.
+        let mut text = text.strip_prefix("(?<=").map_or_else(|| text.to_owned(), |rest| format!("(?:{rest}"));
+        if let Some((before, inner)) = text.rsplit_once("(?=")
+            && group_end(inner).is_some_and(|end| end + 1 == inner.len())
+        {
+            text = format!("{before}(?:{inner}");
+        }
+        let regex = compile(&format!("(?i){}", dialect::translate(&text)?), MAX_SIZE)?;
+        (regex.captures_len() == 2).then_some(Self(regex))
+    }
+
+    /// Returns the group of the first match.
+    pub fn find<'a>(&self, text: &'a str) -> Option<&'a str> {
+        Some(self.0.captures(text)?.get(1)?.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn extractor_returns_the_group_of_the_first_match() {
+        let name = "CN=Ada, OU=Staff, C=GB";
+
+        for (text, found) in [
+            ("(.*?)(?:$)", Some(name)),
+            ("cn=(.*?)(?:,|$)", Some("Ada")),
+            ("(?<=OU=)(.*?)(?=,|$)", Some("Staff")),
+            ("UID=(.*)", None),
+        ] {
+            assert_eq!(Extractor::new(text).expect(text).find(name), found, "{text}");
+        }
+        for text in ["CN=.*", "(CN)=(.*)", "(", "(?!x)(.*)"] {
+            assert!(Extractor::new(text).is_none(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Authenticates a user by a client certificate, for `auth-x509-client-username-form` and
+//! `direct-grant-auth-x509-username`.
+//!
+//! The order is Keycloak's: trust, validity, key usages, policies, revocation, identity, user. Nothing is fetched for a
+//! certificate before its path to a trusted CA is verified, and nothing is written to the Raft log.
+
+mod certificate;
+mod crl;
+mod crl_cache;
+mod der;
+mod identity;
+mod name;
+mod ocsp;
+mod revocation;
+mod settings;
+
+use std::sync::Arc;
+
+use tokio_rustls::rustls::pki_types::CertificateDer;
+
+use self::{certificate::Certificate, revocation::Revocation};
+pub(crate) use self::{crl_cache::CrlCache, settings::KEYS};
+pub use self::{
+    crl_cache::set_crl_folder,
+    settings::{BYPASS_CONFIRMATION, CRL_MUST_BE_CURRENT},
+};
+use crate::{Core, Error, RealmView, UserRecord, admin::flows::providers::Config, auth::eligibility};
+
+/// The certificate chain of a request.
+#[derive(Clone, Copy, Debug)]
+pub struct Presented<'a> {
+    /// The user's certificate, then any of its CAs.
+    pub chain: &'a [CertificateDer<'static>],
+    /// Whether the trust store or a trusted proxy vouches for the chain.
+    pub is_verified: bool,
+    /// The trust store.
+    pub trusted: &'a [CertificateDer<'static>],
+}
+
+impl Presented<'_> {
+    /// Returns the subject's distinguished name, as Keycloak shows it.
+    pub fn subject(&self) -> Option<String> {
+        Some(self.leaf()?.subject()?.text())
+    }
+
+    /// Returns the details that describe the certificate in an event.
+    pub fn event_details(&self) -> Vec<(&'static str, String)> {
+        let Some(leaf) = self.leaf() else { return Vec::new() };
+        let issuer = leaf.issuer().map(|name| name.text());
+        vec![
+            ("x509_cert_serial_number", leaf.decimal_serial()),
+            ("x509_cert_subject_distinguished_name", self.subject().unwrap_or_default()),
+            ("x509_cert_issuer_distinguished_name", issuer.unwrap_or_default()),
+        ]
+    }
+
+    fn leaf(&self) -> Option<Certificate<'_>> {
+        Certificate::read(self.chain.first()?)
+    }
+}
+
+/// The reason why a certificate signs no user in. A direct grant's response has these texts.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The request has no certificate.
+    #[error("X509 client certificate is missing.")]
+    Missing,
+    /// The step has no configuration.
+    #[error("Configuration is missing.")]
+    NotConfigured,
+    /// A check failed or cannot be run.
+    #[error("{0}")]
+    Invalid(String),
+    /// The configured source yields nothing.
+    #[error("Unable to extract user identity from specified certificate")]
+    NoIdentity,
+    /// Several users have the identity.
+    #[error("X509 certificate authentication's failed. Reason: \"several users have this identity\"")]
+    Ambiguous,
+    /// No user has the identity.
+    #[error("Invalid user credentials")]
+    NoUser,
+    /// An earlier step has identified another user.
+    #[error("Invalid user credentials")]
+    OtherUser,
+    /// Brute-force detection has locked the user out.
+    #[error("Invalid user credentials")]
+    LockedOut,
+    /// The user is disabled.
+    #[error("Account disabled")]
+    Disabled,
+}
+
+impl Refusal {
+    /// Returns the `error` of its event.
+    pub fn event_error(&self) -> &'static str {
+        match self {
+            Self::Missing | Self::NotConfigured | Self::NoUser => "user_not_found",
+            Self::Invalid(_) | Self::NoIdentity | Self::Ambiguous => "invalid_user_credentials",
+            Self::OtherUser => "different_user_authenticated",
+            Self::LockedOut => "user_temporarily_disabled",
+            Self::Disabled => "user_disabled",
+        }
+    }
+}
+
+/// A refusal, with what was known by then.
+#[derive(Debug)]
+pub struct Refused {
+    /// The reason.
+    pub reason: Refusal,
+    /// The identity in the certificate.
+    pub identity: Option<String>,
+    /// The user that it maps to.
+    pub user: Option<Arc<UserRecord>>,
+}
+
+impl From<Refusal> for Refused {
+    fn from(reason: Refusal) -> Self {
+        Self { reason, identity: None, user: None }
+    }
+}
+
+impl Core {
+    /// Returns the user whom a certificate signs in under a step's configuration.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn user_of_certificate(
+        &self,
+        realm: &RealmView,
+        config: Config<'_>,
+        presented: Presented<'_>,
+    ) -> Result<Result<Arc<UserRecord>, Refused>, Error> {
+        let identity = match self.validated_identity(realm, config, presented).await {
+            Ok(identity) => identity,
+            Err(reason) => return Ok(Err(reason.into())),
+        };
+        let user = match self.user_of_identity(realm, config, &identity).await? {
+            Ok(user) => user,
+            Err(reason) => return Ok(Err(Refused { reason, identity: Some(identity), user: None })),
+        };
+        let reason = if self.is_locked_out(realm, &user.user.id).await? {
+            Refusal::LockedOut
+        } else if eligibility::check_user(realm, &user).is_err() {
+            Refusal::Disabled
+        } else {
+            return Ok(Ok(user));
+        };
+        Ok(Err(Refused { reason, identity: Some(identity), user: Some(user) }))
+    }
+
+    async fn validated_identity(
+        &self,
+        realm: &RealmView,
+        config: Config<'_>,
+        presented: Presented<'_>,
+    ) -> Result<String, Refusal> {
+        if config.0.is_none() {
+            return Err(Refusal::NotConfigured);
+        }
+        let invalid = |reason: &str| Refusal::Invalid(reason.to_owned());
+        if !presented.is_verified {
+            return Err(invalid("The certificate is not issued by a trusted CA."));
+        }
+        let now_secs = self.cluster.local_view().now().secs();
+        let checks_revocation = config.flag(settings::CRL) || config.flag(settings::OCSP);
+        // A CA certificate that the client merely presents must not vouch for a CRL or an OCSP response.
+        let issuers = if checks_revocation || config.flag(settings::REVALIDATE) {
+            certificate::issuers(presented.chain, presented.trusted, now_secs).map_err(|error| {
+                invalid(&format!("The certificate has no valid path to a trusted CA: {error}"))
+            })?
+        } else {
+            Vec::new()
+        };
+        let mut path = vec![presented.leaf().ok_or_else(|| invalid("The certificate is malformed."))?];
+        for der in &issuers {
+            path.push(Certificate::read(der).ok_or_else(|| invalid("A CA certificate is malformed."))?);
+        }
+        let is_current =
+            |der: &CertificateDer<'_>| Certificate::read(der).is_some_and(|one| one.is_valid_at(now_secs));
+        if config.flag(settings::VALIDITY) && !presented.chain.iter().all(is_current) {
+            return Err(invalid("A certificate of the chain has expired or is not valid yet."));
+        }
+        settings::check_purposes(config, &path[0]).map_err(Refusal::Invalid)?;
+        if checks_revocation {
+            let revocation = Revocation { core: self, realm: &realm.id, config, path: &path, now_secs };
+            Box::pin(revocation.check()).await.map_err(Refusal::Invalid)?;
+        }
+        identity::extract(config, &path[0])
+    }
+}

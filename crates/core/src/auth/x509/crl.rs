@@ -1,0 +1,152 @@
+//! Reads certificate revocation lists and checks a certification path against them (RFC 5280 §5 and §6.3).
+
+use std::sync::{Arc, OnceLock};
+
+use tokio_rustls::rustls::pki_types::{CertificateRevocationListDer, pem::PemObject as _};
+
+use super::{
+    certificate::{Certificate, full_names},
+    der::{self, CONSTRUCTED, INTEGER, PRIMITIVE, Reader, SEQUENCE, Signed},
+    name::Name,
+};
+
+const DELTA_INDICATOR: &str = "2.5.29.27";
+const ISSUING_POINT: &str = "2.5.29.28";
+/// The number of the key usage `cRLSign`.
+const CRL_SIGN: usize = 6;
+/// The seconds by which a CA's clock may be ahead.
+const SKEW_SECS: i64 = 900;
+
+/// A CRL whose signature is not checked yet.
+#[derive(Debug, Default)]
+pub(super) struct Crl {
+    der: Vec<u8>,
+    /// The issuer's name in canonical form.
+    issuer: String,
+    this_update: i64,
+    next_update: Option<i64>,
+    /// The revoked serial numbers, sorted.
+    serials: Vec<Box<[u8]>>,
+    /// The encoded names of its distribution point, if it lists only the certificates that name that point.
+    point: Vec<Vec<u8>>,
+    /// Whether it may omit revoked end-entity certificates, as a delta CRL does.
+    is_partial: bool,
+    /// Whether it is an indirect CRL or has an unknown critical extension.
+    is_unsupported: bool,
+    /// The key that is known to have signed it, so that a large list is hashed once.
+    signer: OnceLock<Vec<u8>>,
+}
+
+impl Crl {
+    /// Reads DER, or the first CRL in PEM. The error completes "the CRL …".
+    pub(super) fn parse(bytes: Vec<u8>) -> Result<Self, &'static str> {
+        const MALFORMED: &str = "is malformed";
+        let der = if bytes.first() == Some(&SEQUENCE) {
+            bytes
+        } else {
+            CertificateRevocationListDer::from_pem_slice(&bytes).map_err(|_| MALFORMED)?.to_vec()
+        };
+        let crl = Self::read(&der).ok_or(MALFORMED)?;
+        if crl.is_unsupported {
+            return Err("is indirect or has an unknown critical extension");
+        }
+        Ok(Self { der, ..crl })
+    }
+
+    fn read(bytes: &[u8]) -> Option<Self> {
+        let mut fields = Reader(Signed::read(bytes)?.data.content);
+        let (_version, _algorithm) = (fields.take(INTEGER), fields.take(SEQUENCE)?);
+        let issuer = Name::read(fields.element(SEQUENCE)?.encoded)?.canonical();
+        let (this_update, next_update) = (fields.time()?, fields.time());
+        let mut crl = Self { issuer, this_update, next_update, ..Self::default() };
+        let mut entries = Reader(fields.take(SEQUENCE).unwrap_or_default());
+        while !entries.is_empty() {
+            let mut entry = Reader(entries.take(SEQUENCE)?);
+            crl.serials.push(entry.take(INTEGER)?.into());
+            let _revoked_at = entry.any()?;
+            crl.is_unsupported |= der::extensions(entry.0)?.iter().any(|extension| extension.is_critical);
+        }
+        crl.serials.sort_unstable();
+        for extension in der::extensions(fields.take(CONSTRUCTED).unwrap_or_default())? {
+            match extension.oid.as_str() {
+                DELTA_INDICATOR => crl.is_partial = true,
+                ISSUING_POINT => crl.read_scope(extension.value)?,
+                _ => crl.is_unsupported |= extension.is_critical,
+            }
+        }
+        fields.is_empty().then_some(crl)
+    }
+
+    /// Reads the issuing distribution point (RFC 5280 §5.2.5).
+    fn read_scope(&mut self, value: &[u8]) -> Option<()> {
+        for field in Reader::of_sequence(value)?.remaining()? {
+            if field.tag == CONSTRUCTED {
+                self.point = full_names(field.content)?.iter().map(|name| name.encoded.to_vec()).collect();
+            } else if field.content != [0] {
+                // `[1]` limits it to end-entity certificates; the others to CAs, reasons or attribute certificates.
+                self.is_partial |= field.tag != PRIMITIVE + 1;
+                self.is_unsupported |= field.tag == PRIMITIVE + 4;
+            }
+        }
+        Some(())
+    }
+
+    /// Whether its issuer has promised a newer one by now.
+    pub(super) fn is_outdated(&self, now_secs: i64) -> bool {
+        self.next_update.is_some_and(|next| next < now_secs)
+    }
+
+    fn is_issued_by(&self, ca: &Certificate<'_>) -> bool {
+        let is_named = ca.subject().is_some_and(|name| name.canonical() == self.issuer);
+        if !is_named || ca.has_key_usage(CRL_SIGN) == Some(false) {
+            return false;
+        }
+        if self.signer.get().is_some_and(|key| key == ca.key()) {
+            return true;
+        }
+        let is_signed = Signed::read(&self.der).is_some_and(|signed| ca.has_signed(&signed));
+        if is_signed {
+            self.signer.get_or_init(|| ca.key().to_vec());
+        }
+        is_signed
+    }
+
+    fn lists(&self, certificate: &Certificate<'_>) -> bool {
+        self.serials.binary_search_by(|serial| (**serial).cmp(certificate.serial())).is_ok()
+    }
+
+    /// Whether it would list this certificate of its issuer after a revocation.
+    fn covers(&self, certificate: &Certificate<'_>) -> bool {
+        let named = certificate.distribution_points();
+        let is_of_point = named.iter().any(|name| self.point.iter().any(|own| own == name.encoded));
+        !self.is_partial && (self.point.is_empty() || named.is_empty() || is_of_point)
+    }
+}
+
+/// Checks a path, from the user's certificate up. The error is the reason for a refusal.
+///
+/// A CRL of the user's CA must cover the certificate. The CRLs of other CAs in the path are applied if they are given.
+pub(super) fn check(
+    path: &[Certificate<'_>],
+    crls: &[Arc<Crl>],
+    must_be_current: bool,
+    now_secs: i64,
+) -> Result<(), String> {
+    let mut verdict =
+        Err("No CRL that is signed by the certificate's issuer covers the certificate.".to_owned());
+    for (depth, (certificate, issuer)) in path.iter().zip(path.iter().skip(1)).enumerate() {
+        for crl in crls.iter().filter(|crl| crl.is_issued_by(issuer)) {
+            if crl.lists(certificate) {
+                let subject = certificate.subject().map(|name| name.text()).unwrap_or_default();
+                return Err(format!("Certificate has been revoked, certificate's subject: {subject}"));
+            }
+            if must_be_current && (crl.is_outdated(now_secs) || crl.this_update > now_secs + SKEW_SECS) {
+                return Err("A CRL is outdated or not valid yet.".to_owned());
+            }
+            if depth == 0 && crl.covers(certificate) {
+                verdict = Ok(());
+            }
+        }
+    }
+    verdict
+}

@@ -1,0 +1,99 @@
+//! Extracts an identity from a certificate and finds its user.
+
+use std::sync::Arc;
+
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::User;
+use keyraft_store::UserQuery;
+
+use super::{
+    Refusal,
+    certificate::Certificate,
+    name::Name,
+    settings::{ATTRIBUTES, CANONICAL_DN, HEX_SERIAL, MAPPER, PATTERN, SEPARATOR, SOURCE},
+};
+use crate::{
+    Core, Error, RealmView, UserRecord, admin::flows::providers::Config, directory::Purpose,
+    realm::pattern::Extractor,
+};
+
+const SUBJECT_SOURCE: &str = "match subjectdn using regular expression";
+
+/// The number of users that are read for an attribute value. The search ignores letter case, and the match does not.
+const MAX_CANDIDATES: i64 = 20;
+
+/// Returns the identity that the configured source yields.
+pub(super) fn extract(config: Config<'_>, certificate: &Certificate<'_>) -> Result<String, Refusal> {
+    let text = |name: Option<Name<'_>>| {
+        name.map(|name| if config.flag(CANONICAL_DN) { name.canonical() } else { name.text() })
+    };
+    let serial = if config.flag(HEX_SERIAL) {
+        encoding::hex(certificate.serial())
+    } else {
+        certificate.decimal_serial()
+    };
+    let source = config.filled(SOURCE).unwrap_or(SUBJECT_SOURCE);
+    let identity = match source.to_ascii_lowercase().as_str() {
+        SUBJECT_SOURCE => matched(config, text(certificate.subject()))?,
+        "match issuerdn using regular expression" => matched(config, text(certificate.issuer()))?,
+        "subject's e-mail" => certificate.subject().and_then(|name| name.email()),
+        "subject's common name" => certificate.subject().and_then(|name| name.common_name()),
+        "subject's alternative name e-mail" => certificate.alternative_email(),
+        "subject's alternative name othername (upn)" => certificate.other_name(),
+        "certificate serial number" => Some(serial),
+        "certificate serial number and issuerdn" => {
+            text(certificate.issuer()).map(|issuer| format!("{serial}{SEPARATOR}{issuer}"))
+        }
+        "sha-256 thumbprint" => Some(encoding::hex(&digest::sha256(certificate.der))),
+        "full certificate in pem format" => Some(encoding::base64(certificate.der)),
+        _ => return Err(Refusal::Invalid(format!("User identity source '{source}' is unknown."))),
+    };
+    identity.filter(|text| !text.trim().is_empty() && !text.contains('\0')).ok_or(Refusal::NoIdentity)
+}
+
+fn matched(config: Config<'_>, name: Option<String>) -> Result<Option<String>, Refusal> {
+    let Some(pattern) = config.filled(PATTERN) else { return Ok(name) };
+    let extractor = Extractor::new(pattern).ok_or_else(|| {
+        Refusal::Invalid("The regular expression is not supported or does not have exactly one group.".into())
+    })?;
+    Ok(name.and_then(|name| extractor.find(&name).map(str::to_owned)))
+}
+
+impl Core {
+    /// Finds the one user that an identity maps to.
+    pub(super) async fn user_of_identity(
+        &self,
+        realm: &RealmView,
+        config: Config<'_>,
+        identity: &str,
+    ) -> Result<Result<Arc<UserRecord>, Refusal>, Error> {
+        match config.filled(MAPPER).map(str::to_ascii_lowercase).as_deref() {
+            None | Some("username or email") => {
+                return Ok(self.find_user(realm, identity.trim()).await?.ok_or(Refusal::NoUser));
+            }
+            Some("custom attribute mapper") => {}
+            Some(other) => return Ok(Err(Refusal::Invalid(format!("User mapping '{other}' is unknown.")))),
+        }
+        let parts = |text: &str| text.split(SEPARATOR).map(|part| part.trim().to_owned()).collect::<Vec<_>>();
+        let (names, values) =
+            (parts(config.filled(ATTRIBUTES).unwrap_or("usercertificate")), parts(identity));
+        if names.len() != values.len() || names.iter().chain(&values).any(String::is_empty) {
+            return Ok(Err(Refusal::NoUser));
+        }
+        let query = UserQuery { attributes: names.into_iter().zip(values).collect(), ..UserQuery::default() };
+        let mut found = Box::pin(self.list_with_directories(realm, &query, (0, MAX_CANDIDATES))).await?;
+        let is_cut = i64::try_from(found.len()) == Ok(MAX_CANDIDATES);
+        found.retain(|user| query.attributes.iter().all(|(name, value)| has_value(user, name, value)));
+        Ok(match &found[..] {
+            [] => Err(Refusal::NoUser),
+            [user] if !is_cut => {
+                self.current_user(realm, &user.id, Purpose::SignIn).await?.ok_or(Refusal::NoUser)
+            }
+            _ => Err(Refusal::Ambiguous),
+        })
+    }
+}
+
+fn has_value(user: &User, name: &str, value: &str) -> bool {
+    user.attributes.get(name).is_some_and(|values| values.iter().any(|held| held == value))
+}

@@ -1,0 +1,153 @@
+//! Writes distinguished names as Java does, because Keycloak's users and patterns are matched against that text.
+
+use unicode_normalization::UnicodeNormalization as _;
+
+use super::der::{Element, Reader, SEQUENCE, SET, UTF8_STRING};
+
+const COMMON_NAME: &str = "2.5.4.3";
+const EMAIL: &str = "1.2.840.113549.1.9.1";
+const PRINTABLE_STRING: u8 = 0x13;
+
+/// The keywords of attribute types, and whether RFC 2253 has them.
+const KEYWORDS: [(&str, &str, bool); 18] = [
+    (COMMON_NAME, "CN", true),
+    ("2.5.4.6", "C", true),
+    ("2.5.4.7", "L", true),
+    ("2.5.4.8", "ST", true),
+    ("2.5.4.9", "STREET", true),
+    ("2.5.4.10", "O", true),
+    ("2.5.4.11", "OU", true),
+    ("0.9.2342.19200300.100.1.1", "UID", true),
+    ("0.9.2342.19200300.100.1.25", "DC", true),
+    (EMAIL, "EMAILADDRESS", false),
+    ("1.3.6.1.4.1.42.2.11.2.1", "IP", false),
+    ("2.5.4.4", "SURNAME", false),
+    ("2.5.4.5", "SERIALNUMBER", false),
+    ("2.5.4.12", "T", false),
+    ("2.5.4.42", "GIVENNAME", false),
+    ("2.5.4.43", "INITIALS", false),
+    ("2.5.4.44", "GENERATION", false),
+    ("2.5.4.46", "DNQ", false),
+];
+
+/// The relative names of a distinguished name in the order of its text, which is the reverse of its encoding.
+#[derive(Debug)]
+pub(super) struct Name<'a>(Vec<Vec<Attribute<'a>>>);
+
+#[derive(Debug)]
+struct Attribute<'a> {
+    oid: String,
+    value: Element<'a>,
+}
+
+impl<'a> Name<'a> {
+    pub(super) fn read(der: &'a [u8]) -> Option<Self> {
+        let (mut list, mut parts) = (Reader::of_sequence(der)?, Vec::new());
+        while !list.is_empty() {
+            let (mut set, mut part) = (Reader(list.take(SET)?), Vec::new());
+            while !set.is_empty() {
+                let mut pair = Reader(set.take(SEQUENCE)?);
+                part.push(Attribute { oid: pair.oid()?, value: pair.any()? });
+            }
+            parts.push(part);
+        }
+        parts.reverse();
+        Some(Self(parts))
+    }
+
+    /// Returns the usual form, such as `EMAILADDRESS=ada@example.com, CN="Lovelace, Ada", C=GB`.
+    pub(super) fn text(&self) -> String {
+        let parts =
+            self.0.iter().map(|part| part.iter().map(Attribute::usual).collect::<Vec<_>>().join(" + "));
+        parts.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns the form of `X500Principal.CANONICAL`, such as `cn=lovelace\, ada,c=gb`.
+    pub(super) fn canonical(&self) -> String {
+        let parts = self.0.iter().map(|part| {
+            let mut attributes: Vec<String> = part.iter().map(Attribute::canonical).collect();
+            // Types with a keyword come before numeric ones.
+            attributes.sort_by_key(|text| (text.starts_with(|c: char| c.is_ascii_digit()), text.clone()));
+            attributes.join("+")
+        });
+        parts.collect::<Vec<_>>().join(",")
+    }
+
+    /// Returns the first common name, with the backslashes of RFC 4514 as in Keycloak.
+    pub(super) fn common_name(&self) -> Option<String> {
+        self.first(COMMON_NAME).map(|name| escaped(&name, ",+=<>;\"\\"))
+    }
+
+    /// Returns the first email address.
+    pub(super) fn email(&self) -> Option<String> {
+        self.first(EMAIL)
+    }
+
+    fn first(&self, oid: &str) -> Option<String> {
+        self.0.iter().flatten().find(|attribute| attribute.oid == oid)?.string()
+    }
+}
+
+impl Attribute<'_> {
+    fn string(&self) -> Option<String> {
+        let content = self.value.content;
+        match self.value.tag {
+            UTF8_STRING => String::from_utf8(content.to_vec()).ok(),
+            // Also Teletex, IA5 and general strings.
+            PRINTABLE_STRING | 0x14 | 0x16 | 0x1b => Some(content.iter().copied().map(char::from).collect()),
+            // A BMP string.
+            0x1e => {
+                let units = content.as_chunks::<2>().0.iter().copied().map(u16::from_be_bytes);
+                char::decode_utf16(units).collect::<Result<String, _>>().ok()
+            }
+            _ => None,
+        }
+    }
+
+    fn hex(&self) -> String {
+        format!("#{}", keyraft_crypto::encoding::hex(self.value.encoded))
+    }
+
+    fn usual(&self) -> String {
+        let value = self.string().map_or_else(|| self.hex(), quoted);
+        match KEYWORDS.iter().find(|(oid, ..)| *oid == self.oid) {
+            Some((_, keyword, _)) => format!("{keyword}={value}"),
+            None => format!("OID.{}={value}", self.oid),
+        }
+    }
+
+    fn canonical(&self) -> String {
+        let keyword = KEYWORDS.iter().find(|(oid, _, is_standard)| *is_standard && *oid == self.oid);
+        let is_text = keyword.is_some() && matches!(self.value.tag, UTF8_STRING | PRINTABLE_STRING);
+        let value = match self.string().filter(|_| is_text) {
+            Some(text) => {
+                let text = escaped(&text, ",+<>;\"\\");
+                text.split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+            }
+            None => self.hex(),
+        };
+        let name = keyword.map_or(self.oid.as_str(), |(_, keyword, _)| *keyword);
+        format!("{name}={value}").to_uppercase().to_lowercase().nfkd().collect()
+    }
+}
+
+fn quoted(text: String) -> String {
+    let is_special = text.contains([',', '+', '=', '\n', '<', '>', '#', ';', '\\', '"']);
+    if is_special || text.starts_with(' ') || text.ends_with(' ') || text.contains("  ") {
+        format!("\"{}\"", escaped(&text, "\"\\").replacen("\\#", "#", usize::from(text.starts_with('#'))))
+    } else {
+        text
+    }
+}
+
+/// Puts a backslash before each of the `special` characters and before a leading `#`.
+fn escaped(text: &str, special: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        if special.contains(c) || (c == '#' && out.is_empty()) {
+            out.push('\\');
+        }
+        out.push(c);
+    }
+    out
+}

@@ -1,0 +1,142 @@
+//! Builds an OCSP request and verifies its response (RFC 6960, RFC 8954).
+
+use keyraft_crypto::{der::element, digest};
+
+use super::{
+    certificate::Certificate,
+    der::{self, CONSTRUCTED, ENUMERATED, INTEGER, OCTET_STRING, OID, PRIMITIVE, Reader, SEQUENCE, Signed},
+};
+
+const BASIC_RESPONSE: &str = "1.3.6.1.5.5.7.48.1.1";
+const NONCE: &str = "1.3.6.1.5.5.7.48.1.2";
+const NONCE_DER: &[u8] = &[0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0x30, 0x01, 0x02];
+/// The content of SHA-1's `AlgorithmIdentifier`. It only names the issuer, and is the hash that every responder knows.
+const SHA1: &[u8] = &[0x06, 0x05, 0x2b, 0x0e, 0x03, 0x02, 0x1a, 0x05, 0x00];
+const OCSP_SIGNING: &str = "1.3.6.1.5.5.7.3.9";
+/// The seconds by which clocks may differ, as in Keycloak.
+const SKEW_SECS: i64 = 900;
+/// The maximum number of a response's certificates that are tried as its signer.
+const MAX_SIGNERS: usize = 8;
+
+const MALFORMED: &str = "the response is malformed";
+
+/// The status of a certificate that its responder knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
+    Good,
+    Revoked,
+}
+
+/// The question about one certificate.
+#[derive(Debug)]
+pub(super) struct Query<'a> {
+    pub(super) certificate: &'a Certificate<'a>,
+    pub(super) issuer: &'a Certificate<'a>,
+    /// The responder that an administrator has chosen to trust.
+    pub(super) responder: Option<&'a Certificate<'a>>,
+    pub(super) nonce: [u8; 16],
+    pub(super) now_secs: i64,
+}
+
+impl Query<'_> {
+    /// Encodes the request.
+    pub(super) fn request(&self) -> Vec<u8> {
+        let id = element(SEQUENCE, &[&element(SEQUENCE, &[SHA1]), &self.names()]);
+        let list = element(SEQUENCE, &[&element(SEQUENCE, &[&id])]);
+        let value = element(OCTET_STRING, &[&self.nonce_value()]);
+        let nonce = element(SEQUENCE, &[&element(OID, &[NONCE_DER]), &value]);
+        let extensions = element(CONSTRUCTED + 2, &[&element(SEQUENCE, &[&nonce])]);
+        element(SEQUENCE, &[&element(SEQUENCE, &[&list, &extensions])])
+    }
+
+    /// Encodes the fields of `CertID` after its algorithm.
+    fn names(&self) -> Vec<u8> {
+        [
+            element(OCTET_STRING, &[&digest::sha1(self.certificate.issuer_der())]),
+            element(OCTET_STRING, &[&self.issuer.key_hash()]),
+            element(INTEGER, &[self.certificate.serial()]),
+        ]
+        .concat()
+    }
+
+    fn nonce_value(&self) -> Vec<u8> {
+        element(OCTET_STRING, &[&self.nonce])
+    }
+
+    /// Verifies a response. The error says why it determines no status.
+    pub(super) fn status(&self, response: &[u8]) -> Result<Status, &'static str> {
+        let mut outer = Reader::of_sequence(response).ok_or(MALFORMED)?;
+        if outer.take(ENUMERATED).ok_or(MALFORMED)? != [0] {
+            return Err("the responder returned an error");
+        }
+        let signed = basic_response(outer).ok_or(MALFORMED)?;
+        if !self.is_authorized(&signed) {
+            return Err("the response is not signed by an authorized responder");
+        }
+        let mut data = Reader(signed.data.content);
+        let (_version, _responder, _produced_at) = (data.take(CONSTRUCTED), data.any(), data.any());
+        let mut answers = Reader(data.take(SEQUENCE).ok_or(MALFORMED)?);
+        let (names, extensions) = (self.names(), data.take(CONSTRUCTED + 1).unwrap_or_default());
+        while let Some(answer) = answers.take(SEQUENCE) {
+            let mut answer = Reader(answer);
+            let mut id = Reader(answer.take(SEQUENCE).ok_or(MALFORMED)?);
+            if id.take(SEQUENCE).is_some() && id.0 == names {
+                return self.read_answer(answer, extensions);
+            }
+        }
+        Err("the response is about another certificate")
+    }
+
+    fn read_answer(&self, mut answer: Reader<'_>, of_response: &[u8]) -> Result<Status, &'static str> {
+        let status = answer.any().ok_or(MALFORMED)?.tag;
+        // A signed revocation counts whatever its age, so that failing open cannot admit the certificate.
+        if status == CONSTRUCTED + 1 {
+            return Ok(Status::Revoked);
+        }
+        let this_update = answer.time().ok_or(MALFORMED)?;
+        let next_update = answer.take(CONSTRUCTED).map_or(Some(this_update), |next| Reader(next).time());
+        let period = this_update - SKEW_SECS..=next_update.ok_or(MALFORMED)? + SKEW_SECS;
+        if !period.contains(&self.now_secs) {
+            return Err("the response is outdated or not valid yet");
+        }
+        for list in [of_response, answer.take(CONSTRUCTED + 1).unwrap_or_default()] {
+            for extension in der::extensions(list).ok_or(MALFORMED)? {
+                // A responder with prepared responses returns no nonce.
+                if extension.oid == NONCE && extension.value != self.nonce_value() {
+                    return Err("the response has another nonce");
+                }
+                if extension.oid != NONCE && extension.is_critical {
+                    return Err("the response has an unknown critical extension");
+                }
+            }
+        }
+        if status == PRIMITIVE {
+            Ok(Status::Good)
+        } else {
+            Err("the responder does not know the certificate")
+        }
+    }
+
+    /// Whether the CA, the configured responder, or a delegate of the CA has signed a response (RFC 6960 §4.2.2.2).
+    fn is_authorized(&self, signed: &Signed<'_>) -> bool {
+        let has_signed =
+            |signer: &Certificate<'_>| signer.is_valid_at(self.now_secs) && signer.has_signed(signed);
+        let is_delegate = |signer: &Certificate<'_>| {
+            signer.extended_key_usages().iter().any(|usage| usage == OCSP_SIGNING)
+                && Signed::read(signer.der).is_some_and(|issued| self.issuer.has_signed(&issued))
+        };
+        let included = Reader(signed.rest).take(CONSTRUCTED).and_then(Reader::of_sequence);
+        let included = included.and_then(Reader::remaining).unwrap_or_default();
+        let mut signers =
+            included.iter().take(MAX_SIGNERS).filter_map(|item| Certificate::read(item.encoded));
+        self.issuer.has_signed(signed)
+            || self.responder.is_some_and(has_signed)
+            || signers.any(|signer| is_delegate(&signer) && has_signed(&signer))
+    }
+}
+
+fn basic_response(mut outer: Reader<'_>) -> Option<Signed<'_>> {
+    let mut fields = Reader::of_sequence(outer.take(CONSTRUCTED)?)?;
+    fields.oid().filter(|kind| kind == BASIC_RESPONSE)?;
+    Signed::read(fields.take(OCTET_STRING)?)
+}

@@ -1,0 +1,119 @@
+//! Runs the configured revocation checks. A check that cannot be run refuses, unless OCSP is set to fail open.
+
+use keyraft_crypto::{encoding, random};
+use keyraft_model::RealmId;
+
+use super::{
+    certificate::Certificate,
+    crl,
+    crl_cache::is_http,
+    ocsp::{Query, Status},
+    settings::{
+        CRL, CRL_MUST_BE_CURRENT, CRL_PATHS, DISTRIBUTION_POINTS, OCSP, OCSP_FAIL_OPEN,
+        RESPONDER_CERTIFICATE, RESPONDER_URI, SEPARATOR,
+    },
+};
+use crate::{Core, admin::flows::providers::Config, services::outbound::UrlSource};
+
+/// The maximum number of a certificate's distribution points, and of its OCSP responders, that are asked.
+const MAX_URLS: usize = 4;
+
+/// The revocation checks of one login. Their errors are the reasons for a refusal.
+pub(super) struct Revocation<'a> {
+    pub(super) core: &'a Core,
+    pub(super) realm: &'a RealmId,
+    pub(super) config: Config<'a>,
+    /// The verified path, from the user's certificate to a trusted CA.
+    pub(super) path: &'a [Certificate<'a>],
+    pub(super) now_secs: i64,
+}
+
+impl Revocation<'_> {
+    pub(super) async fn check(&self) -> Result<(), String> {
+        let [certificate, issuer, ..] = self.path else {
+            return Err("The certificate has no issuer.".into());
+        };
+        if self.config.flag(CRL) {
+            self.check_crls(certificate).await?;
+        }
+        if !self.config.flag(OCSP) {
+            return Ok(());
+        }
+        match self.ask_responders(certificate, issuer).await {
+            Ok(Status::Good) => Ok(()),
+            Ok(Status::Revoked) => Err("Certificate's been revoked.".into()),
+            Err(reason) if self.config.flag(OCSP_FAIL_OPEN) => {
+                tracing::warn!(realm = %self.realm, reason, "OCSP check failed; admitting the certificate as configured");
+                Ok(())
+            }
+            Err(reason) => Err(format!("OCSP check failed: {reason}.")),
+        }
+    }
+
+    async fn check_crls(&self, certificate: &Certificate<'_>) -> Result<(), String> {
+        let from_certificate = self.config.flag(DISTRIBUTION_POINTS);
+        let locations: Vec<String> = if from_certificate {
+            // A certificate must not name a file on this server.
+            certificate.crl_urls().into_iter().filter(|url| is_http(url)).take(MAX_URLS).collect()
+        } else {
+            let paths = self.config.get(CRL_PATHS).unwrap_or_default().split(SEPARATOR);
+            paths.map(|path| path.trim().to_owned()).filter(|path| !path.is_empty()).collect()
+        };
+        let mut failure = if from_certificate {
+            "The certificate has no HTTP CRL distribution point; LDAP URLs are not supported.".to_owned()
+        } else {
+            "No CRL path is configured.".to_owned()
+        };
+        let mut crls = Vec::new();
+        for location in &locations {
+            match self.core.crl(self.realm, location).await {
+                Ok(crl) => crls.push(crl),
+                // Distribution points stand in for each other, while each configured list is required.
+                Err(reason) if from_certificate => failure = format!("Unable to load a CRL: it {reason}."),
+                Err(reason) => return Err(format!("Unable to load a CRL: it {reason}.")),
+            }
+        }
+        if crls.is_empty() {
+            return Err(failure);
+        }
+        let must_be_current =
+            self.config.filled(CRL_MUST_BE_CURRENT).is_none() || self.config.flag(CRL_MUST_BE_CURRENT);
+        crl::check(self.path, &crls, must_be_current, self.now_secs)
+    }
+
+    /// Returns the first status that a responder determines.
+    async fn ask_responders(
+        &self,
+        certificate: &Certificate<'_>,
+        issuer: &Certificate<'_>,
+    ) -> Result<Status, String> {
+        let configured = self.config.filled(RESPONDER_URI);
+        let urls = configured.map_or_else(|| certificate.ocsp_urls(), |url| vec![url.trim().to_owned()]);
+        let pem = configured.and(self.config.filled(RESPONDER_CERTIFICATE));
+        let der = pem.and_then(|pem| encoding::from_base64(pem.split("-----").nth(2).unwrap_or(pem)));
+        let responder = der.as_deref().and_then(Certificate::read);
+        let (nonce, now_secs) = (random::bytes(), self.now_secs);
+        let query = Query { certificate, issuer, responder: responder.as_ref(), nonce, now_secs };
+        let mut failure = "the certificate names no responder".to_owned();
+        for url in urls.iter().take(MAX_URLS) {
+            match self.post(url, query.request()).await.and_then(|body| Ok(query.status(&body)?)) {
+                Ok(status) => return Ok(status),
+                Err(reason) => failure = reason,
+            }
+        }
+        Err(failure)
+    }
+
+    async fn post(&self, url: &str, body: Vec<u8>) -> Result<Vec<u8>, String> {
+        let request = http::Request::post(url).header("content-type", "application/ocsp-request").body(body);
+        let request = request.map_err(|_| "the responder's URL is invalid")?;
+        // An administrator or a CA that the operator trusts has chosen the URL.
+        let response = self.core.outbound.exchange(request, UrlSource::Administrator).await;
+        let response = response.map_err(|error| error.to_string())?;
+        if response.status().is_success() {
+            Ok(response.into_body())
+        } else {
+            Err(format!("status {}", response.status().as_u16()))
+        }
+    }
+}

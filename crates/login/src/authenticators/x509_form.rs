@@ -1,0 +1,148 @@
+//! `auth-x509-client-username-form`: signs in with the request's client certificate, after a confirmation page.
+//!
+//! The certificate is checked for the page and again for its form, so the page stores nothing. A refused or ignored
+//! certificate declines the step, and the flow goes on with its other alternatives.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    admin::flows::providers::{CERTIFICATE, Config},
+    auth::x509::{BYPASS_CONFIRMATION, Presented, Refusal, Refused},
+};
+use keyraft_model::{EventType, FlowId};
+use keyraft_web::{Fields, Page};
+
+use crate::{
+    auth_context::AuthContext,
+    flow::{Context, Flows, Outcome, Prompt, tree::NodeId},
+    pages::X509Page,
+    view::{self, Notice},
+};
+
+const REFUSED: Notice = Notice::Problem("x509CertificateRefused");
+
+pub(super) fn authenticate(node: NodeId, context: &Context<'_>) -> Outcome {
+    let step = &context.tree.nodes[node];
+    let is_declined = context.progress.chosen.get(step.id).is_some_and(|other| other.as_str().is_empty());
+    // The pages of later steps may be requested without the certificate.
+    let is_open = context.has_answer(step) || (context.facts.has_certificate && !is_declined);
+    if is_open { Outcome::Challenge } else { Outcome::Attempted }
+}
+
+/// Returns the request's certificate chain.
+pub(crate) fn presented(cx: &AuthContext) -> Option<Presented<'_>> {
+    let _ = cx;
+    None
+}
+
+fn config<'a>(realm: &'a RealmView, prompt: &Prompt) -> Config<'a> {
+    Flows::of(realm).config_of(&prompt.execution)
+}
+
+/// Whether the step is decided without a page.
+pub(crate) fn bypasses_page(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> bool {
+    // A message such as "an email was sent" must not be skipped.
+    *notice == Notice::None && config(&cx.browser.realm, prompt).flag(BYPASS_CONFIRMATION)
+}
+
+/// Records the choice of no execution in place of this one.
+fn decline(cx: &mut AuthContext, prompt: &Prompt) {
+    cx.auth_session.extension.chosen.insert(prompt.execution.clone(), FlowId::from(""));
+}
+
+/// Shows the confirmation page, or continues the login if there is none or the certificate is refused.
+pub(crate) fn present<'a>(
+    cx: &'a mut AuthContext,
+    prompt: &'a Prompt,
+    notice: Notice,
+) -> BoxFuture<'a, Result<Response, Error>> {
+    Box::pin(async move {
+        let Some(user) = identify(cx, prompt).await? else {
+            decline(cx, prompt);
+            return cx.next_with_notice(if notice == Notice::None { REFUSED } else { notice }).await;
+        };
+        if bypasses_page(cx, prompt, &notice) {
+            pass(cx, prompt, &user).await?;
+            return cx.next_with_notice(Notice::None).await;
+        }
+        cx.save_auth_session();
+        let subject = presented(cx).and_then(|presented| presented.subject()).unwrap_or_default();
+        let response = view::step(cx, prompt, &notice, |_, form| {
+            let page = X509Page {
+                t: form.t,
+                frame: form.frame,
+                action: form.action,
+                notice: form.notice,
+                subject: &subject,
+                username: &user.user.username,
+            };
+            Page::new(&page, form.t).into_response()
+        });
+        Ok(cx.with_cookies(response))
+    })
+}
+
+pub(super) async fn verify(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    form: &Fields,
+) -> Result<Option<Response>, Error> {
+    if form.has("cancel") {
+        decline(cx, prompt);
+        return Ok(None);
+    }
+    let Some(user) = identify(cx, prompt).await? else {
+        decline(cx, prompt);
+        return cx.next_with_notice(REFUSED).await.map(Some);
+    };
+    pass(cx, prompt, &user).await?;
+    Ok(None)
+}
+
+/// Whether a session or an earlier step has named the user.
+fn is_identified(cx: &AuthContext) -> bool {
+    cx.user.is_some() || !cx.auth_session.passed.is_empty()
+}
+
+/// Returns the certificate's user, or else emits the event of the refusal.
+async fn identify(cx: &AuthContext, prompt: &Prompt) -> Result<Option<Arc<UserRecord>>, Error> {
+    let Some(presented) = presented(cx) else { return Ok(None) };
+    let realm = &cx.browser.realm;
+    let refused = match cx.core().user_of_certificate(realm, config(realm, prompt), presented).await? {
+        // Another user's certificate must not stand in for a factor.
+        Ok(user)
+            if is_identified(cx) && cx.user.as_ref().is_none_or(|named| named.user.id != user.user.id) =>
+        {
+            Refused { reason: Refusal::OtherUser, identity: None, user: Some(user) }
+        }
+        Ok(user) => return Ok(Some(user)),
+        Err(refused) => refused,
+    };
+    let mut details = presented.event_details();
+    details.extend(refused.identity.map(|identity| ("username", identity)));
+    if let Refusal::NotConfigured | Refusal::Invalid(_) | Refusal::NoIdentity | Refusal::Ambiguous =
+        refused.reason
+    {
+        details.push(("reason", refused.reason.to_string()));
+    }
+    let details: Vec<(&str, &str)> = details.iter().map(|(name, text)| (*name, text.as_str())).collect();
+    cx.event_about(
+        refused.user.as_deref(),
+        EventType::LoginError,
+        Some(refused.reason.event_error()),
+        &details,
+    );
+    Ok(None)
+}
+
+async fn pass(cx: &mut AuthContext, prompt: &Prompt, user: &Arc<UserRecord>) -> Result<(), Error> {
+    if !is_identified(cx) {
+        cx.auth_session.attempted.clear();
+    }
+    let details = presented(cx).map(|presented| presented.event_details()).unwrap_or_default();
+    cx.ceremony.login_details.extend(details);
+    cx.record_success(&prompt.execution, Some(user), CERTIFICATE).await
+}

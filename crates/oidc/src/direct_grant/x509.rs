@@ -1,0 +1,81 @@
+//! `direct-grant-auth-x509-username`: identifies the user of a direct grant by the request's client certificate.
+
+use http::StatusCode;
+use keyraft_core::{
+    ClientView,
+    admin::flows::providers::Authenticator,
+    auth::x509::{Presented, Refusal},
+};
+use keyraft_login::flow::{self, Flows, Prompt};
+use keyraft_wire::oauth::ErrorCode;
+
+use super::{FlowRun, flow_alias, is_same};
+use crate::{
+    error_response::ErrorResponse,
+    grants::{GrantContext, GrantError},
+    realm_request::RealmRequest,
+};
+
+fn presented(req: &RealmRequest) -> Option<Presented<'_>> {
+    let _ = req;
+    None
+}
+
+impl FlowRun<'_> {
+    pub(super) async fn certificate(&mut self, prompt: &Prompt) -> Result<(), GrantError> {
+        let GrantContext { oidc, req, about, .. } = self.cx;
+        let presented = presented(req).ok_or(GrantError::UserCertificate(Refusal::Missing, None))?;
+        let config = Flows::of(&req.realm).config_of(&prompt.execution);
+        let user = match oidc.core.user_of_certificate(&req.realm, config, presented).await? {
+            Ok(user) => user,
+            Err(refused) => {
+                if let Some(user) = refused.user {
+                    about.get_or_init(|| user.user.id.clone());
+                }
+                return Err(GrantError::UserCertificate(refused.reason, refused.identity));
+            }
+        };
+        if self.progress.passed.is_empty() {
+            self.identified.name.clone_from(&user.user.username);
+            self.identify(Some(user)).await
+        } else if is_same(self.identified.user.as_deref(), &user) {
+            Ok(())
+        } else {
+            // Another user's certificate must not stand in for a factor.
+            Err(GrantError::UserCertificate(Refusal::OtherUser, None))
+        }
+    }
+}
+
+/// Returns the response to a refusal, with Keycloak's status.
+pub(crate) fn error_response(refusal: &Refusal) -> ErrorResponse {
+    let (status, code) = match refusal {
+        Refusal::NoUser | Refusal::OtherUser | Refusal::LockedOut | Refusal::Disabled => {
+            (StatusCode::BAD_REQUEST, ErrorCode::InvalidGrant)
+        }
+        Refusal::Missing
+        | Refusal::NotConfigured
+        | Refusal::Invalid(_)
+        | Refusal::NoIdentity
+        | Refusal::Ambiguous => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest),
+    };
+    ErrorResponse::new(status, code, refusal.to_string())
+}
+
+/// Returns the `error` of a refusal's event. Keycloak names an unknown user differently here than in a browser.
+pub(crate) fn event_error(refusal: &Refusal) -> &'static str {
+    if *refusal == Refusal::NoUser { "invalid_user_credentials" } else { refusal.event_error() }
+}
+
+/// Returns the event details of the request's certificate, if the client's direct grant flow has this step.
+pub(crate) fn event_details(req: &RealmRequest, client: &ClientView) -> Vec<(String, String)> {
+    let Some(presented) = presented(req) else { return Vec::new() };
+    if !flow::has_step(
+        Flows::of(&req.realm),
+        flow_alias(&req.realm, &client.client),
+        Authenticator::DirectX509,
+    ) {
+        return Vec::new();
+    }
+    presented.event_details().into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
+}
