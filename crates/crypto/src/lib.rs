@@ -7,6 +7,7 @@
 //! it is verified.
 
 pub mod cipher;
+pub mod client_certificate;
 pub mod der;
 pub mod digest;
 pub mod encoding;

@@ -77,6 +77,17 @@ impl Hostname {
         peer: SocketAddr,
         tls: bool,
     ) -> Result<RequestOrigin, OriginError> {
+        self.resolve(uri, headers, peer, tls).map(RequestOrigin::from)
+    }
+
+    /// Resolves everything except the client certificate.
+    pub(crate) fn resolve(
+        &self,
+        uri: &Uri,
+        headers: &HeaderMap,
+        peer: SocketAddr,
+        tls: bool,
+    ) -> Result<OriginInfo, OriginError> {
         let proxied = self.proxy_info(headers, peer.ip());
         let scheme = proxied.scheme.unwrap_or(if tls { "https" } else { "http" });
         let host = proxied.host.or_else(|| host_of(uri, headers)).filter(|host| is_host(host));
@@ -104,7 +115,7 @@ impl Hostname {
         let admin = self.admin.as_ref().map(|url| with_path(url, path));
         let root = path_of(&base).to_owned();
         let (at, user_agent) = (time::now(), headers.get(header::USER_AGENT).cloned());
-        Ok(RequestOrigin::from(OriginInfo {
+        Ok(OriginInfo {
             client_ip: proxied.client,
             https: base.starts_with("https:"),
             base,
@@ -113,7 +124,8 @@ impl Hostname {
             root,
             at,
             user_agent,
-        }))
+            client_certificate: None,
+        })
     }
 
     fn proxy_info(&self, headers: &HeaderMap, peer: IpAddr) -> ProxyInfo {

@@ -242,9 +242,10 @@ impl<R: RealmSource> Kit<R> {
             request.extensions_mut().insert(id);
             return Ok(request);
         }
-        let origin = self.hostname.origin(request.uri(), request.headers(), peer, tls);
-        let origin = origin.map_err(|_| Box::new(failure::bad_host()))?;
-        request.extensions_mut().insert(origin);
+        let origin = self.hostname.resolve(request.uri(), request.headers(), peer, tls);
+        let mut origin = origin.map_err(|_| Box::new(failure::bad_host()))?;
+        origin.client_certificate = request.extensions_mut().remove();
+        request.extensions_mut().insert(RequestOrigin::from(origin));
         request.extensions_mut().insert(id);
         Ok(request)
     }

@@ -8,6 +8,7 @@ use axum::extract::FromRequestParts;
 use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
+use keyraft_crypto::client_certificate::ClientCertificate;
 use keyraft_model::{Client, Realm, UnixMs};
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -52,6 +53,8 @@ pub struct OriginInfo {
     pub at: UnixMs,
     /// The `User-Agent` header ([`crate::device`]).
     pub user_agent: Option<http::HeaderValue>,
+    /// The caller's TLS certificate, verified or not. For its names, use [`Self::verified_client_certificate`].
+    pub client_certificate: Option<ClientCertificate>,
 }
 
 /// The characters to escape in a path segment (RFC 3986 section 3.3).
@@ -88,6 +91,11 @@ pub fn query_value(text: &str) -> String {
 const VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 impl OriginInfo {
+    /// Returns the caller's TLS certificate if its names can be believed. Each call verifies the chain.
+    pub fn verified_client_certificate(&self) -> Option<&ClientCertificate> {
+        self.client_certificate.as_ref().filter(|certificate| certificate.is_verified(self.at.secs()))
+    }
+
     /// Returns the base URL of the admin console and admin API.
     pub fn admin(&self) -> &str {
         self.admin.as_deref().unwrap_or(&self.base)
@@ -200,6 +208,7 @@ mod tests {
             root: String::new(),
             at: UnixMs(0),
             user_agent: None,
+            client_certificate: None,
         });
         let mut realm = Realm { name: "a b/ü".into(), ..Realm::default() };
         assert_eq!(origin.issuer(&realm), "https://id.example/realms/a%20b%2F%C3%BC");

@@ -1,0 +1,227 @@
+//! Distinguished names, compared attribute by attribute, so that no spelling or escaping makes two names equal.
+
+use x509_parser::asn1_rs::{Any, FromDer as _};
+use x509_parser::x509::X509Name;
+
+use crate::{der, encoding};
+
+/// The maximum length of a name in text, in bytes.
+const MAX_TEXT: usize = 4_096;
+
+/// Attribute types by keyword. The first keyword of a type is the one that Java prints.
+const KEYWORDS: [(&str, &str); 15] = [
+    ("CN", "2.5.4.3"),
+    ("SURNAME", "2.5.4.4"),
+    ("SERIALNUMBER", "2.5.4.5"),
+    ("C", "2.5.4.6"),
+    ("L", "2.5.4.7"),
+    ("ST", "2.5.4.8"),
+    ("STREET", "2.5.4.9"),
+    ("O", "2.5.4.10"),
+    ("OU", "2.5.4.11"),
+    ("T", "2.5.4.12"),
+    ("GIVENNAME", "2.5.4.42"),
+    ("DNQ", "2.5.4.46"),
+    ("UID", "0.9.2342.19200300.100.1.1"),
+    ("DC", "0.9.2342.19200300.100.1.25"),
+    ("EMAILADDRESS", "1.2.840.113549.1.9.1"),
+];
+/// Further keywords that are only read.
+const SYNONYMS: [(&str, &str); 13] = [
+    ("SN", "2.5.4.4"),
+    ("S", "2.5.4.8"),
+    ("TITLE", "2.5.4.12"),
+    ("BUSINESSCATEGORY", "2.5.4.15"),
+    ("POSTALCODE", "2.5.4.17"),
+    ("INITIALS", "2.5.4.43"),
+    ("GENERATION", "2.5.4.44"),
+    ("DNQUALIFIER", "2.5.4.46"),
+    ("ORGANIZATIONIDENTIFIER", "2.5.4.97"),
+    ("E", "1.2.840.113549.1.9.1"),
+    ("EMAIL", "1.2.840.113549.1.9.1"),
+    ("JURISDICTIONC", "1.3.6.1.4.1.311.60.2.1.3"),
+    ("JURISDICTIONCOUNTRYNAME", "1.3.6.1.4.1.311.60.2.1.3"),
+];
+
+/// A distinguished name. Values are compared exactly, whatever their ASN.1 string type.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DistinguishedName(
+    /// The relative names in the certificate's order, each with its attributes sorted.
+    Vec<Vec<Attribute>>,
+);
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Attribute {
+    oid: String,
+    value: Value,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Value {
+    Text(String),
+    /// The DER of a value that is not a string.
+    Binary(Vec<u8>),
+}
+
+impl DistinguishedName {
+    pub(crate) fn of(name: &X509Name<'_>) -> Self {
+        let parts = name.iter_rdn().map(|part| {
+            let attributes = part.iter().map(|it| Attribute {
+                oid: it.attr_type().to_id_string(),
+                value: Value::of(it.attr_value()),
+            });
+            let mut attributes: Vec<_> = attributes.collect();
+            attributes.sort();
+            attributes
+        });
+        Self(parts.collect())
+    }
+
+    /// Returns the subject of a certificate in DER.
+    pub fn subject_of(certificate: &[u8]) -> Option<Self> {
+        der::certificate(certificate).ok().map(|it| Self::of(it.subject()))
+    }
+
+    /// Reads a name of up to 4096 bytes as in RFC 4514, or with the spaces and quotes of RFC 1779. It is never empty.
+    pub fn parse(text: &str) -> Option<Self> {
+        if text.len() > MAX_TEXT {
+            return None;
+        }
+        let (mut parts, mut part, mut rest) = (Vec::new(), Vec::new(), text);
+        loop {
+            let (keyword, after) = rest.split_once('=')?;
+            let (value, after) = Value::read(after.trim_start())?;
+            part.push(Attribute { oid: oid(keyword.trim())?, value });
+            let after = after.trim_start();
+            if !after.starts_with('+') {
+                part.sort();
+                parts.push(std::mem::take(&mut part));
+            }
+            if after.is_empty() {
+                parts.reverse();
+                return Some(Self(parts));
+            }
+            rest = after.strip_prefix([',', ';', '+'])?;
+        }
+    }
+
+    /// Returns the string values of the attribute type with this dotted identifier, in the certificate's order.
+    pub fn values<'a>(&'a self, oid: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().flatten().filter(move |it| it.oid == oid).filter_map(|it| match &it.value {
+            Value::Text(text) => Some(text.as_str()),
+            Value::Binary(_) => None,
+        })
+    }
+
+    /// Writes the name as Java's `getSubjectDN().getName()` does, such as `CN=app, O="Acme, Inc.", C=DE`.
+    pub fn to_java(&self) -> String {
+        let attribute = |it: &Attribute| {
+            let keyword = keyword(&it.oid).map_or_else(|| format!("OID.{}", it.oid), str::to_owned);
+            format!("{keyword}={}", it.value.quoted())
+        };
+        let parts =
+            self.0.iter().rev().map(|part| part.iter().map(attribute).collect::<Vec<_>>().join(" + "));
+        parts.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Writes the name in the certificate's order, as Bouncy Castle does for Keycloak when the certificate comes from a
+    /// header, such as `C=DE,O=Acme\, Inc.,CN=app`.
+    pub fn to_bouncy_castle(&self) -> String {
+        let attribute = |it: &Attribute| {
+            let keyword =
+                keyword(&it.oid).map_or(it.oid.as_str(), |it| if it == "EMAILADDRESS" { "E" } else { it });
+            format!("{keyword}={}", it.value.escaped())
+        };
+        let parts = self.0.iter().map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"));
+        parts.collect::<Vec<_>>().join(",")
+    }
+}
+
+impl Value {
+    fn of(any: &Any<'_>) -> Self {
+        let text = match any.tag().0 {
+            // UTF8String, NumericString, PrintableString, IA5String and VisibleString.
+            12 | 18 | 19 | 22 | 26 => String::from_utf8(any.data.to_vec()).ok(),
+            // TeletexString, which in practice holds Latin-1.
+            20 => Some(any.data.iter().copied().map(char::from).collect()),
+            // BMPString.
+            30 if any.data.len().is_multiple_of(2) => {
+                let units = any.data.chunks(2).map(|pair| u16::from(pair[0]) * 256 + u16::from(pair[1]));
+                String::from_utf16(&units.collect::<Vec<_>>()).ok()
+            }
+            _ => None,
+        };
+        let tag = u8::try_from(any.tag().0).unwrap_or(u8::MAX);
+        text.map_or_else(|| Self::Binary(der::element(tag, &[any.data])), Self::Text)
+    }
+
+    /// Reads a value, and returns it with the text that follows.
+    fn read(text: &str) -> Option<(Self, &str)> {
+        if let Some(hex) = text.strip_prefix('#') {
+            let (hex, rest) = hex.split_at(hex.find(|c: char| !c.is_ascii_hexdigit()).unwrap_or(hex.len()));
+            let bytes = encoding::from_hex(hex)?;
+            let (extra, any) = Any::from_der(&bytes).ok()?;
+            return extra.is_empty().then(|| (Self::of(&any), rest));
+        }
+        let is_quoted = text.starts_with('"');
+        let (mut at, mut value, mut significant) = (usize::from(is_quoted), Vec::new(), 0);
+        loop {
+            match (text.as_bytes().get(at).copied(), is_quoted) {
+                (None, true) | (Some(b'"'), false) => return None,
+                (None | Some(b',' | b';' | b'+'), false) | (Some(b'"'), true) => break,
+                (Some(b'\\'), _) => {
+                    let pair = text.get(at + 1..at + 3).and_then(encoding::from_hex);
+                    at += if pair.is_some() { 3 } else { 2 };
+                    value.push(*pair.as_deref().or(text.as_bytes().get(at - 1..at))?.first()?);
+                    significant = value.len();
+                }
+                (Some(byte), _) => {
+                    at += 1;
+                    value.push(byte);
+                    if is_quoted || !byte.is_ascii_whitespace() {
+                        significant = value.len();
+                    }
+                }
+            }
+        }
+        value.truncate(significant);
+        Some((Self::Text(String::from_utf8(value).ok()?), text.get(at + usize::from(is_quoted)..)?))
+    }
+
+    fn quoted(&self) -> String {
+        let Self::Text(text) = self else { return self.escaped() };
+        let is_plain = !text.contains([',', '+', '=', '\n', '<', '>', '#', ';', '\\', '"'])
+            && !text.contains("  ")
+            && text.trim() == text;
+        if is_plain {
+            text.clone()
+        } else {
+            format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+        }
+    }
+
+    fn escaped(&self) -> String {
+        match self {
+            Self::Binary(bytes) => format!("#{}", encoding::hex(bytes)),
+            Self::Text(text) => {
+                let escape = |c: char| ",+=<>;\\\"".contains(c).then_some('\\').into_iter().chain([c]);
+                text.chars().flat_map(escape).collect()
+            }
+        }
+    }
+}
+
+fn keyword(oid: &str) -> Option<&'static str> {
+    KEYWORDS.iter().find(|(_, known)| *known == oid).map(|(keyword, _)| *keyword)
+}
+
+/// Returns the dotted identifier that a keyword, or an identifier with or without `OID.`, stands for.
+fn oid(keyword: &str) -> Option<String> {
+    let keyword = keyword.to_ascii_uppercase();
+    if let Some((_, oid)) = KEYWORDS.iter().chain(&SYNONYMS).find(|(known, _)| *known == keyword) {
+        return Some((*oid).to_owned());
+    }
+    let dotted = keyword.strip_prefix("OID.").unwrap_or(&keyword);
+    let is_number = |arc: &str| !arc.is_empty() && arc.bytes().all(|byte| byte.is_ascii_digit());
+    dotted.split('.').all(is_number).then(|| dotted.to_owned())
+}

@@ -1,0 +1,126 @@
+//! The CAs that vouch for client certificates, and path validation against them.
+
+use std::time::Duration;
+
+use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
+use webpki::{EndEntityCert, KeyUsage};
+use x509_parser::certificate::X509Certificate;
+use x509_parser::extensions::BasicConstraints;
+use x509_parser::oid_registry::OID_X509_EXT_BASIC_CONSTRAINTS;
+use x509_parser::prelude::FromDer as _;
+use x509_parser::x509::X509Version;
+
+use crate::der;
+
+type Path = Vec<CertificateDer<'static>>;
+
+/// The certificates that the operator trusts for client authentication. By default there are none.
+#[derive(Default)]
+pub struct TrustStore {
+    all: Vec<CertificateDer<'static>>,
+    /// The self-issued CAs.
+    roots: Anchors,
+    /// The other CAs.
+    intermediates: Anchors,
+}
+
+/// Trust anchors, each at the index of its certificate.
+#[derive(Default)]
+struct Anchors {
+    anchors: Vec<TrustAnchor<'static>>,
+    certificates: Vec<CertificateDer<'static>>,
+}
+
+impl std::fmt::Debug for TrustStore {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "TrustStore of {} certificates", self.all.len())
+    }
+}
+
+impl TrustStore {
+    /// Creates a store. A certificate that is not a CA's is trusted itself, but vouches for no other.
+    pub fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
+        let (mut roots, mut intermediates) = (Anchors::default(), Anchors::default());
+        for certificate in &certificates {
+            if let Ok(parsed) = der::certificate(certificate)
+                && is_ca(&parsed)
+                && let Ok(anchor) = webpki::anchor_from_trusted_cert(certificate)
+            {
+                let kind = if is_self_issued(&parsed) { &mut roots } else { &mut intermediates };
+                kind.anchors.push(anchor.to_owned());
+                kind.certificates.push(certificate.clone());
+            }
+        }
+        Self { all: certificates, roots, intermediates }
+    }
+
+    /// Returns the certificates.
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
+        &self.all
+    }
+
+    /// Returns a path for client authentication from the first certificate of `chain` to the store, with both ends, if
+    /// one is valid at `now` (Unix seconds). It ends at a root if it can. Revocation is not checked.
+    pub fn path(&self, chain: &[CertificateDer<'static>], now: i64) -> Option<Path> {
+        let (first, presented) = chain.split_first()?;
+        let leaf = der::certificate(first).ok()?;
+        let validity = leaf.validity();
+        if !(validity.not_before.timestamp()..=validity.not_after.timestamp()).contains(&now) {
+            return None;
+        }
+        let issuers = if leaf.version() == X509Version::V1 {
+            self.roots.issuer_of(&leaf).or_else(|| self.intermediates.issuer_of(&leaf))
+        } else {
+            let known = [presented, self.intermediates.certificates.as_slice()].concat();
+            self.roots
+                .issuers(first, &known, now)
+                .or_else(|| self.intermediates.issuers(first, presented, now))
+        };
+        let issuers = issuers.or_else(|| self.all.contains(first).then(Vec::new))?;
+        Some([vec![first.clone()], issuers].concat())
+    }
+}
+
+impl Anchors {
+    /// Returns the CAs on a valid path from `leaf` to an anchor.
+    fn issuers(&self, leaf: &CertificateDer<'_>, known: &[CertificateDer<'_>], now: i64) -> Option<Path> {
+        if self.anchors.is_empty() {
+            return None;
+        }
+        let leaf = EndEntityCert::try_from(leaf).ok()?;
+        let now = UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(now).ok()?));
+        let (algorithms, usage) = (webpki::ALL_VERIFICATION_ALGS, KeyUsage::client_auth());
+        let path = leaf.verify_for_usage(algorithms, &self.anchors, known, now, usage, None, None).ok()?;
+        let anchor = self.anchors.iter().position(|anchor| anchor == path.anchor())?;
+        let mut issuers: Path = path.intermediate_certificates().map(|it| it.der().into_owned()).collect();
+        issuers.push(self.certificates.get(anchor)?.clone());
+        Some(issuers)
+    }
+
+    /// Returns the anchor that signed a certificate of version 1, which `openssl x509 -req` makes and `webpki` cannot
+    /// read. An anchor with name constraints does not count, because they are not evaluated here.
+    fn issuer_of(&self, leaf: &X509Certificate<'_>) -> Option<Path> {
+        let (message, signature): (&[u8], &[u8]) =
+            (leaf.tbs_certificate.as_ref(), &leaf.signature_value.data);
+        let found = self.anchors.iter().zip(&self.certificates).find(|(anchor, certificate)| {
+            anchor.name_constraints.is_none()
+                && der::certificate(certificate)
+                    .is_ok_and(|it| it.subject().as_raw() == leaf.issuer().as_raw())
+                && super::has_signed(certificate, webpki::ALL_VERIFICATION_ALGS, message, signature)
+        });
+        found.map(|(_, certificate)| vec![certificate.clone()])
+    }
+}
+
+fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
+    certificate.subject().as_raw() == certificate.issuer().as_raw()
+}
+
+/// Whether a certificate may issue others. Roots of version 1 have no extension that could say so.
+fn is_ca(certificate: &X509Certificate<'_>) -> bool {
+    let constraints = certificate.extensions().iter().find(|it| it.oid == OID_X509_EXT_BASIC_CONSTRAINTS);
+    match constraints {
+        Some(extension) => BasicConstraints::from_der(extension.value).is_ok_and(|(_, it)| it.ca),
+        None => certificate.version() == X509Version::V1 && is_self_issued(certificate),
+    }
+}
