@@ -8,6 +8,7 @@ use crate::{
     Db, Error, Source, Sql, Tx, doc,
     source::{Row, args},
     sql::statements,
+    webhook_messages::{self, Message},
 };
 
 statements! {
@@ -131,11 +132,11 @@ pub(crate) fn next_pos() -> i64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Inserts events in one transaction, skipping those that already exist.
+/// Inserts events and webhook messages in one transaction, skipping those that already exist.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn insert(db: &Db, events: &[Stored]) -> Result<(), Error> {
+pub async fn insert(db: &Db, events: &[Stored], messages: &[Message]) -> Result<(), Error> {
     db.write(async |tx: Tx| {
         for stored in events {
             let event = &stored.event;
@@ -161,7 +162,7 @@ pub async fn insert(db: &Db, events: &[Stored]) -> Result<(), Error> {
             ];
             tx.exec(INSERT, args).await?;
         }
-        Ok(())
+        webhook_messages::insert(&tx, messages).await
     })
     .await
 }

@@ -60,6 +60,7 @@ pub mod roles;
 pub mod server_state;
 pub mod sessions;
 pub mod users;
+pub mod webhook_messages;
 
 pub use address::PostgresUrl;
 pub use changes::Change;
@@ -124,6 +125,7 @@ pub fn statements() -> Vec<Sql> {
         users::prefix_cache::ALL,
         users::prefix_cache::name_changes::ALL,
         users::prefix_cache::rebuild::ALL,
+        webhook_messages::ALL,
         sessions::ALL[0],
         sessions::ALL[1],
         sessions::ALL[2],

@@ -55,6 +55,7 @@ const FILES: &[(&str, &str)] = &[
     ("0017", include_str!("../../../migrations/0017_directory_sync.sql")),
     ("0018", include_str!("../../../migrations/0018_authorization.sql")),
     ("0019", include_str!("../../../migrations/0019_broker_session_tokens.sql")),
+    ("0020", include_str!("../../../migrations/0020_webhooks.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -62,6 +62,7 @@ statements! {
     SWEEP_REVISION = sweep!("revision", "id");
     SWEEP_BRANDING_IMAGE = sweep!("branding_image", "id");
     SWEEP_BROKER_LOGIN = sweep!("broker_login", "id");
+    SWEEP_WEBHOOK_MESSAGE = sweep!("webhook_message", "endpoint_id", "id");
     SWEEP_AUTHZ_SCOPE = sweep!("authz_scope", "client_id", "id");
     SWEEP_AUTHZ_RESOURCE = sweep!("authz_resource", "client_id", "id");
     SWEEP_AUTHZ_POLICY = sweep!("authz_policy", "client_id", "id");
@@ -77,7 +78,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 34] = [
+const SWEEPS: [Sql; 35] = [
     SWEEP_AUTHZ_SERVER,
     SWEEP_AUTHZ_SCOPE,
     SWEEP_AUTHZ_RESOURCE,
@@ -112,6 +113,7 @@ const SWEEPS: [Sql; 34] = [
     SWEEP_REVISION,
     SWEEP_BRANDING_IMAGE,
     SWEEP_BROKER_LOGIN,
+    SWEEP_WEBHOOK_MESSAGE,
 ];
 
 /// The number of rows that one statement of a sweep deletes, apart from those that cascade from a user.

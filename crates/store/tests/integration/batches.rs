@@ -226,7 +226,7 @@ async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
                 ..Default::default()
             },
         });
-        events::insert(db, &stored).await.expect("inserts");
+        events::insert(db, &stored, &[]).await.expect("inserts");
 
         let count = async |limit| {
             let counts = events::count_hourly(db, realm, UnixMs(7), limit).await.expect("counts");

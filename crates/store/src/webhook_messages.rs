@@ -1,0 +1,292 @@
+//! Stores the messages of webhooks. A row is in the outbox while it is pending, and in the delivery log afterwards.
+
+use keyraft_model::{RealmId, UnixMs};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Db, Error, Source, Sql, Tx, bulk, doc,
+    source::{Row, args},
+    sql::statements,
+};
+
+statements! {
+    INSERT = "INSERT INTO webhook_message (realm_id, endpoint_id, id, kind, state, at_ms, due_ms, doc, payload) \
+              VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (realm_id, endpoint_id, id) DO NOTHING";
+    FIND = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
+            WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3";
+    DUE = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
+           WHERE realm_id = $1 AND endpoint_id = $2 AND due_ms <= $3 ORDER BY due_ms, id LIMIT $4";
+    NEWEST = "SELECT id, kind, state, at_ms, due_ms, doc, '' FROM webhook_message \
+              WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 ORDER BY at_ms DESC, id DESC LIMIT $4";
+    COUNT = "SELECT count(*) FROM (SELECT id FROM webhook_message \
+             WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 LIMIT $4) AS page";
+    UPDATE = "UPDATE webhook_message SET state = $5, due_ms = $6, doc = $7 \
+              WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4";
+    QUEUES_DUE = "SELECT c.realm_id, c.id FROM component c WHERE c.kind = $1 AND (SELECT m.due_ms FROM webhook_message m \
+                  WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id ORDER BY m.due_ms LIMIT 1) <= $2";
+    /// `~` sorts after every id, so this steps over a queue without reading it.
+    NEXT_QUEUE = "SELECT realm_id, endpoint_id FROM webhook_message WHERE (realm_id, endpoint_id, id) > ($1, $2, '~') \
+                  ORDER BY realm_id, endpoint_id, id LIMIT 1";
+    NTH_NEWEST = "SELECT at_ms, id FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 \
+                  ORDER BY at_ms DESC, id DESC LIMIT 1 OFFSET $4";
+    DELETE_UP_TO = "DELETE FROM webhook_message WHERE (realm_id, endpoint_id, id) IN \
+                    (SELECT realm_id, endpoint_id, id FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 \
+                     AND state = $3 AND (at_ms, id) <= ($4, $5) ORDER BY at_ms, id LIMIT $6)";
+    REQUEUE_FAILED = "UPDATE webhook_message SET state = 'pending', due_ms = $3 WHERE (realm_id, endpoint_id, id) IN \
+                      (SELECT realm_id, endpoint_id, id FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 \
+                       AND state = 'failed' ORDER BY at_ms, id LIMIT $4)";
+}
+
+/// The number of rows that one statement deletes.
+const BATCH: u16 = 500;
+/// The `due_ms` of a message without a next attempt.
+const NEVER: i64 = i64::MAX;
+
+/// The messages of one endpoint.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Queue {
+    /// The endpoint's realm.
+    pub realm: RealmId,
+    /// The endpoint's id.
+    pub endpoint: String,
+}
+
+/// The state of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// It waits for its first or next attempt.
+    Pending,
+    /// The endpoint has accepted it.
+    Delivered,
+    /// Its last attempt has failed.
+    Failed,
+}
+
+impl State {
+    /// Every state.
+    pub const ALL: [Self; 3] = [Self::Pending, Self::Delivered, Self::Failed];
+
+    /// Its name in the database and in the admin API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Delivered => "delivered",
+            Self::Failed => "failed",
+        }
+    }
+
+    /// The state with that name.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|state| state.as_str() == name)
+    }
+}
+
+/// One request to an endpoint.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Attempt {
+    /// The start of the request.
+    pub time: UnixMs,
+    /// Its duration, in milliseconds.
+    pub duration_ms: i64,
+    /// The status of the response, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
+    /// The reason why there was no response.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// The attempts to deliver a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Progress {
+    /// The number of failed attempts since the message became pending; 0 if it is not pending.
+    pub failures: usize,
+    /// The latest attempts, oldest first.
+    pub attempts: Vec<Attempt>,
+}
+
+/// An event on its way to one endpoint.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Message {
+    /// The endpoint.
+    pub queue: Queue,
+    /// The event's id.
+    pub id: String,
+    /// The type, such as `user.login`.
+    pub kind: String,
+    /// The state.
+    pub state: State,
+    /// The time of the event.
+    pub time: UnixMs,
+    /// The time of the next attempt, if it is pending.
+    pub due: Option<UnixMs>,
+    /// The attempts so far.
+    pub progress: Progress,
+    /// The request body. It is empty in the result of [`newest`].
+    pub payload: String,
+}
+
+fn due_ms(due: Option<UnixMs>) -> i64 {
+    due.map_or(NEVER, |due| due.0)
+}
+
+fn from_row(queue: &Queue, sql: Sql, row: &Row) -> Result<Message, Error> {
+    Ok(Message {
+        queue: queue.clone(),
+        id: row.text(sql, 0)?,
+        kind: row.text(sql, 1)?,
+        state: State::from_name(&row.text(sql, 2)?).unwrap_or(State::Failed),
+        time: UnixMs(row.int(sql, 3)?),
+        due: Some(UnixMs(row.int(sql, 4)?)).filter(|due| due.0 != NEVER),
+        progress: doc::read(sql, row, 5)?,
+        payload: row.text(sql, 6)?,
+    })
+}
+
+fn queue_from_row(sql: Sql, row: &Row) -> Result<Queue, Error> {
+    Ok(Queue { realm: row.id(sql, 0)?, endpoint: row.text(sql, 1)? })
+}
+
+/// Inserts messages in the transaction of their events, skipping those that already exist.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn insert(tx: &Tx, messages: &[Message]) -> Result<(), Error> {
+    let mut rows = Vec::with_capacity(messages.len());
+    for message in messages {
+        rows.push(args![
+            message.queue.realm.as_str(),
+            &message.queue.endpoint,
+            &message.id,
+            &message.kind,
+            message.state.as_str(),
+            message.time.0,
+            due_ms(message.due),
+            doc::write(&message.progress)?,
+            &message.payload,
+        ]);
+    }
+    bulk::insert(tx, INSERT, rows).await
+}
+
+/// Finds a message by id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, queue: &Queue, id: &str) -> Result<Option<Message>, Error> {
+    let row = on.row(FIND, args![queue.realm.as_str(), &queue.endpoint, id]).await?;
+    row.map(|row| from_row(queue, FIND, &row)).transpose()
+}
+
+/// Returns the messages that have been due for longest.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn due(on: &impl Source, queue: &Queue, now: UnixMs, limit: i64) -> Result<Vec<Message>, Error> {
+    let rows = on.rows(DUE.uncached(), args![queue.realm.as_str(), &queue.endpoint, now.0, limit]).await?;
+    rows.iter().map(|row| from_row(queue, DUE, row)).collect()
+}
+
+/// Returns the newest messages in a state, without their payloads.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn newest(
+    on: &impl Source,
+    queue: &Queue,
+    state: State,
+    limit: i64,
+) -> Result<Vec<Message>, Error> {
+    let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
+    let rows = on.rows(NEWEST.uncached(), args).await?;
+    rows.iter().map(|row| from_row(queue, NEWEST, row)).collect()
+}
+
+/// Counts the messages in a state, up to `limit`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn count(on: &impl Source, queue: &Queue, state: State, limit: i64) -> Result<i64, Error> {
+    let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
+    let row = on.row(COUNT.uncached(), args).await?;
+    row.map_or(Ok(0), |row| row.int(COUNT, 0))
+}
+
+/// Stores a message's state, next attempt and progress. Returns `false` and changes nothing if its next attempt is
+/// not `was_due` any more, because another node or an administrator came first.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn update(tx: &Tx, message: &Message, was_due: Option<UnixMs>) -> Result<bool, Error> {
+    let args = args![
+        message.queue.realm.as_str(),
+        &message.queue.endpoint,
+        &message.id,
+        due_ms(was_due),
+        message.state.as_str(),
+        due_ms(message.due),
+        doc::write(&message.progress)?,
+    ];
+    Ok(tx.exec(UPDATE.uncached(), args).await? > 0)
+}
+
+/// Makes up to `limit` failed messages pending again, oldest first, and returns their number.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn requeue_failed(tx: &Tx, queue: &Queue, now: UnixMs, limit: i64) -> Result<u64, Error> {
+    tx.exec(REQUEUE_FAILED.uncached(), args![queue.realm.as_str(), &queue.endpoint, now.0, limit]).await
+}
+
+/// Returns the queues that have a message due. Their endpoints are the components of the type `kind`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn queues_due(on: &impl Source, kind: &str, now: UnixMs) -> Result<Vec<Queue>, Error> {
+    let rows = on.rows(QUEUES_DUE, args![kind, now.0]).await?;
+    rows.iter().map(|row| queue_from_row(QUEUES_DUE, row)).collect()
+}
+
+/// Returns the next queue that has a message, whether or not its endpoint exists. The default precedes all queues.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn next_queue(on: &impl Source, after: &Queue) -> Result<Option<Queue>, Error> {
+    let row = on.row(NEXT_QUEUE.uncached(), args![after.realm.as_str(), &after.endpoint]).await?;
+    row.map(|row| queue_from_row(NEXT_QUEUE, &row)).transpose()
+}
+
+/// Deletes the messages in a state that are older than `before` or not among the newest `keep`, and returns their
+/// number.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the next call deletes the remaining rows.
+pub async fn trim(db: &Db, queue: &Queue, state: State, keep: i64, before: UnixMs) -> Result<u64, Error> {
+    let (realm, endpoint, state) = (queue.realm.as_str(), queue.endpoint.as_str(), state.as_str());
+    let mut last = (before.0, String::new());
+    if let Some(row) = db.row(NTH_NEWEST.uncached(), args![realm, endpoint, state, keep]).await? {
+        last = last.max((row.int(NTH_NEWEST, 0)?, row.text(NTH_NEWEST, 1)?));
+    }
+    let mut deleted = 0;
+    loop {
+        let args = args![realm, endpoint, state, last.0, &last.1, i64::from(BATCH)];
+        let count = db.exec_autocommit(DELETE_UP_TO.uncached(), args).await?;
+        deleted += count;
+        if count < u64::from(BATCH) {
+            return Ok(deleted);
+        }
+    }
+}
+
+/// Deletes all messages of a queue, in batches.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the next call deletes the remaining rows.
+pub async fn delete_all(db: &Db, queue: &Queue) -> Result<(), Error> {
+    for state in State::ALL {
+        trim(db, queue, state, 0, UnixMs(i64::MAX)).await?;
+    }
+    Ok(())
+}
