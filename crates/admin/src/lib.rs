@@ -69,6 +69,7 @@ mod user_groups;
 mod user_sessions;
 mod user_storage;
 mod users;
+mod webhooks;
 
 use axum::{
     Router,

@@ -40,6 +40,7 @@ fn document() -> Value {
         let body = match described.or(updated) {
             Some(described) => described.body,
             None if (route.method, route.path) == ("POST", "~/branding/images") => Body::Binary,
+            None if route.path.starts_with("~/webhooks") => webhook_body(route),
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,
         };
@@ -60,6 +61,14 @@ fn document() -> Value {
         },
         "security": [{ "token": [] }],
     })
+}
+
+fn webhook_body(route: &Route) -> Body {
+    match (route.method, route.path) {
+        ("POST", "~/webhooks") | ("PUT", _) => Body::Object("WebhookRepresentation"),
+        ("POST", "~/webhooks/{id}/secret") => Body::Object("WebhookRotationRepresentation"),
+        _ => Body::None,
+    }
 }
 
 fn operation(route: &Route, query: &[(&str, &str)], body: Body) -> Value {

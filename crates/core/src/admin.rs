@@ -37,3 +37,4 @@ pub mod role_lists;
 pub mod roles;
 pub mod session_lists;
 pub mod users;
+pub mod webhooks;

@@ -23,5 +23,6 @@ pub mod token_protection;
 pub mod user_profile;
 pub mod user_values;
 pub mod view;
+pub mod webhooks;
 
 pub(crate) use keyraft_authz::pattern;

@@ -1,4 +1,4 @@
-//! Services that operations use: events, background jobs, email and outbound HTTP.
+//! Services that operations use: events, webhooks, background jobs, email and outbound HTTP.
 
 pub mod admin_urls;
 pub mod events;
@@ -7,3 +7,4 @@ pub mod mail;
 pub mod outbound;
 pub mod spans;
 pub mod supervised_tasks;
+pub(crate) mod webhooks;

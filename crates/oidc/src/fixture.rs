@@ -150,6 +150,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         configs: Vec::new(),
         required_actions: Vec::new(),
         components: Vec::new(),
+        webhooks: Vec::new(),
         scopes: scopes().into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
         default_scopes: Vec::new(),
         optional_scopes: Vec::new(),

@@ -1,7 +1,8 @@
-//! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding.
+//! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding and
+//! webhooks.
 
 use super::{Route, routes};
-use crate::{branding, ui_ext, user_storage};
+use crate::{branding, ui_ext, user_storage, webhooks};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
@@ -26,6 +27,18 @@ routes! {
     POST "~/user-storage/{id}/sync" SyncUsers => user_storage::sync;
     POST "~/user-storage/{id}/unlink-users" ManageRealm => user_storage::unlink;
     POST "~/user-storage/{parentId}/mappers/{id}/sync" SyncUsers => user_storage::sync_mapper;
+    GET "~/webhooks" ViewEvents => webhooks::list;
+    POST "~/webhooks" ManageEvents => webhooks::create;
+    GET "~/webhooks/{id}" ViewEvents => webhooks::read;
+    PUT "~/webhooks/{id}" ManageEvents => webhooks::update;
+    DELETE "~/webhooks/{id}" ManageEvents => webhooks::remove;
+    GET "~/webhooks/{id}/messages" ViewEvents => webhooks::messages;
+    GET "~/webhooks/{id}/messages/count" ViewEvents => webhooks::count;
+    GET "~/webhooks/{id}/messages/{message-id}" ViewEvents => webhooks::message;
+    POST "~/webhooks/{id}/messages/{message-id}/resend" ManageEvents => webhooks::resend;
+    POST "~/webhooks/{id}/resend-failed" ManageEvents => webhooks::resend_failed;
+    POST "~/webhooks/{id}/secret" ManageEvents => webhooks::rotate;
+    POST "~/webhooks/{id}/test" ManageEvents => webhooks::test;
     GET "~/workflows" RealmAdmin;
     POST "~/workflows" RealmAdmin;
     POST "~/workflows/migrate" RealmAdmin;

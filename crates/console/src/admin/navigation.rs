@@ -33,6 +33,7 @@ impl Navigation {
                     link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)),
                     link("Sessions", "sessions"),
                     link("Events", "events"),
+                    link("Webhooks", "webhooks"),
                 ],
             ),
             (

@@ -28,6 +28,7 @@ mod test_sign_in;
 mod user_federation;
 mod user_profile;
 mod users;
+mod webhooks;
 
 use super::route::Route;
 
@@ -59,6 +60,7 @@ pub(super) fn routes() -> Vec<Route> {
         user_federation::routes(),
         user_profile::routes(),
         users::routes(),
+        webhooks::routes(),
     ];
     areas.into_iter().flatten().collect()
 }

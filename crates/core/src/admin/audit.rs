@@ -2,7 +2,8 @@
 //!
 //! An operation describes its event with [`Actor::audit`] and passes it to `Core::write_audited`, so that no change is
 //! stored without its event, and no event without its change. An operation that changes no row calls `Core::write_audit` after
-//! it has succeeded. The same transaction writes the revision that the console staged on the actor.
+//! it has succeeded. The same transaction writes the revision that the console staged on the actor, and
+//! the event's webhook messages.
 
 mod representation;
 
@@ -12,21 +13,27 @@ use std::{
 };
 
 use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType};
-use keyraft_store::{Error as StoreError, Tx, admin_events, revisions};
+use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
 use serde_json::Value;
 
 use crate::{
     Core, Error, RealmView,
     admin::{actor::Actor, input::Input, revisions::Stage},
+    realm::webhooks::attributes,
+    services::webhooks::{self, AdminReceivers},
 };
 
-/// The admin events of one operation. It is empty if the realm stores none, or if the actor causes none.
+/// The admin events of one operation. It is empty if the realm neither stores nor sends any, or if the actor
+/// causes none.
 #[derive(Debug, Default)]
 #[must_use = "an audit does nothing until it is written"]
 pub(crate) struct Audit {
     events: Vec<AdminEvent>,
-    /// Whether the realm stores representations.
+    /// Whether the realm stores representations, or a webhook receives them.
     with_representation: bool,
+    /// The parts of the events that the realm stores.
+    stored: AuditSettings,
+    receivers: AdminReceivers,
     is_written: AtomicBool,
     /// The realm of the operation, and the revision of its actor.
     stage: Option<(RealmId, Stage)>,
@@ -40,7 +47,7 @@ pub(crate) enum IdPosition {
 }
 
 /// A realm's settings for admin events.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AuditSettings {
     /// `adminEventsEnabled`.
     pub(crate) enabled: bool,
@@ -87,7 +94,9 @@ impl Actor {
         resource: ResourceType,
         path: impl Display,
     ) -> Audit {
-        let Some(auth_details) = self.auth_details().filter(|_| settings.enabled) else {
+        let receivers = AdminReceivers::of(realm);
+        let Some(auth_details) = self.auth_details().filter(|_| settings.enabled || !receivers.is_empty())
+        else {
             return self.without_event(realm);
         };
         let path = self.request().resource_path.clone().unwrap_or_else(|| path.to_string());
@@ -102,7 +111,9 @@ impl Actor {
         };
         Audit {
             events: vec![event],
-            with_representation: settings.with_representation,
+            with_representation: settings.with_representation || receivers.want_representation(),
+            stored: settings,
+            receivers,
             ..self.without_event(realm)
         }
     }
@@ -155,8 +166,9 @@ impl Audit {
     pub(crate) fn verbatim(mut self, value: impl FnOnce() -> Value) -> Self {
         if let Some(event) = self.events.first_mut().filter(|_| self.with_representation) {
             let mut value = value();
-            if let Some(attributes) = value.get_mut("attributes").and_then(Value::as_object_mut) {
-                attributes.retain(|name, _| !name.starts_with(keyraft_model::branding::IMAGE_DATA_PREFIX));
+            if let Some(map) = value.get_mut("attributes").and_then(Value::as_object_mut) {
+                let omitted = [keyraft_model::branding::IMAGE_DATA_PREFIX, attributes::PREFIX];
+                map.retain(|name, _| !omitted.iter().any(|prefix| name.starts_with(prefix)));
             }
             event.representation = Some(value.to_string());
         }
@@ -198,9 +210,22 @@ impl Audit {
         Self {
             events: self.events.iter().cloned().chain(second).collect(),
             with_representation: self.with_representation,
+            stored: self.stored,
+            receivers: self.receivers.clone(),
             is_written: AtomicBool::new(false),
             stage: self.stage.clone(),
         }
+    }
+
+    /// Returns the events as the realm stores them.
+    fn to_store(&self, events: &[AdminEvent]) -> Vec<AdminEvent> {
+        let mut stored = if self.stored.enabled { events.to_vec() } else { Vec::new() };
+        if !self.stored.with_representation {
+            for event in &mut stored {
+                event.representation = None;
+            }
+        }
+        stored
     }
 
     fn is_pending(&self) -> bool {
@@ -267,6 +292,9 @@ impl Core {
         T: Send + 'static,
         E: From<StoreError> + Send + 'static,
     {
+        let messages: Vec<_> = events.iter().flat_map(|event| audit.receivers.messages(event)).collect();
+        let stored = audit.to_store(events);
+        let (events, messages) = (stored.as_slice(), messages.as_slice());
         let taken = audit.stage.as_ref().and_then(|(_, stage)| stage.take(events));
         let revision = audit.stage.as_ref().map(|(realm, _)| realm).zip(taken.as_ref());
         let with_events = |tx: Tx| {
@@ -276,6 +304,7 @@ impl Core {
                 for event in events {
                     admin_events::insert(&tx, event).await?;
                 }
+                webhook_messages::insert(&tx, messages).await?;
                 if let Some((realm, revision)) = revision {
                     revisions::insert(&tx, realm, revision).await?;
                 }
@@ -289,6 +318,7 @@ impl Core {
             None => {}
         }
         let value = written?;
+        webhooks::count_queued(messages);
         audit.is_written.store(true, Ordering::Relaxed);
         Ok(value)
     }

@@ -23,7 +23,7 @@ use crate::{
         merge::{fits, invalid},
     },
     directory::kerberos::executions as spnego,
-    realm::{federation, user_profile::UserProfile},
+    realm::{federation, user_profile::UserProfile, webhooks::Webhook},
 };
 
 pub use providers::{Provider, of_type, provider, takes, types};
@@ -140,7 +140,9 @@ impl Core {
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let of = &realm.id;
-        let found = components::find(&self.store, of, id).await?.ok_or(Error::NotFound("component"))?;
+        let found = components::find(&self.store, of, id).await?;
+        let found = found.filter(|found| !Webhook::is_stored_as(&found.value));
+        let found = found.ok_or(Error::NotFound("component"))?;
         let was = found.value;
         let mut component = Component {
             id: was.id.clone(),
@@ -195,6 +197,9 @@ impl Core {
         id: &ComponentId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        if realm.webhooks.iter().any(|webhook| webhook.id == id.as_str()) {
+            return Err(Error::NotFound("component"));
+        }
         if realm
             .components
             .iter()

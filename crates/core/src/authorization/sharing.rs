@@ -29,6 +29,7 @@ use crate::{
         actor::{Actor, Principal, RequestInfo},
         audit::{Audit, AuditSettings},
         fine_grained::schema::is_admin_permissions_client,
+        webhooks::Webhook,
     },
     storage::read::is_unstorable,
 };
@@ -116,7 +117,9 @@ impl Core {
     /// Returns the actor of a caller's admin events. As in Keycloak, they name the resource server's service account.
     async fn auditor(&self, caller: &Caller) -> Result<Actor, Error> {
         let realm = &caller.realm;
-        if !AuditSettings::of(&realm.settings).enabled {
+        if !AuditSettings::of(&realm.settings).enabled
+            && !realm.webhooks.iter().any(Webhook::wants_admin_events)
+        {
             return Ok(Actor::user(&realm.id, &caller.user.user.id));
         }
         let account = self.service_account(realm, caller.server()).await?;

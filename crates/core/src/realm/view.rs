@@ -22,6 +22,7 @@ use crate::{
         role_index::Roles,
         scope_parameters::{ScopeParameter, ScopeParameters},
         user_profile::UserProfile,
+        webhooks::Webhook,
     },
 };
 
@@ -40,6 +41,8 @@ pub struct RealmView {
     pub required_actions: Vec<RequiredAction>,
     /// Its components, keys included.
     pub components: Vec<Component>,
+    /// Its webhook endpoints, which are stored as components but are not among [`Self::components`].
+    pub webhooks: Vec<Webhook>,
     /// Its client scopes.
     pub scopes: IndexMap<ScopeId, ClientScope, Hashing>,
     /// The default client scopes for new clients, in order.
@@ -79,7 +82,9 @@ impl std::ops::Deref for RealmView {
 
 impl RealmView {
     /// Builds a view from the stored parts: parses the keys and builds the indexes.
-    pub fn of(parts: RealmParts) -> Self {
+    pub fn of(mut parts: RealmParts) -> Self {
+        let webhooks = parts.components.iter().filter_map(Webhook::from_component).collect();
+        parts.components.retain(|component| !Webhook::is_stored_as(component));
         let (groups, organization_groups) = Groups::partition(parts.groups);
         let of_organizations = parts.client_scopes.iter().filter(|scope| is_organization_scope(scope));
         let organization_scopes = of_organizations.map(|scope| scope.id.clone()).collect();
@@ -91,6 +96,7 @@ impl RealmView {
             configs: parts.configs,
             required_actions: parts.required_actions,
             components: parts.components,
+            webhooks,
             scopes: parts.client_scopes.into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
             default_scopes: parts.default_scopes,
             optional_scopes: parts.optional_scopes,

@@ -1,4 +1,4 @@
-//! Logs and counts user events, and stores those that their realm has enabled.
+//! Logs and counts user events, stores those that their realm has enabled, and queues their webhook messages.
 //!
 //! Untrusted text (usernames, client ids) reaches the log only as a field, never as a message, and never as a metric
 //! label, where each value would be a series that stays in memory. Requests never wait for the database: events are
@@ -66,12 +66,12 @@ impl Events {
         self.enqueue(event);
     }
 
-    /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged or
-    /// stored.
+    /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged,
+    /// stored or sent.
     pub fn passed(&self, realm: &Realm, kind: EventType, event: impl FnOnce() -> Event) {
         let kind = kind.as_str();
         let is_read = tracing::enabled!(target: "keyraft::events", tracing::Level::DEBUG);
-        if is_read || storage::is_stored(realm, kind) {
+        if is_read || storage::is_stored(realm, kind) || self.may_be_sent(realm, kind) {
             self.emit(&Event { kind: kind.to_owned(), ..event() });
         } else {
             SUCCESS_COUNTERS
@@ -79,11 +79,18 @@ impl Events {
         }
     }
 
-    /// Queues an event for storage, unless its realm is known not to store that type.
+    /// Whether a webhook receives that type, or the realm is not cached and so one might.
+    fn may_be_sent(&self, realm: &Realm, kind: &str) -> bool {
+        let Some(caches) = self.caches.get() else { return false };
+        let known = caches.realm_by_id(&realm.id);
+        known.is_none_or(|view| view.webhooks.iter().any(|webhook| webhook.wants_user_type(kind)))
+    }
+
+    /// Queues an event for writing, unless its realm is known neither to store nor to send it.
     fn enqueue(&self, event: &Event) {
         let Some(caches) = self.caches.get() else { return };
         let known = caches.realm_by_id(&event.realm_id);
-        if known.is_none_or(|view| storage::is_stored(&view.settings, &event.kind)) {
+        if known.is_none_or(|view| storage::is_written(&view, event)) {
             self.queue.push(event.clone());
         }
     }

@@ -140,6 +140,8 @@ pub fn own() -> Vec<Job> {
             round: Arc::new(|core| Box::pin(crate::realm::key_rotation::round(core))),
         },
         crate::directory::sync::schedule::job(),
+        crate::services::webhooks::delivery::job(),
+        crate::services::webhooks::retention::job(),
     ]
 }
 

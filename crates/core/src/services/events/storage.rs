@@ -6,13 +6,14 @@ use keyraft_model::{AdminEvent, Event, EventType, Operation, Realm, ResourceType
 use keyraft_store::{
     admin_events,
     events::{self, Cursor, Filter, Stored},
+    webhook_messages::Message,
 };
 use tokio::time::Instant;
 
 use crate::{
     Core, Error, RealmView,
     admin::actor::{Actor, Permission, Resource},
-    services::supervised_tasks::TaskHeartbeat,
+    services::{supervised_tasks::TaskHeartbeat, webhooks},
 };
 
 /// The number of events per transaction.
@@ -30,6 +31,18 @@ pub const LONGEST_PAGE: usize = 100;
 /// Whether a realm stores events of that type.
 pub(super) fn is_stored(realm: &Realm, kind: &str) -> bool {
     realm.events_enabled && realm.event_settings().enabled_event_types.contains(&kind)
+}
+
+/// Whether an event is stored, or sent to a webhook.
+pub(super) fn is_written(realm: &RealmView, event: &Event) -> bool {
+    is_stored(&realm.settings, &event.kind) || webhooks::is_wanted(realm, event)
+}
+
+/// The rows of one event.
+struct Rows {
+    /// The event, if its realm stores it.
+    stored: Option<Stored>,
+    messages: Vec<Message>,
 }
 
 /// A filter for admin events. An empty list or string matches everything.
@@ -248,18 +261,16 @@ pub async fn write_behind(core: Core, heartbeat: TaskHeartbeat) {
 }
 
 /// Inserts a batch. Retries while the database is unavailable, and fails on any other error.
-async fn insert(
-    core: &Core,
-    batch: &[Stored],
-    heartbeat: &TaskHeartbeat,
-) -> Result<(), keyraft_store::Error> {
+async fn insert(core: &Core, batch: &[Rows], heartbeat: &TaskHeartbeat) -> Result<(), keyraft_store::Error> {
     use keyraft_store::Error::{OutcomeUnknown, Unavailable};
+    let stored: Vec<Stored> = batch.iter().filter_map(|rows| rows.stored.clone()).collect();
+    let messages: Vec<Message> = batch.iter().flat_map(|rows| rows.messages.clone()).collect();
     while !batch.is_empty() && !core.store.is_closed() {
-        match events::insert(&core.store, batch).await {
+        match events::insert(&core.store, &stored, &messages).await {
             Err(error @ (Unavailable { .. } | OutcomeUnknown)) => {
                 tracing::debug!(%error, "failed to store events; will retry");
             }
-            done => return done,
+            done => return done.inspect(|()| webhooks::count_queued(&messages)),
         }
         tokio::time::sleep(RETRY_DELAY).await;
         heartbeat.tick();
@@ -267,18 +278,21 @@ async fn insert(
     Ok(())
 }
 
-/// Selects the events that their realms store, and assigns their ids and times.
-async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<Stored>, Error> {
+/// Selects the events that their realms store or send, and assigns their ids and times.
+async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<Rows>, Error> {
     let now = core.sessions.view().await?.now();
     let mut batch = Vec::with_capacity(next.len());
     for (came, mut event) in next {
         let view = core.realm_by_id(&event.realm_id).await?;
-        if view.is_some_and(|view| is_stored(&view.settings, &event.kind)) {
+        if let Some(view) = view.filter(|view| is_written(view, &event)) {
             if event.time.0 == 0 {
                 let waited = i64::try_from(came.elapsed().as_millis()).unwrap_or(i64::MAX);
                 event.time = UnixMs(now.0.saturating_sub(waited));
             }
-            batch.push(Stored { id: keyraft_crypto::random::uuid(), event });
+            let is_kept = is_stored(&view.settings, &event.kind);
+            let stored = Stored { id: keyraft_crypto::random::uuid(), event };
+            let messages = webhooks::of_user_event(&view, &stored);
+            batch.push(Rows { stored: is_kept.then_some(stored), messages });
         }
     }
     Ok(batch)

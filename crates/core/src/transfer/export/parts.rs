@@ -24,7 +24,9 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     let used = crate::realm::branding::used_images(&realm, clients);
     let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
     realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
-    if options.secrets == Secrets::Masked {
+    let is_masked = options.secrets == Secrets::Masked;
+    realm.attributes.extend(crate::realm::webhooks::attributes::export(&data.parts.components, is_masked));
+    if is_masked {
         realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
     }
     realm.identity_providers_mut().edit(|idp| {

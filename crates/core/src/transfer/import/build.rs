@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     Error,
+    realm::webhooks::{self, Webhook},
     transfer::{
         realm_data::{RealmData, Representation},
         realm_defaults,
@@ -87,6 +88,8 @@ pub(super) fn realm(
     let joins = (&default_role, default_groups.as_slice());
     users::add_service_accounts(&mut data.users, &data.clients, &names, joins, now);
     data.parts.realm = settings(representation)?;
+    let endpoints = webhooks::attributes::take(&mut data.parts.realm.attributes)?;
+    data.parts.components.extend(endpoints.iter().map(Webhook::to_component));
     crate::admin::identity_providers::assign_ids(&mut data.parts.realm);
     data.parts.realm.restrict_shared_emails();
     data.parts.realm.default_role = default_role;

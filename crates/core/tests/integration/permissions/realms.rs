@@ -11,6 +11,7 @@ use keyraft_core::{
         identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
         input::AttributesInput,
         realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+        webhooks::{MessageState, RotationInput, WebhookInput},
     },
     services::events::{AdminFilter, EventSettingsInput, Filter},
     transfer::{
@@ -87,6 +88,16 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         read sign_in_activity(realm, 1);
         write clear_events(realm);
         write clear_admin_events(realm);
+        write create_webhook(realm, &WebhookInput::default());
+        write update_webhook(realm, "id", &WebhookInput::default());
+        write rotate_webhook_secret(realm, "id", &RotationInput::default());
+        write delete_webhook(realm, "id");
+        write test_webhook(realm, "id");
+        read list_webhook_messages(realm, "id", None, (0, 1));
+        read count_webhook_messages(realm, "id", MessageState::Pending);
+        read webhook_message(realm, "id", "message");
+        write resend_webhook_message(realm, "id", "message");
+        write resend_failed_webhook_messages(realm, "id");
         write update_event_settings(realm, &EventSettingsInput::default());
         write create_identity_provider(realm, &provider);
         write update_identity_provider(realm, "up", &provider);

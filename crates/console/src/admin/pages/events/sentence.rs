@@ -155,7 +155,8 @@ impl Names {
                 + link
         });
         let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
-        let predicate = format!(" {verb} the {}", noun(&event.resource_type));
+        let resource = if path.starts_with("webhooks/") { "WEBHOOK" } else { event.resource_type.as_str() };
+        let predicate = format!(" {verb} the {}", noun(resource));
         Ok(subject + predicate + object + "." + error + Text::meta(shortened(path)))
     }
 }

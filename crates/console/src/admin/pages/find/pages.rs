@@ -19,6 +19,7 @@ const MAIN: &[Entry] = &[
     ("Permissions", "permissions", "fine-grained admin policies"),
     ("Sessions", "sessions", "offline"),
     ("Events", "events", "log sign-ins logins"),
+    ("Webhooks", "webhooks", "endpoints deliveries"),
     ("Authentication", "authentication", "flows"),
     ("Identity providers", "identity-providers", "broker social"),
     ("User federation", "user-federation", "ldap"),

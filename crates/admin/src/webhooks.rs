@@ -1,0 +1,92 @@
+//! `webhooks`: the endpoints that receive a realm's events, and their messages.
+
+use keyraft_core::{
+    Error as CoreError,
+    admin::webhooks::{MessageState, RotationInput, Webhook, represent_message},
+};
+use serde_json::{Map, Value, json};
+
+use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
+
+/// `GET webhooks`.
+pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
+    Ok(Reply::Json(cx.realm.webhooks.iter().map(Webhook::representation).collect()))
+}
+
+/// `POST webhooks`. The response is the only one that has this secret.
+pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
+    let webhook = cx.core.create_webhook(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let mut shown = webhook.representation();
+    shown["secret"] = webhook.secret.as_str().into();
+    Ok(Reply::CreatedWith(cx.child_url(&webhook.id), shown))
+}
+
+/// `GET webhooks/{id}`.
+pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
+    let found = cx.realm.webhooks.iter().find(|webhook| webhook.id == cx.parameter("id"));
+    Ok(Reply::Json(found.ok_or(CoreError::NotFound("webhook"))?.representation()))
+}
+
+/// `PUT webhooks/{id}`.
+pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
+    cx.core.update_webhook(&cx.actor, &cx.realm, cx.parameter("id"), &cx.input()?).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `DELETE webhooks/{id}`.
+pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
+    cx.core.delete_webhook(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST webhooks/{id}/secret`. The body is optional.
+pub(crate) async fn rotate(cx: Context) -> Result<Reply, Error> {
+    let input = if cx.body.is_empty() { RotationInput::default() } else { cx.input()? };
+    let secret = cx.core.rotate_webhook_secret(&cx.actor, &cx.realm, cx.parameter("id"), &input).await?;
+    Ok(Reply::Json(json!({"secret": secret})))
+}
+
+/// `POST webhooks/{id}/test`: the test message with its result.
+pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
+    let message = cx.core.test_webhook(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    Ok(Reply::Json(represent_message(&message)))
+}
+
+/// `GET webhooks/{id}/messages?state=&first=&max=`: newest first.
+pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
+    let page = cx.query.page(Some(DEFAULT_MAX))?;
+    let unknown = || Error::message("state must be pending, delivered or failed");
+    let state = cx.query.filled("state").map(|name| MessageState::from_name(name).ok_or_else(unknown));
+    let (state, page) = (state.transpose()?, (page.first, page.max.unwrap_or(DEFAULT_MAX)));
+    let found = cx.core.list_webhook_messages(&cx.actor, &cx.realm, cx.parameter("id"), state, page).await?;
+    Ok(Reply::Json(found.iter().map(represent_message).collect()))
+}
+
+/// `GET webhooks/{id}/messages/count`: the number of messages in each state.
+pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
+    let mut counts = Map::new();
+    for state in MessageState::ALL {
+        let count = cx.core.count_webhook_messages(&cx.actor, &cx.realm, cx.parameter("id"), state).await?;
+        counts.insert(state.as_str().to_owned(), count.into());
+    }
+    Ok(Reply::Json(Value::Object(counts)))
+}
+
+/// `GET webhooks/{id}/messages/{message-id}`.
+pub(crate) async fn message(cx: Context) -> Result<Reply, Error> {
+    let (id, message) = (cx.parameter("id"), cx.parameter("message-id"));
+    Ok(Reply::Json(represent_message(&cx.core.webhook_message(&cx.actor, &cx.realm, id, message).await?)))
+}
+
+/// `POST webhooks/{id}/messages/{message-id}/resend`.
+pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
+    let (id, message) = (cx.parameter("id"), cx.parameter("message-id"));
+    cx.core.resend_webhook_message(&cx.actor, &cx.realm, id, message).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST webhooks/{id}/resend-failed`.
+pub(crate) async fn resend_failed(cx: Context) -> Result<Reply, Error> {
+    let count = cx.core.resend_failed_webhook_messages(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    Ok(Reply::Json(json!({"count": count})))
+}

@@ -1,0 +1,209 @@
+//! Webhook endpoints: their list, settings and secrets.
+
+mod messages;
+
+use keyraft_core::admin::webhooks::{DEFAULT_GRACE_PERIOD, MessageState, Webhook};
+
+use crate::admin::{history, prelude::*, ui::number};
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageEvents, ViewEvents};
+    let mut routes = vec![
+        Route::page("webhooks", ViewEvents, list).api(["GET webhooks", "GET webhooks/{id}/messages/count"]),
+        Route::action("webhooks/new", ManageEvents, create).fresh().api(["POST webhooks"]),
+        Route::edit("webhooks/{id}", ViewEvents, ManageEvents, edit)
+            .fresh()
+            .api(["GET webhooks/{id}", "PUT webhooks/{id}"]),
+        Route::action("webhooks/{id}/secret", ManageEvents, rotate)
+            .fresh()
+            .api(["POST webhooks/{id}/secret"]),
+        Route::action("webhooks/{id}/delete", ManageEvents, delete).fresh().api(["DELETE webhooks/{id}"]),
+        Route::page("webhooks/{id}/history", ViewEvents, show_history),
+    ];
+    routes.extend(messages::routes());
+    routes
+}
+
+fn find(cx: &Context) -> Result<&Webhook, Error> {
+    cx.realm
+        .webhooks
+        .iter()
+        .find(|webhook| webhook.id == cx.parameter("id"))
+        .ok_or(Error::NotFound("webhook"))
+}
+
+/// The path of an endpoint's settings. An id needs no encoding.
+fn page_of(webhook: &Webhook) -> String {
+    format!("webhooks/{}", webhook.id)
+}
+
+fn link(cx: &Context, webhook: &Webhook, text: &str, below: &str) -> Link {
+    cx.link(text, &format!("{}/{below}", page_of(webhook)))
+}
+
+/// The head and tabs of an endpoint's pages.
+fn frame(cx: &Context, webhook: &Webhook) -> Page {
+    let lede = if webhook.enabled {
+        "This endpoint receives the selected events."
+    } else {
+        "This endpoint is disabled. New events are not queued for it, and its pending messages wait."
+    };
+    let rotation = webhook.rotates_until(cx.now()).map(|until| {
+        Notice::warning(Text::from("The previous secret also signs until ") + Text::time(until) + ".")
+    });
+    Page::new(&webhook.name, lede)
+        .crumb(cx.link("Webhooks", "webhooks"))
+        .action(link(cx, webhook, "Send test…", "test").button().dialog())
+        .action(link(cx, webhook, "Rotate secret…", "secret").button())
+        .action(link(cx, webhook, "Delete…", "delete").button().dialog())
+        .tabs([
+            cx.link("Settings", &page_of(webhook)),
+            link(cx, webhook, "Messages", "messages"),
+            link(cx, webhook, "History", "history"),
+        ])
+        .with_all(rotation)
+}
+
+/// A page below an endpoint, without its tabs.
+fn below(cx: &Context, webhook: &Webhook, title: &str, lede: impl Into<String>) -> Page {
+    Page::new(title, lede)
+        .crumb(cx.link("Webhooks", "webhooks"))
+        .crumb(cx.link(&webhook.name, &page_of(webhook)))
+}
+
+async fn count_in(cx: &Context, webhook: &Webhook, state: MessageState) -> Result<i64, Error> {
+    cx.core.count_webhook_messages(&cx.actor, &cx.realm, &webhook.id, state).await
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let enabled = cx.realm.webhooks.iter().filter(|webhook| webhook.enabled).count();
+    let page = Page::new("Webhooks", count(enabled, "endpoint receives", "endpoints receive") + " events.");
+    let create = cx.link("Create webhook", "webhooks/new");
+    if cx.realm.webhooks.is_empty() {
+        let body = json!({"name": "CRM", "url": "https://crm.example.com/hooks", "types": ["user.register"]});
+        let purpose = "A webhook sends user events and admin events to your application as signed requests.";
+        return Ok(page.with(Empty::new(
+            purpose,
+            create,
+            ApiCall::new("POST", "webhooks").json(&body).command(&cx),
+        )));
+    }
+    let mut rows = Vec::new();
+    for webhook in &cx.realm.webhooks {
+        let pending = count_in(&cx, webhook, MessageState::Pending).await?;
+        let failed = count_in(&cx, webhook, MessageState::Failed).await?;
+        let row = Row::new(cx.link(&webhook.name, &page_of(webhook)))
+            .cell(Text::enabled(webhook.enabled))
+            .cell(Text::code(&webhook.url))
+            .cell(number(pending))
+            .cell(number(failed));
+        rows.push(
+            row.action(link(&cx, webhook, "Messages", "messages").about(&format!("of {}", webhook.name))),
+        );
+    }
+    let columns = [
+        Column::new("Name"),
+        Column::secondary("State"),
+        Column::tertiary("URL"),
+        Column::number("Pending"),
+        Column::number("Failed"),
+    ];
+    Ok(page.action(create.primary()).with(Table::new("Webhooks", columns).rows(rows)))
+}
+
+fn fields() -> [Field; 6] {
+    [
+        Field::text("name", "Name").required(),
+        Field::text("url", "URL").hint("Messages are posted to it. Redirects are not followed.").required(),
+        Field::toggle("enabled", "Enabled").default("true"),
+        Field::lines("types", "Types")
+            .hint(
+                "One on each line: user.login, user.login_error, admin.user.create, or a prefix such as user.* or \
+                 admin.client.*. They are sent whether or not the realm stores events.",
+            )
+            .required(),
+        Field::lines("clientIds", "Clients")
+            .hint("The client IDs whose user events are sent, one on each line. If empty, those of all clients are."),
+        Field::toggle("includeRepresentation", "Include the representation")
+            .hint("An admin event also has the JSON that was sent, without its secrets."),
+    ]
+}
+
+/// The page that shows a new secret once.
+fn secret_page(cx: &Context, webhook: &Webhook, secret: &str) -> Reply {
+    below(cx, webhook, "Signing secret", "Copy the secret now. It is not shown again.")
+        .action(cx.link("Done", &page_of(webhook)).primary())
+        .with(Code::new("the signing secret", secret))
+        .with(Paragraph::new(
+            "The receiver passes it to a Standard Webhooks library, which verifies each request.",
+        ))
+        .into()
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Create webhook", "Send events to your application.")
+        .crumb(cx.link("Webhooks", "webhooks"));
+    let form = Form::action("Create webhook").fields(fields()).cancel(cx.link("Cancel", "webhooks"));
+    form.serve(&cx, page, async |submission| {
+        let created = cx.core.create_webhook(&cx.actor, &cx.realm, &submission.input()?).await?;
+        Ok(secret_page(&cx, &created, &created.secret))
+    })
+    .await
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let webhook = find(&cx)?;
+    let form = Form::edit(webhook.representation()).fields(fields());
+    form.serve(&cx, frame(&cx, webhook), async |submission| {
+        cx.core.update_webhook(&cx.actor, &cx.realm, &webhook.id, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn rotate(cx: Context) -> Result<Reply, Error> {
+    let webhook = find(&cx)?;
+    let grace = Field::duration("gracePeriod", "Keep the current secret for")
+        .hint("Until then, requests have a signature of each secret. If empty, the current secret stops at once.")
+        .when_empty(json!(0));
+    let form = Form::action("Rotate secret")
+        .initial(json!({"gracePeriod": DEFAULT_GRACE_PERIOD}))
+        .field(grace)
+        .cancel(cx.link("Cancel", &page_of(webhook)));
+    form.serve(
+        &cx,
+        below(&cx, webhook, "Rotate secret", "Generate a new signing secret."),
+        async |submission| {
+            let secret = cx
+                .core
+                .rotate_webhook_secret(&cx.actor, &cx.realm, &webhook.id, &submission.input()?)
+                .await?;
+            Ok(secret_page(&cx, webhook, &secret))
+        },
+    )
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let webhook = find(&cx)?;
+    let (name, pending) = (&webhook.name, count_in(&cx, webhook, MessageState::Pending).await?);
+    let form = Form::destructive(format!("Delete {name}"))
+        .consequence(count(pending, "pending message is", "pending messages are") + " lost.")
+        .consequence("Its delivery log and its secret are deleted.")
+        .cancel(cx.link("Keep it", &page_of(webhook)));
+    form.serve(
+        &cx,
+        below(&cx, webhook, "Delete webhook", format!("Delete the webhook {name}?")),
+        async |_| {
+            cx.core.delete_webhook(&cx.actor, &cx.realm, &webhook.id).await?;
+            Ok(cx.done("webhooks", format!("The webhook {name} is deleted.")))
+        },
+    )
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let webhook = find(&cx)?;
+    let resources = [page_of(webhook)];
+    history::show(&cx, frame(&cx, webhook), &resources[0], &resources).await
+}

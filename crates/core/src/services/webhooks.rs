@@ -1,0 +1,122 @@
+//! Turns events into webhook messages, in the format of [Standard Webhooks](https://www.standardwebhooks.com).
+//!
+//! The caller writes the messages in the transaction of their events. A background job delivers them.
+
+pub(crate) mod delivery;
+pub(crate) mod request;
+pub(crate) mod retention;
+
+use keyraft_model::{AdminEvent, Event, RealmId, UnixMs};
+use keyraft_store::{
+    events::Stored,
+    webhook_messages::{Message, Progress, Queue, State},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    RealmView,
+    realm::webhooks::{Webhook, admin_type, user_type},
+    services::events::represent,
+};
+
+/// The maximum length of a text in a user event, in characters. Unauthenticated callers choose some of them.
+const MAX_TEXT: usize = 1_000;
+/// The maximum size of an admin event's representation, in bytes.
+const MAX_REPRESENTATION: usize = 128 * 1024;
+
+/// Returns a pending message for one endpoint. `realm` is the realm's id and name.
+pub(crate) fn message(
+    realm: (&RealmId, &str),
+    webhook: &Webhook,
+    (id, time): (&str, UnixMs),
+    kind: &str,
+    data: &Value,
+) -> Message {
+    let timestamp = jiff::Timestamp::from_millisecond(time.0).unwrap_or(jiff::Timestamp::UNIX_EPOCH);
+    let payload =
+        json!({"type": kind, "timestamp": format!("{timestamp:.3}"), "realm": realm.1, "data": data});
+    Message {
+        queue: Queue { realm: realm.0.clone(), endpoint: webhook.id.clone() },
+        id: id.to_owned(),
+        kind: kind.to_owned(),
+        state: State::Pending,
+        time,
+        due: Some(time),
+        progress: Progress::default(),
+        payload: payload.to_string(),
+    }
+}
+
+/// Counts messages whose transaction has committed.
+pub(crate) fn count_queued(messages: &[Message]) {
+    if !messages.is_empty() {
+        metrics::counter!("keyraft_webhook_messages_queued_total").increment(messages.len() as u64);
+    }
+}
+
+/// Whether any endpoint of a realm receives a user event.
+pub(crate) fn is_wanted(realm: &RealmView, event: &Event) -> bool {
+    realm.webhooks.iter().any(|webhook| webhook.wants_user_event(event))
+}
+
+/// Returns the messages of a user event.
+pub(crate) fn of_user_event(realm: &RealmView, stored: &Stored) -> Vec<Message> {
+    if !is_wanted(realm, &stored.event) {
+        return Vec::new();
+    }
+    let (kind, mut data) = (user_type(&stored.event.kind), represent(stored));
+    cut_texts(&mut data);
+    let (of, event) = ((&realm.id, realm.name.as_str()), (stored.id.as_str(), stored.event.time));
+    let receivers = realm.webhooks.iter().filter(|webhook| webhook.wants_user_event(&stored.event));
+    receivers.map(|webhook| message(of, webhook, event, &kind, &data)).collect()
+}
+
+fn cut_texts(value: &mut Value) {
+    match value {
+        Value::String(text) if text.len() > MAX_TEXT => *text = text.chars().take(MAX_TEXT).collect(),
+        Value::Object(fields) => fields.values_mut().for_each(cut_texts),
+        _ => {}
+    }
+}
+
+/// The endpoints of a realm that receive admin events.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AdminReceivers {
+    realm_name: String,
+    webhooks: Vec<Webhook>,
+}
+
+impl AdminReceivers {
+    pub(crate) fn of(realm: &RealmView) -> Self {
+        let webhooks =
+            realm.webhooks.iter().filter(|webhook| webhook.wants_admin_events()).cloned().collect();
+        Self { realm_name: realm.name.clone(), webhooks }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.webhooks.is_empty()
+    }
+
+    /// Whether any of them receives representations.
+    pub(crate) fn want_representation(&self) -> bool {
+        self.webhooks.iter().any(|webhook| webhook.include_representation)
+    }
+
+    /// Returns the messages of an admin event.
+    pub(crate) fn messages(&self, event: &AdminEvent) -> Vec<Message> {
+        let kind = admin_type(&event.resource_type, &event.operation_type);
+        let (of, at) = ((&event.realm_id, self.realm_name.as_str()), (event.id.as_str(), event.time));
+        let receivers = self.webhooks.iter().filter(|webhook| webhook.wants(&kind));
+        receivers.map(|webhook| message(of, webhook, at, &kind, &admin_data(event, webhook))).collect()
+    }
+}
+
+fn admin_data(event: &AdminEvent, webhook: &Webhook) -> Value {
+    let mut data = json!(AdminEvent { representation: None, ..event.clone() });
+    match event.representation.as_deref().filter(|_| webhook.include_representation) {
+        Some(text) if text.len() > MAX_REPRESENTATION => data["representationOmitted"] = true.into(),
+        Some(text) => data["representation"] = text.into(),
+        None => {}
+    }
+    data
+}

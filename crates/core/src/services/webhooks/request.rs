@@ -1,0 +1,140 @@
+//! Signs and sends one message, and decides what follows from the response.
+
+use std::time::Instant;
+
+use http::{Request, header};
+use keyraft_crypto::{digest, encoding, random};
+use keyraft_model::{DurationMs, UnixMs};
+use keyraft_store::webhook_messages::{Attempt, Message, State};
+
+use crate::{
+    Core,
+    realm::webhooks::{Webhook, key_of},
+    services::outbound::{OutboundError, UrlSource},
+};
+
+/// The pause after each failed attempt, in seconds. The attempt after the last pause is the final one.
+const PAUSES: [i64; 11] = [2, 10, 60, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400];
+/// The longest pause that `Retry-After` can ask for, in seconds.
+const MAX_RETRY_AFTER: i64 = 3_600;
+/// The number of attempts that a message's log keeps.
+const LOGGED_ATTEMPTS: usize = 20;
+
+/// The result of one request.
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    attempt: Attempt,
+    /// The pause that the endpoint asked for, in seconds.
+    retry_after: i64,
+}
+
+/// Returns the value of `webhook-signature`: one signature for each secret.
+fn signature(secrets: &[&str], id: &str, timestamp: i64, payload: &str) -> String {
+    let signed = format!("{id}.{timestamp}.{payload}");
+    let keys = secrets.iter().copied().filter_map(key_of);
+    let sign =
+        |key: Vec<u8>| format!("v1,{}", encoding::base64(&digest::hmac_sha256(&key, signed.as_bytes())));
+    keys.map(sign).collect::<Vec<_>>().join(" ")
+}
+
+/// Posts a message through the outbound guard. The response's body is never kept.
+pub(crate) async fn send(core: &Core, webhook: &Webhook, message: &Message, now: UnixMs) -> Outcome {
+    let request = Request::post(webhook.url.as_str())
+        .header(header::CONTENT_TYPE, "application/json")
+        .header("webhook-id", message.id.as_str())
+        .header("webhook-timestamp", now.secs())
+        .header(
+            "webhook-signature",
+            signature(&webhook.secrets(now), &message.id, now.secs(), &message.payload),
+        )
+        .body(message.payload.clone().into_bytes());
+    let start = Instant::now();
+    let response = match request {
+        Ok(request) => core.outbound.exchange(request, UrlSource::Administrator).await,
+        Err(_) => Err(OutboundError::NotHttp),
+    };
+    let duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
+    let attempt = Attempt { time: now, duration_ms, status: None, error: None };
+    match response {
+        Ok(response) => {
+            let asked = response.headers().get(header::RETRY_AFTER).and_then(|value| value.to_str().ok());
+            let retry_after = asked.and_then(|secs| secs.parse::<i64>().ok()).unwrap_or(0);
+            Outcome { attempt: Attempt { status: Some(response.status().as_u16()), ..attempt }, retry_after }
+        }
+        Err(error) => {
+            Outcome { attempt: Attempt { error: Some(describe(&error)), ..attempt }, retry_after: 0 }
+        }
+    }
+}
+
+/// Describes an error without its causes, which may name internal addresses.
+fn describe(error: &OutboundError) -> String {
+    match error {
+        OutboundError::Transport(cause) if cause.is_timeout() => "the request timed out".to_owned(),
+        OutboundError::Transport(cause) if cause.is_connect() => {
+            "the name lookup, the connection or the TLS handshake failed".to_owned()
+        }
+        other => other.to_string(),
+    }
+}
+
+/// Returns the pause after `failures` earlier failures and this one; `None` if the message is given up.
+fn pause(failures: usize, outcome: &Outcome, jitter: u8) -> Option<DurationMs> {
+    // 410 Gone is the specification's way to decline further attempts.
+    let secs = PAUSES.get(failures).filter(|_| outcome.attempt.status != Some(410))?;
+    let ms = outcome.retry_after.clamp(0, MAX_RETRY_AFTER).max(*secs) * 1_000;
+    // Up to a tenth more, so that messages that failed together do not return together.
+    Some(DurationMs(ms + ms * i64::from(jitter) / 2_550))
+}
+
+/// Logs an attempt in its message, and sets the message's state and next attempt.
+pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool) {
+    let is_accepted = outcome.attempt.status.is_some_and(|status| (200..300).contains(&status));
+    let [jitter] = random::bytes::<1>();
+    let next = pause(message.progress.failures, &outcome, jitter).filter(|_| may_retry && !is_accepted);
+    let end = outcome.attempt.time.plus(DurationMs(outcome.attempt.duration_ms));
+    message.due = next.map(|pause| end.plus(pause));
+    let (state, failures, label) = match next {
+        Some(_) => (State::Pending, message.progress.failures + 1, "retried"),
+        None if is_accepted => (State::Delivered, 0, "delivered"),
+        None => (State::Failed, 0, "failed"),
+    };
+    (message.state, message.progress.failures) = (state, failures);
+    metrics::counter!("keyraft_webhook_attempts_total", "outcome" => label).increment(1);
+    let attempts = &mut message.progress.attempts;
+    attempts.push(outcome.attempt);
+    if attempts.len() > LOGGED_ATTEMPTS {
+        attempts.remove(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn webhook_signature_matches_the_reference_libraries() {
+        let (secret, id) = ("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "msg_p5jXN8AQM9LWM0D4loKWxJek");
+
+        let signed = signature(&[secret], id, 1_614_265_330, r#"{"test": 2432232314}"#);
+
+        assert_eq!(signed, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
+
+    #[test]
+    fn webhook_pause_follows_the_schedule_and_the_response() {
+        for (failures, status, retry_after, jitter, expected) in [
+            (0, 500, 0, 0, Some(2_000)),
+            (0, 500, 0, 255, Some(2_200)),
+            (0, 429, 30, 0, Some(30_000)),
+            (0, 429, i64::MAX, 0, Some(3_600_000)),
+            (10, 500, 30, 0, Some(86_400_000)),
+            (11, 500, 0, 0, None),
+            (0, 410, 0, 0, None),
+        ] {
+            let outcome =
+                Outcome { attempt: Attempt { status: Some(status), ..Attempt::default() }, retry_after };
+            assert_eq!(pause(failures, &outcome, jitter), expected.map(DurationMs), "{failures} {status}");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The job that bounds each endpoint's queue and delivery log, and deletes those of deleted endpoints.
+
+use std::{sync::Arc, time::Duration};
+
+use keyraft_model::{ComponentId, DurationMs, UnixMs};
+use keyraft_store::{
+    components,
+    webhook_messages::{self, Queue, State},
+};
+
+use crate::{Core, Error, services::jobs::Job};
+
+/// The age at which a message is deleted, whatever its state.
+const MAX_AGE: DurationMs = DurationMs::from_secs(30 * 86_400);
+
+/// The number of an endpoint's messages in a state that are kept.
+pub(crate) const fn kept(state: State) -> i64 {
+    match state {
+        State::Pending => 100_000,
+        State::Failed => 10_000,
+        State::Delivered => 1_000,
+    }
+}
+
+pub(crate) fn job() -> Job {
+    Job {
+        name: "old webhook messages",
+        every: Duration::from_secs(30),
+        hurries: false,
+        round: Arc::new(|core| Box::pin(run(core))),
+    }
+}
+
+async fn run(core: Core) -> Result<(), Error> {
+    let before = core.cluster.view().await?.now().minus(MAX_AGE);
+    let (mut last, mut outcome) = (Queue::default(), Ok(()));
+    while let Some(queue) = webhook_messages::next_queue(&core.store, &last).await? {
+        // A queue that fails in every round must not block the queues after it.
+        let trimmed = trim(&core, &queue, before).await;
+        outcome = outcome.and(trimmed);
+        last = queue;
+    }
+    outcome
+}
+
+async fn trim(core: &Core, queue: &Queue, before: UnixMs) -> Result<(), Error> {
+    // Left by a request that was running when the endpoint was deleted, or by a release without webhooks.
+    let id = ComponentId::from(queue.endpoint.as_str());
+    if components::find(&core.store, &queue.realm, &id).await?.is_none() {
+        return Ok(webhook_messages::delete_all(&core.store, queue).await?);
+    }
+    for state in State::ALL {
+        let deleted = webhook_messages::trim(&core.store, queue, state, kept(state), before).await?;
+        if state == State::Pending && deleted > 0 {
+            metrics::counter!("keyraft_webhook_messages_dropped_total").increment(deleted);
+            let (realm, webhook) = (queue.realm.as_str(), queue.endpoint.as_str());
+            tracing::error!(
+                realm,
+                webhook,
+                deleted,
+                "webhook queue exceeds its limits; dropped the oldest messages"
+            );
+        }
+    }
+    Ok(())
+}
