@@ -16,7 +16,7 @@ mod settings;
 
 use std::sync::Arc;
 
-use tokio_rustls::rustls::pki_types::CertificateDer;
+use keyraft_crypto::client_certificate::ClientCertificate;
 
 use self::{certificate::Certificate, revocation::Revocation};
 pub(crate) use self::{crl_cache::CrlCache, settings::KEYS};
@@ -26,37 +26,26 @@ pub use self::{
 };
 use crate::{Core, Error, RealmView, UserRecord, admin::flows::providers::Config, auth::eligibility};
 
-/// The certificate chain of a request.
-#[derive(Clone, Copy, Debug)]
-pub struct Presented<'a> {
-    /// The user's certificate, then any of its CAs.
-    pub chain: &'a [CertificateDer<'static>],
-    /// Whether the trust store or a trusted proxy vouches for the chain.
-    pub is_verified: bool,
-    /// The trust store.
-    pub trusted: &'a [CertificateDer<'static>],
+/// The maximum number of characters of a detail in an event. An unverified certificate can have any names.
+const MAX_DETAIL: usize = 1_024;
+
+/// Returns a certificate's subject as Keycloak shows it.
+pub fn subject(presented: &ClientCertificate) -> Option<String> {
+    Some(Certificate::read(presented.der())?.subject()?.text())
 }
 
-impl Presented<'_> {
-    /// Returns the subject's distinguished name, as Keycloak shows it.
-    pub fn subject(&self) -> Option<String> {
-        Some(self.leaf()?.subject()?.text())
-    }
-
-    /// Returns the details that describe the certificate in an event.
-    pub fn event_details(&self) -> Vec<(&'static str, String)> {
-        let Some(leaf) = self.leaf() else { return Vec::new() };
-        let issuer = leaf.issuer().map(|name| name.text());
-        vec![
-            ("x509_cert_serial_number", leaf.decimal_serial()),
-            ("x509_cert_subject_distinguished_name", self.subject().unwrap_or_default()),
-            ("x509_cert_issuer_distinguished_name", issuer.unwrap_or_default()),
-        ]
-    }
-
-    fn leaf(&self) -> Option<Certificate<'_>> {
-        Certificate::read(self.chain.first()?)
-    }
+/// Returns the details that describe a certificate in an event.
+pub fn event_details(presented: &ClientCertificate) -> Vec<(&'static str, String)> {
+    let Some(leaf) = Certificate::read(presented.der()) else { return Vec::new() };
+    let details = [
+        ("x509_cert_serial_number", Some(leaf.decimal_serial())),
+        ("x509_cert_subject_distinguished_name", leaf.subject().map(|name| name.text())),
+        ("x509_cert_issuer_distinguished_name", leaf.issuer().map(|name| name.text())),
+    ];
+    details
+        .into_iter()
+        .filter_map(|(name, text)| Some((name, text?.chars().take(MAX_DETAIL).collect())))
+        .collect()
 }
 
 /// The reason why a certificate signs no user in. A direct grant's response has these texts.
@@ -130,7 +119,7 @@ impl Core {
         &self,
         realm: &RealmView,
         config: Config<'_>,
-        presented: Presented<'_>,
+        presented: &ClientCertificate,
     ) -> Result<Result<Arc<UserRecord>, Refused>, Error> {
         let identity = match self.validated_identity(realm, config, presented).await {
             Ok(identity) => identity,
@@ -154,32 +143,26 @@ impl Core {
         &self,
         realm: &RealmView,
         config: Config<'_>,
-        presented: Presented<'_>,
+        presented: &ClientCertificate,
     ) -> Result<String, Refusal> {
         if config.0.is_none() {
             return Err(Refusal::NotConfigured);
         }
         let invalid = |reason: &str| Refusal::Invalid(reason.to_owned());
-        if !presented.is_verified {
-            return Err(invalid("The certificate is not issued by a trusted CA."));
-        }
         let now_secs = self.cluster.local_view().now().secs();
         let checks_revocation = config.flag(settings::CRL) || config.flag(settings::OCSP);
         // A CA certificate that the client merely presents must not vouch for a CRL or an OCSP response.
-        let issuers = if checks_revocation || config.flag(settings::REVALIDATE) {
-            certificate::issuers(presented.chain, presented.trusted, now_secs).map_err(|error| {
-                invalid(&format!("The certificate has no valid path to a trusted CA: {error}"))
-            })?
+        let verified = if checks_revocation || config.flag(settings::REVALIDATE) {
+            presented.trusted_path(now_secs)
         } else {
-            Vec::new()
+            presented.is_verified(now_secs).then(|| presented.chain()[..1].to_vec())
         };
-        let mut path = vec![presented.leaf().ok_or_else(|| invalid("The certificate is malformed."))?];
-        for der in &issuers {
-            path.push(Certificate::read(der).ok_or_else(|| invalid("A CA certificate is malformed."))?);
-        }
-        let is_current =
-            |der: &CertificateDer<'_>| Certificate::read(der).is_some_and(|one| one.is_valid_at(now_secs));
-        if config.flag(settings::VALIDITY) && !presented.chain.iter().all(is_current) {
+        let verified =
+            verified.ok_or_else(|| invalid("The certificate has no valid path to a trusted CA."))?;
+        let path = verified.iter().map(|der| Certificate::read(der)).collect::<Option<Vec<_>>>();
+        let path = path.ok_or_else(|| invalid("A certificate of the chain is malformed."))?;
+        let is_current = |der: &[u8]| Certificate::read(der).is_some_and(|one| one.is_valid_at(now_secs));
+        if config.flag(settings::VALIDITY) && !presented.chain().iter().all(|der| is_current(der.as_ref())) {
             return Err(invalid("A certificate of the chain has expired or is not valid yet."));
         }
         settings::check_purposes(config, &path[0]).map_err(Refusal::Invalid)?;

@@ -10,7 +10,6 @@ use super::AuthContext;
 use crate::{
     actions::delete_credential,
     auth_session::FlowBinding,
-    authenticators::x509_form,
     flow::{self, Facts, FlowFailure, Flows, Session, Step, levels},
     identity::Identity,
 };
@@ -46,7 +45,7 @@ impl AuthContext {
             session: session.as_ref(),
             idp_hint: self.idp_hint(),
             headers: Some(&self.browser.headers),
-            has_certificate: x509_form::presented(self).is_some(),
+            has_certificate: self.browser.origin.client_certificate.is_some(),
             device: self.device,
             is_interactive: true,
             first_login: self.candidates.facts.filter(|_| self.is_first_login()),

@@ -10,8 +10,9 @@ use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
     admin::flows::providers::{CERTIFICATE, Config},
-    auth::x509::{BYPASS_CONFIRMATION, Presented, Refusal, Refused},
+    auth::x509::{self, BYPASS_CONFIRMATION, Refusal, Refused},
 };
+use keyraft_crypto::client_certificate::ClientCertificate;
 use keyraft_model::{EventType, FlowId};
 use keyraft_web::{Fields, Page};
 
@@ -32,10 +33,8 @@ pub(super) fn authenticate(node: NodeId, context: &Context<'_>) -> Outcome {
     if is_open { Outcome::Challenge } else { Outcome::Attempted }
 }
 
-/// Returns the request's certificate chain.
-pub(crate) fn presented(cx: &AuthContext) -> Option<Presented<'_>> {
-    let _ = cx;
-    None
+fn presented(cx: &AuthContext) -> Option<&ClientCertificate> {
+    cx.browser.origin.client_certificate.as_ref()
 }
 
 fn config<'a>(realm: &'a RealmView, prompt: &Prompt) -> Config<'a> {
@@ -69,7 +68,7 @@ pub(crate) fn present<'a>(
             return cx.next_with_notice(Notice::None).await;
         }
         cx.save_auth_session();
-        let subject = presented(cx).and_then(|presented| presented.subject()).unwrap_or_default();
+        let subject = presented(cx).and_then(x509::subject).unwrap_or_default();
         let response = view::step(cx, prompt, &notice, |_, form| {
             let page = X509Page {
                 t: form.t,
@@ -121,7 +120,7 @@ async fn identify(cx: &AuthContext, prompt: &Prompt) -> Result<Option<Arc<UserRe
         Ok(user) => return Ok(Some(user)),
         Err(refused) => refused,
     };
-    let mut details = presented.event_details();
+    let mut details = x509::event_details(presented);
     details.extend(refused.identity.map(|identity| ("username", identity)));
     if let Refusal::NotConfigured | Refusal::Invalid(_) | Refusal::NoIdentity | Refusal::Ambiguous =
         refused.reason
@@ -142,7 +141,7 @@ async fn pass(cx: &mut AuthContext, prompt: &Prompt, user: &Arc<UserRecord>) -> 
     if !is_identified(cx) {
         cx.auth_session.attempted.clear();
     }
-    let details = presented(cx).map(|presented| presented.event_details()).unwrap_or_default();
+    let details = presented(cx).map(x509::event_details).unwrap_or_default();
     cx.ceremony.login_details.extend(details);
     cx.record_success(&prompt.execution, Some(user), CERTIFICATE).await
 }

@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::{
     ClientView,
     admin::flows::providers::Authenticator,
-    auth::x509::{Presented, Refusal},
+    auth::x509::{self, Refusal},
 };
 use keyraft_login::flow::{self, Flows, Prompt};
 use keyraft_wire::oauth::ErrorCode;
@@ -16,15 +16,14 @@ use crate::{
     realm_request::RealmRequest,
 };
 
-fn presented(req: &RealmRequest) -> Option<Presented<'_>> {
-    let _ = req;
-    None
-}
-
 impl FlowRun<'_> {
     pub(super) async fn certificate(&mut self, prompt: &Prompt) -> Result<(), GrantError> {
         let GrantContext { oidc, req, about, .. } = self.cx;
-        let presented = presented(req).ok_or(GrantError::UserCertificate(Refusal::Missing, None))?;
+        let presented = req
+            .origin
+            .client_certificate
+            .as_ref()
+            .ok_or(GrantError::UserCertificate(Refusal::Missing, None))?;
         let config = Flows::of(&req.realm).config_of(&prompt.execution);
         let user = match oidc.core.user_of_certificate(&req.realm, config, presented).await? {
             Ok(user) => user,
@@ -69,7 +68,7 @@ pub(crate) fn event_error(refusal: &Refusal) -> &'static str {
 
 /// Returns the event details of the request's certificate, if the client's direct grant flow has this step.
 pub(crate) fn event_details(req: &RealmRequest, client: &ClientView) -> Vec<(String, String)> {
-    let Some(presented) = presented(req) else { return Vec::new() };
+    let Some(presented) = &req.origin.client_certificate else { return Vec::new() };
     if !flow::has_step(
         Flows::of(&req.realm),
         flow_alias(&req.realm, &client.client),
@@ -77,5 +76,5 @@ pub(crate) fn event_details(req: &RealmRequest, client: &ClientView) -> Vec<(Str
     ) {
         return Vec::new();
     }
-    presented.event_details().into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
+    x509::event_details(presented).into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
 }

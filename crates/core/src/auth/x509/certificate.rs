@@ -1,10 +1,8 @@
-//! Reads the fields of a certificate that identify a user or lead to its revocation status, and builds its path.
-
-use std::time::Duration;
+//! Reads the fields of a certificate that identify a user or lead to its revocation status.
 
 use keyraft_crypto::digest;
-use tokio_rustls::rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
-use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, KeyUsage, RawPublicKeyEntity};
+use tokio_rustls::rustls::pki_types::SubjectPublicKeyInfoDer;
+use webpki::{ALL_VERIFICATION_ALGS, RawPublicKeyEntity};
 use x509_parser::{
     certificate::{X509Certificate, X509CertificateParser},
     nom::Parser as _,
@@ -168,27 +166,4 @@ pub(super) fn full_names(name: &[u8]) -> Option<Vec<Element<'_>>> {
 
 fn text_of(element: &Element<'_>, tag: u8) -> Option<String> {
     String::from_utf8(element.content.to_vec()).ok().filter(|_| element.tag == tag)
-}
-
-/// Verifies a client's chain and returns its CA certificates, from its issuer up to one that is trusted.
-pub(super) fn issuers(
-    chain: &[CertificateDer<'_>],
-    trusted: &[CertificateDer<'_>],
-    now_secs: i64,
-) -> Result<Vec<Vec<u8>>, webpki::Error> {
-    let (leaf, presented) = chain.split_first().ok_or(webpki::Error::BadDer)?;
-    let (mut anchors, mut roots) = (Vec::new(), Vec::new());
-    for root in trusted {
-        if let Ok(anchor) = webpki::anchor_from_trusted_cert(root) {
-            anchors.push(anchor);
-            roots.push(root);
-        }
-    }
-    let now = UnixTime::since_unix_epoch(Duration::from_secs(now_secs.unsigned_abs()));
-    let (leaf, usage) = (EndEntityCert::try_from(leaf)?, KeyUsage::client_auth());
-    let path = leaf.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, presented, now, usage, None, None)?;
-    let at = anchors.iter().position(|anchor| anchor == path.anchor()).ok_or(webpki::Error::UnknownIssuer)?;
-    let mut issuers: Vec<Vec<u8>> = path.intermediate_certificates().map(|ca| ca.der().to_vec()).collect();
-    issuers.push(roots[at].to_vec());
-    Ok(issuers)
 }
