@@ -31,6 +31,7 @@ mod flows;
 mod load;
 mod login;
 mod members;
+mod metadata_documents;
 mod names;
 mod operators;
 mod outage;

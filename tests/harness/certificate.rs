@@ -50,7 +50,10 @@ impl Certificate {
     }
 
     /// Writes `authority.pem`, `certificate.pem` and `key.pem` into `folder`, for a server in another process.
-    pub(crate) fn write_all(&self, folder: &Path) -> Result<()> {
+    ///
+    /// # Errors
+    /// The folder is not writable.
+    pub fn write_all(&self, folder: &Path) -> Result<()> {
         self.write_authority(folder)?;
         std::fs::write(folder.join("certificate.pem"), &self.pem[0])?;
         Ok(std::fs::write(folder.join("key.pem"), &self.pem[1])?)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{ClientView, Error as CoreError, UserRecord};
+use keyraft_core::{ClientView, Error as CoreError, UserRecord, auth::consent_screen};
 use keyraft_model::UserId;
 use serde_json::{Value, json};
 
@@ -76,8 +76,10 @@ pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
         let Some(client) = cx.core.client_by_id(&cx.realm, &consent.client).await? else { continue };
         let holds_token = with_tokens.contains(&consent.client);
         with_tokens.retain(|other| *other != consent.client);
+        let values = consent_screen::granted_values(&cx.realm, consent);
         let mut scopes: Vec<&str> =
             cx.realm.scopes_of(&consent.scopes).map(|scope| scope.name.as_str()).collect();
+        scopes.extend(values.iter().map(String::as_str));
         // A client that is shown on the consent screen itself is granted by its own name.
         let is_itself = consent.scopes.iter().any(|scope| scope.as_str() == consent.client.as_str());
         scopes.extend(is_itself.then_some(client.client.client_id.as_str()));

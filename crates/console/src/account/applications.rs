@@ -83,7 +83,11 @@ fn entry(signed_in: &SignedInUser<'_>, application: &Application) -> Entry {
     let items =
         consent_screen::items(&account.realm, client, &account.user, account.realm.scopes_of(&scopes));
     let items = items.iter().filter(|item| item.id != client.id.as_str());
-    let granted = items.map(|item| t.resolve(item.text)).collect::<Vec<_>>().join(", ");
+    let mut granted: Vec<_> = items.map(|item| t.resolve(item.text).into_owned()).collect();
+    if let Some(consent) = &application.consent {
+        granted.extend(consent_screen::granted_values(&account.realm, consent));
+    }
+    let granted = granted.join(", ");
     let sentences = [
         (!granted.is_empty()).then(|| t.html("accountHasAccess", &[&granted])),
         application.offline.then(|| t.html("consentOffline", &[])),

@@ -71,6 +71,17 @@ pub fn with_values<'a>(
     all
 }
 
+/// Splits an entry of a stored consent into the id of a parameterized scope and its value.
+pub fn stored_value(entry: &ScopeId) -> Option<(ScopeId, &str)> {
+    entry.as_str().split_once(':').map(|(id, value)| (ScopeId::from(id), value))
+}
+
+/// Returns the values of parameterized scopes in a consent, as `name:value`.
+pub fn granted_values(realm: &RealmView, consent: &Consent) -> Vec<String> {
+    let values = consent.scopes.iter().filter_map(stored_value);
+    values.filter_map(|(id, value)| Some(format!("{}:{value}", realm.scopes.get(&id)?.name))).collect()
+}
+
 /// Whether any item still needs consent. Returns `false` if there are no items.
 pub fn is_missing(items: &[ConsentItem<'_>], consent: Option<&Consent>) -> bool {
     items

@@ -3,10 +3,7 @@
 use keyraft_cluster::command::{Hash, NewClientSession, OnceKey, OnceKind, Polled, StartSession};
 use keyraft_cluster::handle;
 use keyraft_cluster::session::{Kind, Notes};
-use keyraft_core::auth::{
-    consent_screen,
-    sessions::{Started, new_limits},
-};
+use keyraft_core::auth::sessions::{Started, new_limits};
 use keyraft_core::realm::{ciba::CibaPolicy, client_policies::Event, limits};
 use keyraft_core::{Error, UserRecord};
 use keyraft_model::{DurationMs, ScopeId, UnixMs};
@@ -161,8 +158,8 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
         return Err(CibaGrantError::Unknown.into());
     }
     if client.consent_required {
-        let items = consent_screen::items(realm, client, &user, scopes.iter());
-        let ids: Vec<ScopeId> = items.into_iter().map(|item| item.id.into()).collect();
+        let items = scopes.consent_items(realm, client, &user);
+        let ids: Vec<ScopeId> = items.iter().map(|item| ScopeId::from(&*item.stored_id())).collect();
         core.grant_consent(&realm.id, &user.user.id, &client.id, &ids, now).await?;
     }
     let scope = scopes.all();

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::{Labels, Options, object, parts::held};
 use crate::{
     Error,
+    auth::consent_screen::stored_value,
     directory::groups::local_memberships,
     transfer::realm_data::{RealmData, UserData},
 };
@@ -33,7 +34,10 @@ pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error>
         .consents
         .iter()
         .filter_map(|consent| {
-            let scopes: Vec<_> = consent.scopes.iter().filter_map(|id| labels.scope(id)).collect();
+            let names = consent.scopes.iter().filter_map(|id| labels.scope(id)).map(str::to_owned);
+            let values = consent.scopes.iter().filter_map(stored_value);
+            let values = values.filter_map(|(id, value)| Some(format!("{}:{value}", labels.scope(&id)?)));
+            let scopes: Vec<_> = names.chain(values).collect();
             Some(json!({
                 "clientId": labels.client(consent.client.as_str())?,
                 "grantedClientScopes": scopes,

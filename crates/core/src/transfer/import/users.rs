@@ -226,7 +226,14 @@ fn consents(
         for name in granted {
             // A client that is shown on the consent screen is granted by its own name.
             let of_client = || names.clients.get(&name).map(|id| ScopeId::from(id.as_str()));
-            match names.scopes.get(&name).cloned().or_else(of_client) {
+            // A parameterized scope is granted as `name:value`. Both parts may contain a colon.
+            let with_value = || {
+                let mut parts = name.rmatch_indices(':').map(|(at, _)| name.split_at(at));
+                parts.find_map(|(scope, value)| {
+                    Some(ScopeId::from(format!("{}{value}", names.scopes.get(scope)?).as_str()))
+                })
+            };
+            match names.scopes.get(&name).cloned().or_else(of_client).or_else(with_value) {
                 Some(id) if scopes.contains(&id) => {}
                 Some(id) => scopes.push(id),
                 // A consent is never widened: a scope that does not exist is not granted.

@@ -9,7 +9,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, cimd, client-authba, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
