@@ -16,6 +16,7 @@ mod in_the_browser;
 mod keycloak_crate;
 mod keycloak_node;
 mod keycloak_python;
+mod mcp;
 mod oauth2_proxy;
 mod oidc_provider;
 mod openid_client;
