@@ -122,7 +122,29 @@ impl Browser {
         anyhow::bail!("too many redirects")
     }
 
-    fn take_cookies(&mut self, response: &HttpResponse) {
+    /// Signs the user in at an authorization request, and returns the redirect to the client without following it.
+    pub(crate) async fn sign_in_at(&mut self, http: &mut Http, url: &Url) -> Result<Url> {
+        let (url, page) = self.open(http, url).await?;
+        let url = url.join(&form_action(&page).context("no form")?)?;
+        let form = [("username", USER.0), ("password", USER.1)];
+        let response = http.post(&url, HttpRequest::form(&form).with_cookies(&self.cookies)).await?;
+        self.redirected(&response)
+    }
+
+    /// Keeps the cookies of a redirect and returns its absolute target.
+    pub(crate) fn redirected(&mut self, response: &HttpResponse) -> Result<Url> {
+        self.take_cookies(response);
+        let location = response.headers.get(header::LOCATION);
+        Ok(Url::parse(location.with_context(|| format!("status {}", response.status))?.to_str()?)?)
+    }
+
+    /// Returns the cookies, each as `name=value`.
+    pub(crate) fn cookies(&self) -> &[String] {
+        &self.cookies
+    }
+
+    /// Keeps the cookies that a response sets.
+    pub(crate) fn take_cookies(&mut self, response: &HttpResponse) {
         let lines = response.headers.get_all(header::SET_COOKIE).iter();
         for line in lines.filter_map(|line| line.to_str().ok()) {
             let pair = line.split(';').next().unwrap_or_default().trim();

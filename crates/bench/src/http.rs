@@ -30,6 +30,8 @@ pub(crate) struct HttpRequest<'a> {
     pub(crate) cookies: Option<String>,
     /// `Content-Type` and the body.
     pub(crate) body: Option<(&'static str, String)>,
+    /// Other headers.
+    pub(crate) headers: Vec<(&'static str, String)>,
 }
 
 /// A response with its complete body.
@@ -89,6 +91,9 @@ impl Http {
         }
         if let Some(cookies) = content.cookies {
             request = request.header(header::COOKIE, cookies);
+        }
+        for (name, value) in content.headers {
+            request = request.header(name, value);
         }
         let body = match content.body {
             Some((kind, body)) => {

@@ -9,6 +9,7 @@
 mod baseline;
 mod browser;
 mod cluster;
+mod forward_auth;
 mod http;
 mod import;
 mod ldap_sync;
@@ -56,6 +57,8 @@ struct Cli {
 enum Benchmark {
     /// Measure a cluster of three nodes.
     Cluster(cluster::Options),
+    /// Measure the check of forward authentication, beside oauth2-proxy.
+    ForwardAuth(forward_auth::Options),
     /// Measure the import of a large realm, then user searches in it.
     Import(import::Options),
     /// Measure a full sync of an LDAP directory, which needs `slapd` and `slapadd`.
@@ -127,6 +130,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
         Some(
             Benchmark::Cluster(_)
+            | Benchmark::ForwardAuth(_)
             | Benchmark::Import(_)
             | Benchmark::LdapSync(_)
             | Benchmark::Realms(_)
@@ -142,6 +146,7 @@ fn main() -> Result<()> {
             let log = log.worker_threads(1).enable_all().build()?;
             runtime.block_on(cluster::log::serve(node, log.handle().clone()))
         }
+        Some(Benchmark::ForwardAuth(options)) => runtime.block_on(forward_auth::run(&options)),
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),

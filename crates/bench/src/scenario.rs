@@ -23,6 +23,7 @@ pub(crate) enum Operation {
     UmaDecision,
     UmaToken,
     SamlLogin,
+    ForwardAuth,
 }
 
 impl Scenario {
@@ -51,6 +52,10 @@ impl Scenario {
 
     /// The scenario of the `saml` benchmark, which needs a SAML client.
     pub(crate) const SAML: Self = Self::new("SAML single sign-on, RSA-SHA256", Operation::SamlLogin, BENCH);
+
+    /// The scenario of the `forward-auth` benchmark, which needs a signed-in browser.
+    pub(crate) const FORWARD_AUTH: Self =
+        Self::new("forward authentication check", Operation::ForwardAuth, BENCH);
 
     /// The scenarios of the `uma` benchmark, which need a resource server.
     pub(crate) const UMA: [Self; 2] = [

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
+    forward_auth::Check,
     http::{Http, HttpRequest},
     peer::Peer,
 };
@@ -22,6 +23,8 @@ pub(crate) struct Target {
     pub(crate) discovery: Url,
     /// Whether it supports the password grant.
     pub(crate) has_password_grant: bool,
+    /// The request of the forward authentication scenario.
+    pub(crate) check: Option<Check>,
 }
 
 impl Target {
@@ -40,6 +43,7 @@ impl Target {
             jwks: with_base_url(&self.jwks)?,
             discovery: self.discovery.clone(),
             has_password_grant: self.has_password_grant,
+            check: None,
         })
     }
 }
@@ -142,6 +146,7 @@ async fn discover(issuer: &str) -> Result<Target> {
         jwks: endpoint("jwks_uri")?.context("no jwks_uri")?,
         has_password_grant: grants.iter().any(|grant| grant == "password"),
         discovery,
+        check: None,
     })
 }
 

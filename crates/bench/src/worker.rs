@@ -127,6 +127,9 @@ impl Worker {
             Operation::SamlLogin => {
                 saml::single_sign_on(&mut self.browser, &mut self.http, &self.target).await
             }
+            Operation::ForwardAuth => {
+                self.target.check.as_ref().context("no check")?.send(&mut self.http).await
+            }
             Operation::Jwks => self.http.get(&self.target.jwks, HttpRequest::plain()).await?.ok().map(|_| ()),
             Operation::Discovery => {
                 self.http.get(&self.target.discovery, HttpRequest::plain()).await?.ok().map(|_| ())
