@@ -12,6 +12,7 @@ mod admin_tools;
 mod apache;
 mod authlib;
 mod encryption;
+mod forward_auth;
 mod in_the_browser;
 mod keycloak_crate;
 mod keycloak_node;

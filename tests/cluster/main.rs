@@ -28,6 +28,7 @@ mod failover;
 mod faults;
 mod first_start;
 mod flows;
+mod forward_auth;
 mod load;
 mod login;
 mod members;

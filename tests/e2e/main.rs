@@ -54,6 +54,7 @@ mod foreign;
 mod forge;
 mod forgeries;
 mod formats;
+mod forward_auth;
 mod front_channel;
 mod grants;
 mod hashes;

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use http::Method;
 use keyraft_harness::{
-    Agent, Answer, CibaChannel, Mailbox, Person, Realm,
+    Agent, Answer, CibaChannel, Mailbox, Person, ProxiedBrowser, Realm,
     saml::{Message, ServiceProvider},
 };
 use serde_json::{Value, json};
@@ -60,7 +60,7 @@ impl Cause {
         }
     }
 
-    async fn apply(self, realm: &Realm<'_>, clients: [&str; 2]) -> Result<()> {
+    async fn apply(self, realm: &Realm<'_>, clients: [&str; 3]) -> Result<()> {
         let (off, provider) = (json!({ "enabled": false }), format!("/components/{DIRECTORY}"));
         let change_clients = async |change: Value| {
             for uuid in clients {
@@ -245,7 +245,11 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         let mut saml_browser = Agent::new(&keyraft);
         shop.code(&mut saml_browser, &alice).await?;
 
-        cause.apply(&realm, [&shop.uuid, &provider.id]).await?;
+        let protected = crate::forward_auth::protect(&realm, "proxied", json!({})).await?;
+        let mut proxied = ProxiedBrowser::new(&keyraft, realm.name(), "proxied", "https://wiki.example");
+        proxied.sign_in("/", &alice).await?;
+
+        cause.apply(&realm, [&shop.uuid, &provider.id, &protected]).await?;
 
         let mut outcomes = held.use_tokens(&shop, &api, &alice).await?;
         outcomes.extend(held.use_browsers(&shop, &alice).await?);
@@ -257,6 +261,7 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         let answer = saml_browser.open(&provider.redirect(&provider.authn_request("", ""), None)?).await?;
         let has_assertion = Message::of(&answer).is_ok_and(|response| response.text("NameID").is_some());
         outcomes.push(("SAML single sign-on", Needs::UserAndClient, has_assertion));
+        outcomes.push(("forward authentication", Needs::UserAndClient, proxied.status().await? == 200));
         let unexpected = outcomes.into_iter().filter(|(_, needs, worked)| *worked == cause.closes(*needs));
         wrong.extend(unexpected.map(|(path, _, worked)| format!("{cause:?}, {path}: worked = {worked}")));
         if cause == Cause::RealmDisabled {

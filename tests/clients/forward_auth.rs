@@ -1,0 +1,156 @@
+//! nginx, Traefik and Caddy in front of a page, in Chromium, with the configurations of `docs/forward-auth.md`.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context as _, Result};
+use axum::Router;
+use http::{HeaderMap, Method};
+use keyraft_harness::{
+    Browser, Child, Keyraft, Window, conda_program, find_program, folder, free_port, skip,
+};
+use serde_json::json;
+
+use crate::KEYRAFT;
+
+/// The writer of a proxy's files, which also completes its command. It gets a folder, a port and the configuration.
+type Setup = fn(&mut Command, &Path, u16, &str) -> Result<()>;
+
+#[tokio::test]
+async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
+    let Some(program) = find_program("nginx") else {
+        skip("nginx is not installed");
+        return Ok(());
+    };
+    protects_a_page(program, "nginx.conf", |command, folder, port, location| {
+        let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+        let paths = paths.map(|name| format!("{name}_temp_path {name};")).concat();
+        let server = format!("server {{ listen 127.0.0.1:{port};\n{location}}}");
+        let text = format!("daemon off; pid pid; events {{}} http {{ access_log off; {paths} {server} }}");
+        std::fs::write(folder.join("nginx.conf"), text)?;
+        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(folder);
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn traefik_protects_a_page_by_forward_auth() -> Result<()> {
+    let Some(program) = slow_program("traefik", "3.7.1")? else { return Ok(()) };
+    protects_a_page(program, "traefik.yml", |command, folder, port, text| {
+        std::fs::write(folder.join("routes.yml"), text)?;
+        command
+            .args(["--global.checknewversion=false", "--global.sendanonymoususage=false"])
+            .arg(format!("--entrypoints.web.address=127.0.0.1:{port}"))
+            .arg(format!("--providers.file.filename={}", folder.join("routes.yml").display()));
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn caddy_protects_a_page_by_forward_auth() -> Result<()> {
+    let Some(program) = slow_program("caddy", "2.11.2")? else { return Ok(()) };
+    protects_a_page(program, "Caddyfile", |command, folder, port, text| {
+        let options = "{\nadmin off\nauto_https off\npersist_config off\ndefault_bind 127.0.0.1\n}\n";
+        let site = text.replacen("127.0.0.1", &format!("http://127.0.0.1:{port}"), 1);
+        std::fs::write(folder.join("Caddyfile"), [options, site.as_str()].concat())?;
+        command.args(["run", "--config"]).arg(folder.join("Caddyfile"));
+        command.env("XDG_DATA_HOME", folder).env("XDG_CONFIG_HOME", folder);
+        Ok(())
+    })
+    .await
+}
+
+#[test]
+fn forward_auth_page_has_the_configurations_of_the_console() -> Result<()> {
+    let page = std::fs::read_to_string(folder().join("../docs/forward-auth.md"))?;
+    for file in ["traefik.yml", "Caddyfile", "nginx.conf", "envoy.yaml"] {
+        assert!(page.contains(&configuration(file)?), "{file}");
+    }
+    Ok(())
+}
+
+/// Returns a configuration as the console shows it for the example's client.
+fn configuration(file: &str) -> Result<String> {
+    let path = folder().join("../crates/console/src/admin/pages/clients/setup/proxies").join(file);
+    Ok(std::fs::read_to_string(path)?)
+}
+
+/// Returns a program from conda-forge, or skips the test.
+fn slow_program(name: &str, version: &str) -> Result<Option<PathBuf>> {
+    if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
+        skip("KEYRAFT_TEST_FULL is not set");
+        return Ok(None);
+    }
+    let program = conda_program(name, version)?;
+    if program.is_none() {
+        skip(&format!("neither {name} nor micromamba is installed"));
+    }
+    Ok(program)
+}
+
+/// Serves an application that shows some of its request headers, and returns its address.
+async fn application() -> Result<String> {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let address = listener.local_addr()?.to_string();
+    let router = Router::new().fallback(async |headers: HeaderMap| {
+        let values = ["remote-user", "remote-groups", "remote-email"].map(|name| {
+            headers.get_all(name).iter().filter_map(|value| value.to_str().ok()).collect::<String>()
+        });
+        axum::response::Html(format!("<main>{}</main>", values.join("|")))
+    });
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    Ok(address)
+}
+
+async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<()> {
+    let keyraft = Keyraft::start(KEYRAFT).await?;
+    if !keyraft.is_own() {
+        return Ok(());
+    }
+    let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
+    let realm = keyraft.realm("demo", json!({ "groups": [{ "id": "staff", "name": "staff" }] })).await?;
+    let alice = realm.person_with("alice", json!({ "groups": ["/staff"], "email": "" })).await?;
+    let profile = realm.path("/authentication/required-actions/VERIFY_PROFILE");
+    let off = json!({ "alias": "VERIFY_PROFILE", "providerId": "VERIFY_PROFILE", "enabled": false });
+    keyraft.admin(Method::PUT, &profile, Some(off)).await?;
+    // The server is on `localhost`, which makes the application another site.
+    let (port, folder) = (free_port()?, Child::folder("proxy")?);
+    let site = format!("http://127.0.0.1:{port}");
+    let attributes = json!({ "keyraft.forward-auth.enabled": "true", "keyraft.access.groups": "/staff" });
+    realm.client("wiki", json!({ "redirectUris": [format!("{site}/*")], "attributes": attributes })).await?;
+    let text = configuration(file)?
+        .replace("wiki.example.com", "127.0.0.1")
+        .replace("keyraft:8080", keyraft.url().trim_start_matches("http://"))
+        .replace("app:3000", &application().await?);
+    let mut command = Command::new(program);
+    setup(&mut command, &folder, port, &text)?;
+    let mut proxy = Child::start("proxy", folder, &mut command)?;
+    let anonymous = || keyraft.http().post(&site).header("remote-user", "root").body("text").send();
+    proxy.wait_until(async || anonymous().await.is_ok_and(|answer| answer.status() == 401)).await?;
+
+    let page = format!("{site}/a%20page?x=1&y=%2F");
+    browser.go(&page).await?;
+    browser.sign_in(&alice).await.with_context(|| proxy.log())?;
+    browser.arrive(&page).await.with_context(|| proxy.log())?;
+    assert_eq!(browser.text("main").await?, "alice|/staff|");
+    assert_eq!(browser.run("return document.cookie").await?, "");
+    let fetch = "return fetch('/api', { method: 'POST', body: 'text', headers: { 'Remote-User': 'root', \
+                 'Remote-Email': 'root@example.com' } }).then(async r => r.ok ? await r.text() : r.status)";
+    assert_eq!(browser.run(fetch).await?, "<main>alice|/staff|</main>", "{}", proxy.log());
+
+    let membership = realm.path(&format!("/users/{}/groups/staff", alice.id));
+    keyraft.admin(Method::DELETE, &membership, None).await?;
+    assert_eq!(browser.run(fetch).await?, 403);
+    browser.go(&page).await?;
+    browser.find("#kc-switch-user").await?;
+    keyraft.admin(Method::PUT, &membership, None).await?;
+
+    browser.go(&format!("{site}/_keyraft/sign-out")).await?;
+    browser.press("#kc-logout").await?;
+    browser.find("#password").await?;
+    Ok(())
+}
