@@ -27,6 +27,7 @@ mod server;
 mod settings;
 mod users;
 mod validation;
+mod webhooks;
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_core::transfer::{

@@ -13,7 +13,7 @@ use super::{
     plan::Plan,
     policies, providers, roles, schema, scopes,
     server::{Server, segment},
-    settings, users,
+    settings, users, webhooks,
 };
 
 /// The ID of an object that a dry pass would have created. Reading below it finds nothing.
@@ -82,6 +82,7 @@ impl<'a> Pass<'a> {
         actions::reconcile(self).await?;
         components::reconcile(self).await?;
         settings::reconcile(self).await?;
+        Box::pin(webhooks::reconcile(self)).await?;
         localization::reconcile(self).await
     }
 

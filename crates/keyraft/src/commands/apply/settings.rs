@@ -181,6 +181,7 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
         let prefixes = [
             realm_attribute::BROWSER_HEADER_PREFIX,
             IMAGE_DATA_PREFIX,
+            keyraft_core::realm::webhooks::attributes::PREFIX,
             "client-policies.",
             "webAuthnPolicy",
             realm_attribute::REUSABLE_OTP_CODE,
