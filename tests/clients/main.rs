@@ -26,6 +26,7 @@ mod recorder;
 mod saml;
 mod schemathesis;
 mod script;
+mod standard_webhooks;
 mod terraform;
 mod uma;
 mod x509;

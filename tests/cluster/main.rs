@@ -45,6 +45,7 @@ mod saml_libraries;
 mod saml_names;
 mod shop;
 mod versions;
+mod webhooks;
 
 use std::{
     collections::BTreeSet,

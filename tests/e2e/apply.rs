@@ -95,6 +95,29 @@ async fn branding_images_in_a_file_are_applied_once() -> Result<()> {
 }
 
 #[tokio::test]
+async fn webhooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-webhooks", json!({})).await?;
+    let stray = json!({"name": "Stray", "url": "https://crm.example.test", "types": ["*"], "enabled": false});
+    realm.create("/webhooks", stray).await?;
+    let mut wanted = json!({"realm": realm.name(), "attributes": {
+        "keyraft.webhook.crm.name": "CRM", "keyraft.webhook.crm.url": "https://crm.example.test",
+        "keyraft.webhook.crm.types": "user.login##user.logout", "keyraft.webhook.crm.enabled": "false",
+        "keyraft.webhook.crm.secret": "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
+    }});
+
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(good && said.contains("+ webhook CRM") && !said.contains("whsec_"), "{said}");
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(good && said.trim() == "Nothing to change.", "{said}");
+    wanted["attributes"]["keyraft.webhook.crm.types"] = json!("admin.*");
+    let (said, good) = apply(&keyraft, &wanted, &["--prune"]).await?;
+    let stored = keyraft.read(&realm.path("/webhooks")).await?;
+    assert!(good && stored[0]["types"] == json!(["admin.*"]) && stored[1].is_null(), "{said}\n{stored}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("wares");

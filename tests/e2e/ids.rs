@@ -73,8 +73,20 @@ impl Entities {
         things.insert("component", text(&read("/components".to_owned()).await?[0], "id")?);
         let image = format!(r#"<svg xmlns="http://www.w3.org/2000/svg" id="{}"></svg>"#, name("image"));
         things.insert("image", upload(realm, image).await?);
+        Self::lay_out_webhook(realm, &mut things).await?;
         things.extend([("user", user.id), ("client", shop.uuid), ("scope", scope)]);
         Ok(Self(things))
+    }
+
+    /// A disabled webhook with a test message, which the server has sent to itself.
+    async fn lay_out_webhook(realm: &Realm<'_>, things: &mut BTreeMap<&'static str, String>) -> Result<()> {
+        let url = format!("{}/no-receiver", realm.keyraft().url());
+        let webhook = json!({ "name": "one", "url": url, "types": ["*"], "enabled": false });
+        let id = realm.create("/webhooks", webhook).await?;
+        let sent =
+            realm.keyraft().admin(Method::POST, &realm.path(&format!("/webhooks/{id}/test")), None).await?;
+        things.extend([("webhook", id), ("message", text(&sent.json().await?, "id")?)]);
+        Ok(())
     }
 
     /// A resource, a scope and a policy of a client.
@@ -199,6 +211,8 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
         (_, "group-id" | "groupId") => "group",
         (_, "org-id") => "organization",
         ("images", "id") => "image",
+        ("webhooks", "id") => "webhook",
+        (_, "message-id") => "message",
         ("invitations", "id") => "invitation",
         (_, "client-scope-id" | "clientScopeId") => "scope",
         (_, "role-id") => "role",
@@ -301,6 +315,8 @@ async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
     let (flow, provider) = (things.get("flow name")?, things.get("provider")?);
     for path in [
         "/authentication/flows".to_owned(),
+        "/webhooks".to_owned(),
+        format!("/webhooks/{}/messages", things.get("webhook")?),
         format!("/authentication/flows/{flow}/executions"),
         format!("/authentication/config/{}", things.get("config")?),
         format!("/identity-provider/instances/{provider}"),

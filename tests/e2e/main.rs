@@ -115,6 +115,7 @@ mod transfer;
 mod unauthorized;
 mod user_profile;
 mod verifier;
+mod webhooks;
 
 use anyhow::Result;
 use keyraft_harness::Keyraft;

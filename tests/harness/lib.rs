@@ -43,6 +43,7 @@ mod skip;
 mod tools;
 mod visitor;
 mod webauthn_page;
+mod webhooks;
 
 pub use agent::{Agent, Answer, Form};
 pub use app::{App, Library, Metadata, More, PendingLogin, Rp, Tokens, Unreachable, fetch};
@@ -71,3 +72,4 @@ pub use skip::skip;
 pub use tools::{conda_program, find_program, folder, node_modules, python_with};
 pub use visitor::ClusterClient;
 pub use webauthn_page::WebAuthnPage;
+pub use webhooks::WebhookReceiver;

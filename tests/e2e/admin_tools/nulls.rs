@@ -13,7 +13,8 @@ use self::cases::Case;
 use super::{read, write};
 
 /// The fields whose values are random or the current time.
-const VOLATILE: [&str; 11] = [
+const VOLATILE: [&str; 12] = [
+    "previousSecretExpires",
     "rpt",
     "createdTimestamp",
     "createdDate",
@@ -50,6 +51,7 @@ impl<'a> Twin<'a> {
         let variables = vec![
             ("$EXECUTION", execution),
             ("$ORG_GROUP", group),
+            ("$WEBHOOK", realm.create("/webhooks", cases::webhook("probe")).await?),
             ("$CLIENT_ROLE", role),
             ("$REALM", name.to_owned()),
         ];

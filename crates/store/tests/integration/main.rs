@@ -16,3 +16,4 @@ mod server;
 mod sessions;
 mod statements;
 mod support;
+mod webhook_messages;

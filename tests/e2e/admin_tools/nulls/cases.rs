@@ -158,8 +158,15 @@ fn representation(class: &str, name: &str) -> Option<Value> {
             "username": name, "email": "u$N@example.com", "enabled": true, "attributes": {"a": ["$N"]},
             "credentials": [password],
         }),
+        "WebhookRepresentation" => webhook(name),
+        "WebhookRotationRepresentation" => json!({"gracePeriod": 0}),
         _ => return None,
     })
+}
+
+/// A disabled webhook.
+pub(super) fn webhook(name: &str) -> Value {
+    json!({"name": name, "url": "https://hooks.example.test/in", "types": ["user.login"], "enabled": false})
 }
 
 /// The class and body of a route whose description names no class, by its last literal segment.
@@ -211,6 +218,7 @@ fn path_of(template: &str) -> String {
         "{attr}" => "jwt.credential",
         "{type}" => "roles",
         "{org-id}" => "org",
+        "{id}" if within("/webhooks/") => "$WEBHOOK",
         "{group-id}" if within("/organizations/") => "$ORG_GROUP",
         "{alias}" if within("/required-actions/") => "UPDATE_PASSWORD",
         variable if variable.starts_with('{') => "probe",
