@@ -50,7 +50,9 @@ async fn brokered_login_starts_on_one_node_ends_on_another_and_is_not_replayed()
     saml::ServiceProvider::create(&realm, "wiki", attributes, json!({})).await?;
     let link = json!({ "identityProvider": "corp", "userId": "bob", "userName": "bob" });
     realm.person_with("bob", json!({ "federatedIdentities": [link] })).await?;
-    corp.endpoint.push_str("/clients/wiki");
+    // The provider addresses the public URL, whichever node the browser reaches.
+    corp.audience = format!("{}/realms/{}", nodes.in_public()?.url(), realm.name());
+    corp.endpoint = format!("{}/broker/corp/endpoint/clients/wiki", corp.audience);
     let response = corp.keys.sign(&corp.response(None, &corp.assertion(None, "bob", &[])))?;
     let mut form = saml::post_form(&corp.endpoint, &response, None)?;
     for (place, status) in [(1, 200), (2, 400)] {
