@@ -33,6 +33,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
 };
+use keyraft_crypto::client_certificate::{ClientCertificate, MAX_CHAIN, Source, TrustStore};
 use keyraft_web::{guard, hostname::IpRange, layers::Encrypted};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -78,6 +79,8 @@ const TLS_HANDSHAKE: u8 = 22;
 pub(crate) struct Protocols {
     /// Present for HTTPS.
     pub tls: Option<TlsAcceptor>,
+    /// The CAs of client certificates.
+    pub client_trust: Arc<TrustStore>,
     /// Whether an HTTPS listener serves plain HTTP too.
     pub allows_plain: bool,
     /// The peers whose connections start with a PROXY protocol header.
@@ -189,9 +192,16 @@ impl Connection {
         };
         let exchange = Exchange::default();
         let stream = Lingering::new(stream, exchange.clone());
-        let Some(tls) = tls else { return self.serve_http(stream, exchange, false).await };
+        let Some(tls) = tls else { return self.serve_http(stream, exchange, false, None).await };
         match tokio::time::timeout_at(deadline, tls.accept(stream)).await {
-            Ok(Ok(stream)) => self.serve_http(stream, exchange, true).await,
+            Ok(Ok(stream)) => {
+                let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| {
+                    let chain = chain.iter().take(MAX_CHAIN).map(|der| der.to_vec()).collect();
+                    ClientCertificate::new(chain, Source::Handshake, Arc::clone(&self.protocols.client_trust))
+                        .ok()
+                });
+                self.serve_http(stream, exchange, true, certificate).await;
+            }
             Ok(Err(error)) => tracing::debug!(peer = %self.peer, "no TLS handshake: {error}"),
             Err(_) => tracing::debug!(peer = %self.peer, "the TLS handshake timed out"),
         }
@@ -215,6 +225,7 @@ impl Connection {
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         exchange: Exchange,
         encrypted: bool,
+        certificate: Option<ClientCertificate>,
     ) {
         let Self { peer, router, stop, timeouts, activity, protocols } = self;
         let (stream, requests) = (Metered { stream, activity: activity.clone() }, activity.clone());
@@ -236,6 +247,9 @@ impl Connection {
             request.extensions_mut().insert(ConnectInfo(peer));
             if encrypted {
                 request.extensions_mut().insert(Encrypted);
+            }
+            if let Some(certificate) = &certificate {
+                request.extensions_mut().insert(certificate.clone());
             }
             let router = router.clone();
             async move {

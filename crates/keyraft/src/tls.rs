@@ -3,6 +3,8 @@
 //! Renewing a certificate must not require a restart. If the files do not match, as in the middle of a renewal, the old
 //! pair stays in use and the reload is retried.
 
+mod client_auth;
+
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -22,6 +24,7 @@ use rustls::{
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 
+pub(crate) use self::client_auth::{ClientAuth, Verifier};
 use crate::shutdown::Stop;
 
 /// The interval at which the files are checked for changes.
@@ -69,15 +72,19 @@ pub(crate) struct Certificate {
 }
 
 impl Certificate {
-    /// Reads the certificate and creates the acceptor that serves it.
+    /// Reads the certificate and creates the acceptor that serves it. With `clients`, it asks for their certificates.
     ///
     /// # Errors
     /// Fails if a file is unreadable or not PEM, or if the key does not match the certificate.
-    pub(crate) fn open(tls: Tls<'_>) -> anyhow::Result<(Arc<Self>, TlsAcceptor)> {
+    pub(crate) fn open(tls: Tls<'_>, clients: Option<Verifier>) -> anyhow::Result<(Arc<Self>, TlsAcceptor)> {
         let current = watch::Sender::new(Arc::new(read(tls.certificate, tls.key)?));
         let certificate = Arc::new(Self { files: [tls.certificate.to_owned(), tls.key.to_owned()], current });
         let resolver = Arc::clone(&certificate) as Arc<dyn ResolvesServerCert>;
-        let mut config = tls.builder()?.with_no_client_auth().with_cert_resolver(resolver);
+        let builder = match clients {
+            Some(verifier) => tls.builder()?.with_client_cert_verifier(Arc::new(verifier)),
+            None => tls.builder()?.with_no_client_auth(),
+        };
+        let mut config = builder.with_cert_resolver(resolver);
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok((certificate, TlsAcceptor::from(Arc::new(config))))
     }

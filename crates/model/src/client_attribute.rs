@@ -89,5 +89,8 @@ crate::names::attribute_keys! {
     USE_JWKS_STRING = "use.jwks.string",
     USE_JWKS_URL = "use.jwks.url",
     USE_REFRESH_TOKENS = "use.refresh.tokens",
+    X509_ALLOW_REGEX = "x509.allow.regex.pattern.comparison",
+    X509_CASUBJECTDN = "x509.casubjectdn",
+    X509_SELF_SIGNED = "keyraft.x509.self-signed",
     X509_SUBJECTDN = "x509.subjectdn",
 }

@@ -103,6 +103,7 @@ async fn authenticate(
     let view = oidc.core.sessions.view().await?;
     let token = oidc.signatures.verify(kind, &realm, &origin.issuer(&realm.settings), presented, view.now());
     let token = token.map_err(|cause| rejected(&cause))?;
+    crate::mtls::confirm(&token, origin).map_err(|cause| rejected(&cause))?;
     let live = match live::check(oidc, &realm, &view, &token).await {
         Ok(live) => live,
         Err(Inactive::Failure(error)) => return Err(error.into()),

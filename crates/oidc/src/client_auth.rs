@@ -4,6 +4,7 @@
 //! and malformed client ids all get the same error.
 
 mod assertion;
+mod certificate;
 mod federated;
 mod flow;
 pub(crate) mod issued;
@@ -51,6 +52,9 @@ pub enum ClientAuthError {
     /// The assertion is invalid.
     #[error("client assertion: {0}")]
     Assertion(#[from] AssertionError),
+    /// The client's TLS certificate breaks this rule. The caller gets the same error as for an unknown client.
+    #[error("client certificate {0}")]
+    Certificate(&'static str),
     /// The database or the cluster is unavailable.
     #[error("something behind us failed")]
     Failure(#[from] keyraft_core::Error),
@@ -65,6 +69,7 @@ impl ClientAuthError {
             Self::WrongCredentials => "invalid_client_credentials".to_owned(),
             Self::WrongProtocol
             | Self::NotServed(_)
+            | Self::Certificate(_)
             | Self::WrongMethod(_)
             | Self::AssertionMissing
             | Self::Assertion(_)
@@ -75,7 +80,7 @@ impl ClientAuthError {
     /// Returns the error response for every endpoint except introspection.
     pub fn error_response(&self) -> ErrorResponse {
         match self {
-            Self::NoClient | Self::Disabled | Self::NotServed(_) => {
+            Self::NoClient | Self::Disabled | Self::NotServed(_) | Self::Certificate(_) => {
                 ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, GENERIC)
             }
             Self::WrongCredentials => {
@@ -170,8 +175,13 @@ pub async fn authenticate(
         },
     };
     let client = find(oidc, req, presented.client_id).await?;
-    verify(&client, &presented, req.origin.at)?;
-    Ok(client)
+    if !client.client.public_client && client.client.client_authenticator_type == "client-x509" {
+        // Boxed: keys may have to be fetched.
+        Box::pin(certificate::verify(oidc, req, &client.client)).await?;
+    } else {
+        verify(&client, &presented, req.origin.at)?;
+    }
+    if client.client.is_openid_connect() { Ok(client) } else { Err(ClientAuthError::WrongProtocol) }
 }
 
 /// Returns the enabled client with this id, if the realm's flow allows its authenticator.
@@ -192,9 +202,9 @@ fn verify(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result
         match client.client_authenticator_type.as_str() {
             "client-secret" | "" => secret::verify(client, presented).and(secret::check_age(client, now))?,
             "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
-            // X.509 certificates are not supported, and `federated-jwt` accepts no secret.
+            // `federated-jwt` accepts no secret.
             other => return Err(ClientAuthError::NotServed(other.to_owned())),
         }
     }
-    if client.is_openid_connect() { Ok(()) } else { Err(ClientAuthError::WrongProtocol) }
+    Ok(())
 }

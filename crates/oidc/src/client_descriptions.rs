@@ -116,7 +116,7 @@ fn authenticator(method: &str) -> &'static str {
         "none" => "none",
         "client_secret_jwt" => "client-secret-jwt",
         "private_key_jwt" => "client-jwt",
-        "tls_client_auth" => "client-x509",
+        "tls_client_auth" | "self_signed_tls_client_auth" => "client-x509",
         _ => "client-secret",
     }
 }
@@ -147,6 +147,12 @@ fn attributes(metadata: &JsonObject, names_grants: bool) -> Value {
             let named = grants.is_some_and(|grants| grants.iter().any(|other| other == grant));
             put(attribute, named.to_string());
         }
+    }
+    if text("tls_client_auth_subject_dn").is_some() {
+        put(client_attribute::X509_ALLOW_REGEX, "false".to_owned());
+    }
+    if text("token_endpoint_auth_method") == Some("self_signed_tls_client_auth") {
+        put(client_attribute::X509_SELF_SIGNED, "true".to_owned());
     }
     if let Some(address) = text("jwks_uri") {
         put(client_attribute::USE_JWKS_URL, "true".to_owned());

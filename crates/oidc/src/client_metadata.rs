@@ -109,6 +109,7 @@ fn attributes() -> Vec<&'static str> {
         client_attribute::REQUEST_URIS,
         client_attribute::USE_JWKS_STRING,
         client_attribute::USE_JWKS_URL,
+        client_attribute::X509_SELF_SIGNED,
     ];
     tables.map(|(_, attribute)| attribute).chain(others).collect()
 }

@@ -1,6 +1,6 @@
 //! Runs the realm's client policies on protocol requests and reports their violations.
 
-use http::HeaderName;
+use http::{HeaderName, StatusCode};
 use keyraft_core::realm::client_policies::{Context, Effects, Event, Parameters, Violation};
 use keyraft_crypto::jose;
 use keyraft_model::{Client, EventType};
@@ -8,7 +8,7 @@ use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::error_response::ErrorResponse;
 use crate::realm_request::RealmRequest;
-use crate::{Oidc, events};
+use crate::{Oidc, events, mtls};
 
 const DPOP: HeaderName = HeaderName::from_static("dpop");
 
@@ -17,13 +17,20 @@ pub(crate) struct PolicyCheck<'a> {
     req: &'a RealmRequest,
     client: &'a Client,
     params: &'a Params,
+    /// The access token of a request that has it in a header.
+    token: Option<&'a str>,
     /// The effects of the executors that have run so far.
     pub(crate) effects: Effects,
 }
 
 impl<'a> PolicyCheck<'a> {
     pub(crate) fn new(req: &'a RealmRequest, client: &'a Client, params: &'a Params) -> Self {
-        Self { req, client, params, effects: Effects::default() }
+        Self { req, client, params, token: None, effects: Effects::default() }
+    }
+
+    /// Sets the access token that the request is about.
+    pub(crate) fn with_token(self, token: &'a str) -> Self {
+        Self { token: Some(token), ..self }
     }
 
     /// Whether the realm has policies. If not, the caller need not prepare an event.
@@ -43,7 +50,16 @@ impl<'a> PolicyCheck<'a> {
         let parameters: Vec<_> = self.params.iter().collect();
         let proof =
             self.req.headers.get(DPOP).and_then(|proof| jose::decode_unverified(proof.to_str().ok()?).ok());
+        // The endpoint verifies the token, before or after the policies.
+        let token = match event {
+            Event::Refresh | Event::Logout => self.params.get("refresh_token"),
+            Event::Revocation => self.params.get("token"),
+            _ => self.token,
+        };
+        let token = token.and_then(|token| jose::decode_unverified(token).ok());
         let cx = Context {
+            certificate: mtls::presented(&self.req.origin),
+            token_certificate: token.as_ref().map(|token| mtls::bound(&token.claims).unwrap_or_default()),
             proof_algorithm: proof.as_ref().map(|proof| proof.header.alg()),
             scope,
             issuer: &self.req.issuer,
@@ -71,14 +87,24 @@ pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
         ErrorCode::InvalidRequestUri,
         ErrorCode::InvalidScope,
         ErrorCode::InvalidToken,
+        ErrorCode::NotAllowed,
         ErrorCode::ServerError,
     ];
     codes.into_iter().find(|code| code.as_str() == violation.error).unwrap_or(ErrorCode::InvalidRequest)
 }
 
+/// The HTTP status of a violation. Only a token without its certificate is `not_allowed`.
+pub(crate) fn status(violation: &Violation) -> StatusCode {
+    if violation.error == ErrorCode::NotAllowed.as_str() {
+        StatusCode::UNAUTHORIZED
+    } else {
+        StatusCode::BAD_REQUEST
+    }
+}
+
 /// The JSON error response.
 pub(crate) fn error_response(violation: &Violation) -> ErrorResponse {
-    ErrorResponse::bad_request(error_code(violation), violation.description.clone())
+    ErrorResponse::new(status(violation), error_code(violation), violation.description.clone())
 }
 
 /// Emits the error event of type `kind`.

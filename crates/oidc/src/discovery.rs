@@ -65,6 +65,10 @@ pub(crate) fn serve(
         scopes: &scopes,
         registration: req.realm.registration_allowed,
     });
+    if let Some(base) = &req.origin.mutual_tls {
+        let realm_url = format!("{base}/realms/{}", keyraft_web::extract::segment(&req.realm.name));
+        document.mtls_endpoint_aliases = keyraft_wire::oidc::discovery::MtlsAliases::below(&realm_url);
+    }
     let features = oidc.core.features();
     let switched = [
         (GrantType::UmaTicket, features.authorization),

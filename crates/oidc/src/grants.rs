@@ -168,6 +168,8 @@ pub enum GrantError {
     #[error(transparent)]
     Ciba(#[from] CibaGrantError),
     #[error(transparent)]
+    Binding(#[from] crate::mtls::BindingError),
+    #[error(transparent)]
     Exchange(#[from] ExchangeError),
     #[error(transparent)]
     Jwt(#[from] JwtGrantError),
@@ -233,6 +235,7 @@ impl GrantError {
             Self::ResourceInvalid | Self::ResourceMismatch => ErrorCode::InvalidTarget,
             Self::ConsentGone | Self::ConsentMissing(_) | Self::Scope(_) => ErrorCode::InvalidScope,
             Self::Ciba(error) => error.code(),
+            Self::Binding(error) => return error.error_response(),
             Self::Exchange(error) => return error.error_response(),
             Self::UserCertificate(refusal, _) => return crate::direct_grant::x509::error_response(refusal),
             Self::Failure(error) => return ErrorResponse::failure(error),

@@ -80,6 +80,7 @@ impl IntrospectionError {
                 error @ (ClientAuthError::NoClient
                 | ClientAuthError::Disabled
                 | ClientAuthError::NotServed(_)
+                | ClientAuthError::Certificate(_)
                 | ClientAuthError::AssertionMissing
                 | ClientAuthError::WrongProtocol
                 | ClientAuthError::Assertion(_)

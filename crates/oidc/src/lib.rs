@@ -44,6 +44,7 @@ mod live;
 pub mod local_client;
 mod logout;
 pub mod mappers;
+pub mod mtls;
 mod notes;
 mod pages;
 mod par;

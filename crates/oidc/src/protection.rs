@@ -9,9 +9,6 @@ use crate::tokens::GrantedScopes;
 /// A configured protection that cannot be applied. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unprotected {
-    /// A setting of the client.
-    #[error("The client's setting {1} is not part of this release, so it gets no {0}")]
-    Setting(Protected, &'static str),
     /// An encryption algorithm of the client.
     #[error(transparent)]
     Algorithm(#[from] UnsupportedAlgorithm),
@@ -28,9 +25,8 @@ pub(crate) enum Unprotected {
 /// # Errors
 /// [`Unprotected`], with the first thing that is missing.
 pub(crate) fn check(realm: &RealmView, client: &ClientView, scope: Option<&str>) -> Result<(), Unprotected> {
-    check_setting(client, Protected::AccessToken)?;
     if scope::is_openid(scope) {
-        check_setting(client, Protected::IdToken)?;
+        token_protection::encryption(&client.client, Protected::IdToken)?;
     }
     check_mappers(realm, client, scope)
 }
@@ -51,14 +47,4 @@ pub(crate) fn check_mappers(
         Some(mapper) => Err(Unprotected::Mapper(mapper.name.clone(), mapper.protocol_mapper.clone())),
         None => Ok(()),
     }
-}
-
-/// Rejects the output if a client setting requires an unimplemented protection for it.
-///
-/// # Errors
-/// [`Unprotected::Setting`], [`Unprotected::Algorithm`].
-fn check_setting(client: &ClientView, wanted: Protected) -> Result<(), Unprotected> {
-    token_protection::encryption(&client.client, wanted)?;
-    let missing = token_protection::unbuilt(&client.client).find(|(what, _)| *what == wanted);
-    missing.map_or(Ok(()), |(what, setting)| Err(Unprotected::Setting(what, setting)))
 }

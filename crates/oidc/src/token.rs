@@ -28,6 +28,7 @@ use crate::encryption;
 use crate::error_response::{ErrorResponse, json, no_store};
 use crate::grants::token_exchange::{ExchangeError, legacy};
 use crate::grants::{self, GrantError};
+use crate::mtls;
 use crate::protection::{self, Unprotected};
 use crate::realm_request::RealmRequest;
 use crate::tokens::issue::{self, IssueError, TokenSet};
@@ -186,6 +187,10 @@ pub(crate) async fn admit(
     if key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         return Err(ProofError::Missing.into());
     }
+    // Checked before a code is consumed. A refresh token is compared with the certificate instead.
+    if grant != GrantType::RefreshToken {
+        mtls::require(&client.client, &req.origin).map_err(GrantError::from)?;
+    }
     Ok((key, check))
 }
 
@@ -230,6 +235,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     about.get_or_init(|| authorization.user.user.id.clone());
     policies::after_grant(&mut check, grant, &authorization.scope)?;
     let target = Arc::clone(authorization.target().unwrap_or(client));
+    mtls::require(&target.client, &req.origin).map_err(GrantError::from)?;
     protection::check_mappers(&req.realm, &target, Some(&authorization.scope))?;
     let reloaded = cx.request_for(&authorization.user).await?;
     let req = reloaded.as_deref().unwrap_or(req);

@@ -33,6 +33,7 @@ use crate::{
     events::{details, event},
     interaction_id,
     live::{self, ActiveToken, Inactive},
+    mtls,
     protection::Unprotected,
     realm_request::RealmRequest,
     tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, verify::Kind},
@@ -59,6 +60,8 @@ enum UserinfoError {
     Lightweight,
     #[error(transparent)]
     Unprotected(Unprotected),
+    #[error(transparent)]
+    Binding(#[from] mtls::BindingError),
     #[error("Invalid organization")]
     NotInOrganization,
     #[error("Invalid origin")]
@@ -89,6 +92,7 @@ impl UserinfoError {
             }
             Self::Invalid
             | Self::Lightweight
+            | Self::Binding(_)
             | Self::Unprotected(_)
             | Self::Inactive(
                 Inactive::Revoked(_)
@@ -99,7 +103,7 @@ impl UserinfoError {
                 | Inactive::NoSession,
             ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
             Self::Policy(violation, _) => {
-                (StatusCode::BAD_REQUEST, Some((violation.error, self.to_string())))
+                (crate::client_policies::status(violation), Some((violation.error, self.to_string())))
             }
             Self::NotOpenId => (StatusCode::FORBIDDEN, Some(("insufficient_scope", self.to_string()))),
             Self::Ambiguous => {
@@ -169,6 +173,7 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
                 let error_name = match &error {
                     UserinfoError::Inactive(Inactive::NoSession) => "user_session_not_found",
                     UserinfoError::Inactive(Inactive::NotAdmitted(_)) => "access_denied",
+                    UserinfoError::Binding(error) => error.event_error(),
                     UserinfoError::Policy(violation, _) => violation.error,
                     _ => "invalid_token",
                 };
@@ -225,6 +230,7 @@ async fn answer(
     if !scope::contains(granted, scope::OPENID) {
         return Err(UserinfoError::NotOpenId);
     }
+    mtls::confirm_for(&live.client.client, &token, &req.origin)?;
     if token.is_lightweight()
         && !live.client.client.is_attribute(client_attribute::ALLOW_USERINFO_WITH_LIGHTWEIGHT_ACCESS_TOKEN)
     {
@@ -233,6 +239,7 @@ async fn answer(
     // The token's `scope` leaves out hidden scopes, which conditions may name.
     let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
     PolicyCheck::new(req, &live.client.client, &Params::default())
+        .with_token(presented)
         .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
         .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
     // A response that must be encrypted is not sent in clear text, even for a token from before that setting.

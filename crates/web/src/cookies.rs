@@ -247,6 +247,7 @@ mod tests {
             root: String::new(),
             at: keyraft_model::UnixMs(0),
             user_agent: None,
+            mutual_tls: None,
             client_certificate: None,
         });
         CookieJar::read(&headers, &origin, &Realm { name: "shop & co".into(), ..Realm::default() })

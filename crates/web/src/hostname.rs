@@ -11,8 +11,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 use http::{HeaderMap, Uri, header};
+use keyraft_crypto::client_certificate::ClientCertificate;
 use url::Url;
 
+use crate::client_certificate::Lookup;
 use crate::extract::{OriginInfo, RequestOrigin};
 use crate::time;
 
@@ -35,6 +37,10 @@ pub struct Hostname {
     pub trusted: Vec<IpRange>,
     /// The path prefix of all routes: empty, or like `/auth` without a trailing slash.
     pub relative_path: String,
+    /// The base URL of the endpoints that ask for a client certificate, where it differs.
+    pub mutual_tls: Option<Url>,
+    /// The header in which trusted proxies pass on client certificates.
+    pub certificate_lookup: Option<Lookup>,
 }
 
 /// The headers in which a proxy reports the original request.
@@ -102,7 +108,12 @@ impl Hostname {
         let path = self.relative_path.trim_end_matches('/');
         let seen = host
             .map(|host| [scheme, "://", without_default_port(&host, scheme), &proxied.prefix, path].concat());
+        let mutual_tls = self.mutual_tls.as_ref().map(|url| with_path(url, path));
+        let is_alias =
+            mutual_tls.as_deref().is_some_and(|url| seen.as_deref().map(authority) == Some(authority(url)));
         let backchannel = match (self.backchannel_dynamic, &seen) {
+            // Client assertions and `DPoP` proofs may then name the alias.
+            _ if is_alias => mutual_tls.clone(),
             (true, Some(seen)) => Some(seen.clone()),
             (true, None) => return Err(OriginError::BadHost),
             (false, _) => None,
@@ -124,8 +135,20 @@ impl Hostname {
             root,
             at,
             user_agent,
+            mutual_tls,
             client_certificate: None,
         })
+    }
+
+    /// Returns the caller's certificate. With a lookup, that of the handshake is the proxy's own and never counts.
+    pub(crate) fn client_certificate(
+        &self,
+        headers: &HeaderMap,
+        peer: IpAddr,
+        of_handshake: Option<ClientCertificate>,
+    ) -> Option<ClientCertificate> {
+        let Some(lookup) = &self.certificate_lookup else { return of_handshake };
+        self.trusted.iter().any(|range| range.contains(peer)).then(|| lookup.read(headers)).flatten()
     }
 
     fn proxy_info(&self, headers: &HeaderMap, peer: IpAddr) -> ProxyInfo {
@@ -275,6 +298,11 @@ fn without_port(host: &str) -> &str {
 
 fn on_port_of(name: &str, requested: &str) -> String {
     [name, &requested[without_port(requested).len()..]].concat()
+}
+
+/// The host and port of a base URL.
+fn authority(base: &str) -> &str {
+    base.split('/').nth(2).unwrap_or_default()
 }
 
 /// The path of a base URL, as browsers see it.

@@ -244,7 +244,9 @@ impl<R: RealmSource> Kit<R> {
         }
         let origin = self.hostname.resolve(request.uri(), request.headers(), peer, tls);
         let mut origin = origin.map_err(|_| Box::new(failure::bad_host()))?;
-        origin.client_certificate = request.extensions_mut().remove();
+        let of_handshake = request.extensions_mut().remove();
+        origin.client_certificate =
+            self.hostname.client_certificate(request.headers(), peer.ip(), of_handshake);
         request.extensions_mut().insert(RequestOrigin::from(origin));
         request.extensions_mut().insert(id);
         Ok(request)

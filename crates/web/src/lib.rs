@@ -8,6 +8,7 @@
 pub mod accept;
 pub mod assets;
 pub mod body;
+pub mod client_certificate;
 pub mod cookies;
 pub mod csrf;
 pub mod device;

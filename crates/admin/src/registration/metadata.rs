@@ -36,7 +36,9 @@ pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
     let method = body::text(metadata, "token_endpoint_auth_method");
     let is_known = method.is_none_or(|method| METHODS.iter().any(|(known, _)| *known == method));
     let has = |name: &str| metadata.get(name).is_some_and(|value| !value.is_null());
-    let is_keyless = method == Some("private_key_jwt") && !has("jwks") && !has("jwks_uri");
+    let is_keyless = matches!(method, Some("private_key_jwt" | "self_signed_tls_client_auth"))
+        && !has("jwks")
+        && !has("jwks_uri");
     let responses = metadata.get("response_types").and_then(Value::as_array).into_iter().flatten();
     let mut words = responses.filter_map(Value::as_str).flat_map(str::split_whitespace);
     let are_known = words.all(|word| ["code", "none", "token", "id_token"].contains(&word));
@@ -93,7 +95,7 @@ pub(super) fn client(
     let text = |attribute: &str| client.attribute(attribute).map(|text| json!(text));
     let is_on = |attribute: &str| Some(json!(client.is_attribute(attribute)));
     let method = method(client);
-    let has_secret = client.is_confidential() && method != "tls_client_auth";
+    let has_secret = client.is_confidential() && !method.ends_with("tls_client_auth");
     let secret = client.secret.as_deref().filter(|_| has_secret);
     put("redirect_uris", Some(json!(client.redirect_uris)));
     put("token_endpoint_auth_method", Some(json!(method)));
@@ -166,6 +168,9 @@ fn method(client: &Client) -> &str {
         return "none";
     }
     let authenticator = client.client_authenticator_type.as_str();
+    if authenticator == "client-x509" && client.is_attribute(client_attribute::X509_SELF_SIGNED) {
+        return "self_signed_tls_client_auth";
+    }
     let only = client
         .attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD)
         .filter(|_| authenticator == "client-secret");

@@ -1,7 +1,7 @@
-//! Reads the client settings that require token binding or encryption.
+//! Reads the client settings that require encryption.
 //!
-//! Issuing a bearer token instead of a bound one, or a readable token instead of an encrypted one, would weaken the
-//! client's policy. A client whose setting cannot be honoured gets no token, and the error names the setting.
+//! Issuing a readable token instead of an encrypted one would weaken the client's policy. A client whose setting
+//! cannot be honoured gets no token, and the error names the setting.
 
 use std::{fmt, str::FromStr};
 
@@ -11,8 +11,6 @@ use keyraft_model::{Client, client_attribute};
 /// The token or response that a setting protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protected {
-    /// Certificate-bound access tokens (RFC 8705).
-    AccessToken,
     /// Encrypted ID tokens (OpenID Connect Core 10.2).
     IdToken,
     /// Encrypted userinfo responses (OpenID Connect Core 5.3.2).
@@ -24,7 +22,6 @@ pub enum Protected {
 impl fmt::Display for Protected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::AccessToken => "tokens",
             Self::IdToken => "ID tokens",
             Self::Userinfo => "userinfo",
             Self::AuthorizationResponse => "signed authorization responses",
@@ -60,12 +57,6 @@ pub struct UnsupportedAlgorithm {
     output: Protected,
     setting: &'static str,
     algorithm: String,
-}
-
-/// Returns the client's settings that require an unsupported protection, with their names.
-pub fn unbuilt(client: &Client) -> impl Iterator<Item = (Protected, &'static str)> {
-    let name = client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS;
-    client.is_attribute(name).then_some((Protected::AccessToken, name)).into_iter()
 }
 
 /// Returns the algorithms that encrypt an output; `None` if the client wants it unencrypted.
@@ -106,7 +97,6 @@ mod tests {
     fn enabled_unsupported_protections_are_named() {
         let mut client = Client::default();
         for (name, value) in [
-            ("tls.client.certificate.bound.access.tokens", "true"),
             ("id.token.encrypted.response.alg", ""),
             ("user.info.encrypted.response.alg", "RSA1_5"),
             ("authorization.encrypted.response.alg", "RSA-OAEP"),
@@ -114,10 +104,8 @@ mod tests {
             client.attributes.insert(name.to_owned(), value.to_owned());
         }
 
-        let found: Vec<_> = unbuilt(&client).collect();
         let refused = unsupported_algorithms(&client);
 
-        assert_eq!(found, [(Protected::AccessToken, "tls.client.certificate.bound.access.tokens")]);
         assert_eq!(refused.len(), 1);
         assert_eq!((refused[0].output, refused[0].algorithm.as_str()), (Protected::Userinfo, "RSA1_5"));
         assert_eq!(encryption(&client, Protected::IdToken).unwrap(), None);

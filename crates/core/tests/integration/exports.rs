@@ -269,21 +269,17 @@ async fn unknown_fields_round_trip_at_every_depth_and_are_reported() {
 async fn unsupported_protections_come_first_in_the_import_report() {
     let server = Fixture::open().await;
     let policies = json!([{"name": "strict", "enabled": true, "profiles": ["fapi-1-advanced"],
-                           "conditions": [{"condition": "any-client"}]}]);
+                           "conditions": [{"condition": "acme-condition"}]}]);
     let representation = json!({
         "realm": "r", "clientPolicies": {"policies": policies},
         "clients": [{"clientId": "bank", "clientAuthenticatorType": "client-x509", "rootUrl": "https://${APP_HOST}",
-                     "attributes": {"tls.client.certificate.bound.access.tokens": "true"}}]
+                     "attributes": {"tls.client.certificate.bound.access.tokens": "true", "oid4vci.enabled": "true"}}]
     });
 
     let report = server.import(representation).await;
 
-    assert!(
-        report.unbuilt[0].contains("\"bank\": tls.client.certificate.bound.access.tokens"),
-        "{:#?}",
-        report.unbuilt
-    );
-    assert!(report.unbuilt[1].contains("\"strict\"") && report.unbuilt[1].contains("holder-of-key-enforcer"));
+    assert!(report.unbuilt[0].contains("\"bank\": oid4vci.enabled"), "{:#?}", report.unbuilt);
+    assert!(report.unbuilt[1].contains("\"strict\"") && report.unbuilt[1].contains("acme-condition"));
     assert_eq!(report.literals, ["$.clients[0].rootUrl: ${APP_HOST}"]);
 }
 
@@ -310,7 +306,7 @@ async fn import_report_separates_refusing_from_ignored_settings() {
         "realm": "r", "passwordPolicy": "length(8) and passwordBlacklist(x.txt) and foo(3)",
         "eventsListeners": ["jboss-logging", "kafka"], "clientAuthenticationFlow": "strict",
         "authenticationFlows": [{"alias": "strict", "providerId": "client-flow", "topLevel": true,
-            "authenticationExecutions": [{"authenticator": "client-x509", "requirement": "REQUIRED"}]}],
+            "authenticationExecutions": [{"authenticator": "acme-proof", "requirement": "REQUIRED"}]}],
         "components": {"org.keycloak.keys.KeyProvider": [{"name": "k", "providerId": "java-keystore"}]},
         "clients": [{"clientId": "c", "protocolMappers": [
             {"name": "m", "protocol": "openid-connect", "protocolMapper": "script-x.js"}]}],
@@ -324,7 +320,7 @@ async fn import_report_separates_refusing_from_ignored_settings() {
         lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))
     };
     assert!(
-        says(&report.unbuilt, &["linked", "client-x509", "foo(3)", "passwordBlacklist(x.txt)"]),
+        says(&report.unbuilt, &["linked", "acme-proof", "foo(3)", "passwordBlacklist(x.txt)"]),
         "{report}"
     );
     assert!(says(&report.ignored, &["java-keystore", "kafka", "script-x.js"]), "{report}");

@@ -13,9 +13,7 @@ use keyraft_core::realm::{
         required_actions::ACTIONS, saml_client, validators::VALIDATORS,
     },
     support::Support,
-    token_protection,
 };
-use keyraft_model::Client;
 use serde_json::{Value, json};
 
 use crate::exports::Fixture;
@@ -82,12 +80,6 @@ fn settings_of_realms_and_clients_are_each_declared_once() {
 fn settings_registries_agree_with_the_code_that_refuses() {
     for provider in ACTIONS {
         assert_eq!(provider.support == Support::Run, Action::parse(provider.id).is_some(), "{}", provider.id);
-    }
-    let all = client::ATTRIBUTES.iter().flat_map(|group| group.names);
-    let attributes = all.map(|name| ((*name).to_owned(), "true".to_owned())).collect();
-    for (_, name) in token_protection::unbuilt(&Client { attributes, ..Client::default() }) {
-        let support = Settings::find(client::ATTRIBUTES, name).map(|group| group.support);
-        assert_eq!(support, Some(Support::Refuses), "{name}");
     }
 }
 

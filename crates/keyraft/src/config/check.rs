@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use keyraft_crypto::seal::MasterKeys;
 
-use super::{Config, Mode, PublicUrl, check_cluster, problem::Problem};
+use super::{Config, Mode, PublicUrl, check_cluster, mtls, problem::Problem};
 
 /// Collects the problems that apply in every mode.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
@@ -19,6 +19,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     check_cluster::check(config, problems);
     check_proxy(config, problems, warnings);
     check_tls(config, problems);
+    mtls::check(config, problems, warnings);
 }
 
 fn check_proxy(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
@@ -27,7 +28,7 @@ fn check_proxy(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<
             "is set together with proxy.headers: behind a TCP proxy, clients could forge the headers";
         problems.push(Problem::new("proxy.protocol_enabled", message, "Keep the one that the proxy uses."));
     }
-    if !config.proxy.is_on() && !config.proxy.trusted_addresses.is_empty() {
+    if !config.proxy.is_on() && !config.mtls.reads_header() && !config.proxy.trusted_addresses.is_empty() {
         warnings.push(
             "proxy.trusted_addresses has no effect without proxy.headers or proxy.protocol_enabled".into(),
         );
@@ -164,6 +165,7 @@ fn check_ports(config: &Config, problems: &mut Vec<Problem>) {
     if config.https.is_on() {
         ports.push(("https.port", config.https.port));
     }
+    ports.extend(config.mtls.port.map(|port| ("mtls.port", port)));
     if config.management.is_on() {
         ports.push(("management.port", config.management.port));
     }

@@ -99,8 +99,11 @@ impl Config {
             Some(PublicUrl::Host(name)) if follow_host => Some(name.clone()),
             _ => None,
         };
+        let frontend = self.frontend().filter(|_| host.is_none());
         keyraft_web::Hostname {
-            frontend: self.frontend().filter(|_| host.is_none()),
+            mutual_tls: self.mtls.alias_url(frontend.as_ref()),
+            certificate_lookup: self.mtls.header_lookup(&self.client_trust),
+            frontend,
             host,
             admin: self.hostname.admin.clone(),
             follow_host,

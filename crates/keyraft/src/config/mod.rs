@@ -16,6 +16,7 @@ mod http;
 mod keycloak;
 mod log;
 mod management;
+mod mtls;
 mod outbound;
 mod password_policy;
 mod problem;
@@ -33,6 +34,7 @@ mod unknown;
 use std::sync::Arc;
 
 use keyraft_core::services::outbound::Egress;
+use keyraft_crypto::client_certificate::TrustStore;
 use rustls::pki_types::CertificateDer;
 
 pub(crate) use self::{
@@ -45,6 +47,7 @@ pub(crate) use self::{
     http::{Http, Https},
     log::{Log, LogFormat, LogLevels},
     management::{Endpoints, Management},
+    mtls::Mtls,
     outbound::Outbound,
     password_policy::PasswordPolicy,
     problem::{Problem, Problems},
@@ -80,6 +83,8 @@ pub(crate) struct Config {
     pub http: Http,
     /// The HTTPS listener.
     pub https: Https,
+    /// Client certificates.
+    pub mtls: Mtls,
     /// The reverse proxy.
     pub proxy: Proxy,
     /// Connections that this node opens.
@@ -108,6 +113,8 @@ pub(crate) struct Config {
     pub bootstrap_admin: BootstrapAdmin,
     /// The certificates that the truststore's files contain.
     pub roots: Vec<CertificateDer<'static>>,
+    /// The CAs of client certificates.
+    pub client_trust: Arc<TrustStore>,
     /// Keycloak's features that the operator switched off.
     pub disabled_features: Vec<Feature>,
     /// The state of the features that change what operations do.
@@ -130,12 +137,13 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 17] {
+pub(crate) fn sections() -> [&'static Section; 18] {
     [
         General::SECTION,
         Hostname::SECTION,
         Http::SECTION,
         Https::SECTION,
+        Mtls::SECTION,
         Proxy::SECTION,
         Outbound::SECTION,
         Truststore::SECTION,
@@ -179,6 +187,7 @@ impl Config {
             hostname: Hostname::read(v, mode, p),
             http: Http::read(v, mode, p),
             https: Https::read(v, mode, p),
+            mtls: Mtls::read(v, mode, p),
             proxy: Proxy::read(v, mode, p),
             outbound: Outbound::read(v, mode, p),
             truststore: Truststore::read(v, mode, p),
@@ -193,6 +202,7 @@ impl Config {
             telemetry,
             bootstrap_admin: BootstrapAdmin::read(v, mode, p),
             roots: Vec::new(),
+            client_trust: Arc::default(),
             features: keycloak::features::of_core(&values.ignored),
             disabled_features: keycloak::features::disabled(&values.ignored),
             temporary_folder: None,
@@ -210,6 +220,10 @@ impl Config {
         let home = config.general.keycloak_home.as_deref();
         let trusted = config.truststore.load(home);
         values.ignored.extend(home.into_iter().flat_map(keycloak::home::ignored).chain(trusted.ignored));
+        let of_clients = config.mtls.load(&config.truststore, home);
+        values.ignored.extend(of_clients.ignored);
+        problems.extend(of_clients.problems);
+        config.client_trust = Arc::new(TrustStore::new(of_clients.roots));
         config.roots = trusted.roots;
         problems.extend(keycloak::unsupported::problems(&config, &values.ignored));
         problems.extend(trusted.problems);

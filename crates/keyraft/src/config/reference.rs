@@ -68,11 +68,12 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<EffectiveSetting>; 17] = [
+    let sections: [Vec<EffectiveSetting>; 18] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
         config.https.show(values),
+        config.mtls.show(values),
         config.proxy.show(values),
         config.outbound.show(values),
         config.truststore.show(values),

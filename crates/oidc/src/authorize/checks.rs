@@ -312,6 +312,8 @@ pub(super) fn disabled_flow_error(client: &Client, kind: ResponseType) -> Option
     } else if kind.is_front_channel() && client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         // The front channel carries no `DPoP` proof, so the token would be a bearer token.
         Some(BOUND_TOKENS_ONLY)
+    } else if kind.token && crate::mtls::binds(client) {
+        Some("The client requires certificate-bound access tokens, which only the token endpoint issues.")
     } else {
         None
     }

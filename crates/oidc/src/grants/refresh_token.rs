@@ -32,6 +32,7 @@ pub async fn redeem(
     GrantedScopes::request(&cx.req.realm, cx.client, narrowed)?;
     let now = cx.oidc.core.sessions.view().await?.now();
     let token = verify(&cx, presented, now)?;
+    crate::mtls::confirm_for(&cx.client.client, &token, &cx.req.origin)?;
     match (token.key(), cx.key) {
         (Some(_), None) => return Err(GrantError::RefreshWithoutProof),
         (Some(bound), Some(proven)) if bound != proven => return Err(GrantError::RefreshByOtherKey),

@@ -134,7 +134,7 @@ pub async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         return Err(ExchangeError::PublicClient.into());
     }
     let issued = issued(&client.client, params.get("requested_token_type"))?;
-    check_binding(&client.client, &token, cx.key)?;
+    check_binding(&cx, &token)?;
     check_holder(&client.client, &token)?;
     let audience = audience(&cx).await?;
     cx.require_admitted(&client.client, &live.user).await?;
@@ -238,18 +238,25 @@ async fn check_actor(cx: &GrantContext<'_>, view: &View) -> Result<(), GrantErro
     }
     let token = access_token(cx, presented, view.now()).ok_or(ExchangeError::Actor)?;
     match live::check(cx.oidc, &cx.req.realm, view, &token).await {
-        Ok(_) if dpop::confirm(&token, cx.key).is_ok() => Ok(()),
+        Ok(_)
+            if dpop::confirm(&token, cx.key).is_ok()
+                && crate::mtls::confirm(&token, &cx.req.origin).is_ok() =>
+        {
+            Ok(())
+        }
         Err(live::Inactive::Failure(error)) => Err(error.into()),
         Ok(_) | Err(_) => Err(ExchangeError::Actor.into()),
     }
 }
 
 /// Prevents unbinding a token: only its own client may exchange it, with a proof, and the new token is bound too.
-fn check_binding(client: &Client, token: &Token, proven: Option<&str>) -> Result<(), ExchangeError> {
-    if token.key().is_some() && token.text("azp") != Some(&client.client_id) {
+fn check_binding(cx: &GrantContext<'_>, token: &Token) -> Result<(), ExchangeError> {
+    if token.claims.contains_key("cnf") && token.text("azp") != Some(&cx.client.client.client_id) {
         return Err(ExchangeError::BoundToOther);
     }
-    dpop::confirm(token, proven).map_err(|error| ExchangeError::Unproven(error.to_string()))
+    crate::mtls::confirm(token, &cx.req.origin)
+        .map_err(|error| ExchangeError::Unproven(error.to_string()))?;
+    dpop::confirm(token, cx.key).map_err(|error| ExchangeError::Unproven(error.to_string()))
 }
 
 /// Returns the requested token type, if the client may have it.

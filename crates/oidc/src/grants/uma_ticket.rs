@@ -39,7 +39,7 @@ use crate::{
     dpop::ProofError,
     error_response::json,
     events::{client_auth_method, details},
-    protection,
+    mtls, protection,
     realm_request::RealmRequest,
     token::{TokenError, event::GrantEvents},
     tokens::rpt::Rpt,
@@ -118,6 +118,8 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
         Some(_) => Err(Refusal::invalid_request("Invalid response_mode")),
         None => {
             let is_kept = |earlier: &Requested| granted.iter().any(|permission| permission.keeps(earlier));
+            let is_bound =
+                mtls::binds(&party.live.client.client) || mtls::bound(&party.token.claims).is_some();
             let rpt = Rpt {
                 party: &party.live,
                 token: &party.token,
@@ -126,6 +128,7 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
                 authorization: json!({ "permissions": granted }),
                 is_upgraded: previous.is_some_and(|previous| previous.iter().all(is_kept)),
                 key: cx.key,
+                certificate: mtls::presented(&req.origin).filter(|_| is_bound),
                 now,
             };
             issue(&cx, &rpt).await
@@ -189,6 +192,7 @@ async fn issue(cx: &GrantContext<'_>, rpt: &Rpt<'_>) -> Result<Granted, Refusal>
     if rpt.key.is_none() && client.client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         return Err(ProofError::Missing.into());
     }
+    mtls::require(&client.client, &cx.req.origin).map_err(super::GrantError::from)?;
     let mut response = rpt.issue(cx.oidc, cx.req).await?;
     let details = std::mem::take(&mut response.details);
     success(&response, details)

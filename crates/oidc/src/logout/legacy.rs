@@ -21,6 +21,7 @@ use crate::cors::{Cors, ForeignOrigin};
 use crate::dpop::{self, ProofError};
 use crate::error_response::ErrorResponse;
 use crate::events::{ErrorEvent, client_auth_method, details, event};
+use crate::mtls::{self, BindingError};
 use crate::realm_request::RealmRequest;
 use crate::tokens::verify::Kind;
 
@@ -42,6 +43,8 @@ enum LegacyError {
     #[error(transparent)]
     Proof(#[from] ProofError),
     #[error(transparent)]
+    Binding(#[from] BindingError),
+    #[error(transparent)]
     Policy(#[from] Violation),
     #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
@@ -54,6 +57,7 @@ impl LegacyError {
             Self::Client(error) => error.error_response(),
             Self::BearerOnly => ErrorResponse::bad_request(ErrorCode::InvalidClient, self.to_string()),
             Self::Policy(violation) => client_policies::error_response(violation),
+            Self::Binding(error) => error.error_response(),
             Self::NoToken => ErrorResponse::bad_request(ErrorCode::InvalidRequest, self.to_string()),
             Self::Failure(error) | Self::Proof(ProofError::Failure(error)) => ErrorResponse::failure(error),
             Self::Invalid | Self::OtherClient | Self::Proof(_) => {
@@ -77,6 +81,7 @@ impl LegacyError {
                 let client_id = client.map(|client| client.client_id.as_str());
                 return client_policies::emit(oidc, req, EventType::LogoutError, client_id, violation);
             }
+            Self::Binding(error) => (error.event_error().to_owned(), Some(self.to_string())),
             Self::NoToken => ("invalid_request".to_owned(), Some(self.to_string())),
         };
         ErrorEvent { kind: EventType::LogoutError, client, error_name, reason }.emit_event(oidc, req, params);
@@ -140,6 +145,7 @@ async fn end(
         return Err(LegacyError::OtherClient);
     }
     // A stolen bound token must not be able to sign its user out of every client.
+    mtls::confirm_for(&client.client, &token, &req.origin)?;
     if token.key().is_some() {
         let proven = dpop::proof(oidc, req, &Method::POST, "logout", None).await?;
         dpop::confirm(&token, proven.as_deref())?;

@@ -267,6 +267,7 @@ fn has_reason(error: &TokenError) -> bool {
                     | GrantError::CodeMissing
                     | GrantError::DeviceCodeOfOtherClient
                     | GrantError::Ciba(_)
+                    | GrantError::Binding(_)
                     | GrantError::Exchange(_)
                     | GrantError::ResourceInvalid
                     | GrantError::ResourceMismatch
@@ -336,6 +337,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::Jwt(_) | GrantError::Scope(_) => "invalid_request",
         GrantError::ResourceInvalid | GrantError::ResourceMismatch => "invalid_target",
         GrantError::Ciba(error) => error.event_error().unwrap_or("invalid_grant"),
+        GrantError::Binding(error) => error.event_error(),
         GrantError::Exchange(error) => error.event_error(),
         GrantError::UserCertificate(refusal, _) => x509::event_error(refusal),
         GrantError::RefreshWithoutProof

@@ -48,6 +48,8 @@ pub struct TokenBuilder<'a> {
     pub is_lightweight: bool,
     /// The thumbprint of the key that the tokens are bound to.
     pub key: Option<&'a str>,
+    /// The thumbprint of the client certificate that the tokens are bound to (RFC 8705).
+    pub certificate: Option<&'a str>,
 }
 
 impl<'a> TokenBuilder<'a> {
@@ -55,7 +57,7 @@ impl<'a> TokenBuilder<'a> {
     pub fn new(context: TokenContext<'a>) -> Self {
         let is_lightweight =
             context.client.client.is_attribute(client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED);
-        Self { context, is_lightweight, key: None }
+        Self { context, is_lightweight, key: None, certificate: None }
     }
 
     /// Binds the tokens to this `DPoP` key (RFC 9449).
@@ -64,13 +66,18 @@ impl<'a> TokenBuilder<'a> {
         Self { key, ..self }
     }
 
-    fn confirmation(&self) -> Option<Claim<'a>> {
-        self.key.map(|key| {
-            let mut cnf = Object::default();
+    fn confirmation(&self, with_key: bool) -> Option<Claim<'a>> {
+        let key = self.key.filter(|_| with_key);
+        key.or(self.certificate)?;
+        let mut cnf = Object::default();
+        if let Some(thumbprint) = self.certificate {
+            cnf.put(crate::mtls::THUMBPRINT, Claim::Text(thumbprint.into()));
+        }
+        if let Some(key) = key {
             cnf.put("jkt", Claim::Text(key.into()));
             cnf.put("kc-jkt-type", Claim::Text("DPoP".into()));
-            Claim::Object(cnf)
-        })
+        }
+        Some(Claim::Object(cnf))
     }
 
     /// Builds an access token.
@@ -80,7 +87,7 @@ impl<'a> TokenBuilder<'a> {
         let typ = if self.key.is_some() { "DPoP" } else { bearer_type(self.context.client) };
         let mut claims = self.base(typ, jti.into(), end);
         claims.scope = Some(scope.into());
-        claims.cnf = self.confirmation();
+        claims.cnf = self.confirmation(true);
         if !matches!(kind.session, "on" | "of") {
             // No session or client session will identify the token's user later.
             claims.sub = Some(self.context.user.user.id.as_str().into());
@@ -138,8 +145,8 @@ impl<'a> TokenBuilder<'a> {
             aud: vec![self.context.issuer.into()],
             sub: access.sub.clone(),
             nonce: access.nonce.clone(),
-            // A confidential client authenticates with its credentials instead.
-            cnf: self.confirmation().filter(|_| holder.client.public_client),
+            // A confidential client authenticates with its credentials instead of a `DPoP` key.
+            cnf: self.confirmation(holder.client.public_client),
             azp: Some(holder.client.client_id.as_str().into()),
             scope: Some(refresh.scope.into()),
             authorization: access.authorization.clone(),

@@ -251,6 +251,9 @@ pub async fn issue(
     let access_key = authorization.key.as_deref().filter(|_| !effects.bind_refresh_token_only);
     let context = subject.context(moment);
     let mut builder = TokenBuilder::new(context).bound_to(access_key);
+    let is_bound =
+        effects.bind_to_certificate || [requester, client].iter().any(|it| crate::mtls::binds(&it.client));
+    builder.certificate = crate::mtls::presented(&req.origin).filter(|_| is_bound);
     builder.is_lightweight |= effects.lightweight_access_token;
     let resource = match resource {
         Some(uri) => {

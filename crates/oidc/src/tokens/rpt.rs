@@ -40,6 +40,8 @@ pub(crate) struct Rpt<'a> {
     pub is_upgraded: bool,
     /// The thumbprint of the key that it is bound to.
     pub key: Option<&'a str>,
+    /// The thumbprint of the client certificate that it is bound to.
+    pub certificate: Option<&'a str>,
     /// The current time by the cluster's clock.
     pub now: UnixMs,
 }
@@ -87,7 +89,8 @@ impl Rpt<'_> {
             requested_claims: None,
             now: self.now,
         });
-        let mut builder = TokenBuilder::new(context).bound_to(self.key);
+        let mut builder =
+            TokenBuilder { key: self.key, certificate: self.certificate, ..TokenBuilder::new(context) };
         builder.is_lightweight = self.token.is_lightweight()
             || client.client.is_attribute(client_attribute::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED);
         let end = limits::access_token_end(&realm.settings, &client.client, held, self.now);
@@ -158,7 +161,8 @@ impl Rpt<'_> {
         let refresh = RefreshClaims { jti, scope: &granted, is_offline: false, reuse_id };
         let end = limits::refresh_token_end(&realm.settings, &client.client, session, held, self.now);
         let claims =
-            TokenBuilder::new(context).bound_to(self.key).refresh_token(client, access, refresh, end);
+            TokenBuilder { key: self.key, certificate: self.certificate, ..TokenBuilder::new(context) }
+                .refresh_token(client, access, refresh, end);
         response.refresh_token = Some(sign(Use::RefreshToken, realm, &client.client, &claims)?);
         response.refresh_expires_in = end.map_or(0, |end| end.secs() - self.now.secs());
         Ok(())

@@ -53,6 +53,8 @@ pub struct OriginInfo {
     pub at: UnixMs,
     /// The `User-Agent` header ([`crate::device`]).
     pub user_agent: Option<http::HeaderValue>,
+    /// The base URL of the endpoints that ask for a client certificate, if it differs from the back-channel's.
+    pub mutual_tls: Option<String>,
     /// The caller's TLS certificate, verified or not. For its names, use [`Self::verified_client_certificate`].
     pub client_certificate: Option<ClientCertificate>,
 }
@@ -208,6 +210,7 @@ mod tests {
             root: String::new(),
             at: UnixMs(0),
             user_agent: None,
+            mutual_tls: None,
             client_certificate: None,
         });
         let mut realm = Realm { name: "a b/ü".into(), ..Realm::default() };

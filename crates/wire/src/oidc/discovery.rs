@@ -9,8 +9,8 @@ use crate::oauth::ResponseMode;
 use crate::oauth::token_request::GrantType;
 
 /// The supported client authentication methods.
-pub const CLIENT_AUTHENTICATION: [&str; 4] =
-    ["private_key_jwt", "client_secret_basic", "client_secret_post", "client_secret_jwt"];
+pub const CLIENT_AUTHENTICATION: [&str; 5] =
+    ["private_key_jwt", "client_secret_basic", "client_secret_post", "tls_client_auth", "client_secret_jwt"];
 
 /// The algorithms of signed CIBA requests, which are the asymmetric ones (CIBA Core section 7.1.1).
 pub const CIBA_REQUEST_ALGORITHMS: [&str; 10] =
@@ -68,9 +68,9 @@ pub struct Discovery<'a> {
     pub request_object_encryption_enc_values_supported: [&'static str; 6],
     pub response_modes_supported: Vec<&'static str>,
     pub registration_endpoint: String,
-    pub token_endpoint_auth_methods_supported: [&'static str; 4],
+    pub token_endpoint_auth_methods_supported: [&'static str; 5],
     pub token_endpoint_auth_signing_alg_values_supported: &'a [&'a str],
-    pub introspection_endpoint_auth_methods_supported: [&'static str; 4],
+    pub introspection_endpoint_auth_methods_supported: [&'static str; 5],
     pub introspection_endpoint_auth_signing_alg_values_supported: &'a [&'a str],
     pub authorization_signing_alg_values_supported: &'a [&'a str],
     pub authorization_encryption_alg_values_supported: [&'static str; 6],
@@ -83,9 +83,10 @@ pub struct Discovery<'a> {
     pub request_uri_parameter_supported: bool,
     pub require_request_uri_registration: bool,
     pub code_challenge_methods_supported: [&'static str; 2],
+    pub tls_client_certificate_bound_access_tokens: bool,
     pub dpop_signing_alg_values_supported: &'a [&'a str],
     pub revocation_endpoint: String,
-    pub revocation_endpoint_auth_methods_supported: [&'static str; 4],
+    pub revocation_endpoint_auth_methods_supported: [&'static str; 5],
     pub revocation_endpoint_auth_signing_alg_values_supported: &'a [&'a str],
     pub backchannel_logout_supported: bool,
     pub backchannel_logout_session_supported: bool,
@@ -95,7 +96,39 @@ pub struct Discovery<'a> {
     pub backchannel_authentication_request_signing_alg_values_supported: [&'static str; 10],
     pub require_pushed_authorization_requests: bool,
     pub pushed_authorization_request_endpoint: String,
+    pub mtls_endpoint_aliases: MtlsAliases,
     pub authorization_response_iss_parameter_supported: bool,
+}
+
+/// The endpoints for clients that use mutual TLS (RFC 8705 section 5).
+#[derive(Clone, Debug, Serialize)]
+#[expect(missing_docs, reason = "the fields are the metadata names of the specifications")]
+pub struct MtlsAliases {
+    pub token_endpoint: String,
+    pub revocation_endpoint: String,
+    pub introspection_endpoint: String,
+    pub device_authorization_endpoint: String,
+    pub registration_endpoint: String,
+    pub userinfo_endpoint: String,
+    pub pushed_authorization_request_endpoint: String,
+    pub backchannel_authentication_endpoint: String,
+}
+
+impl MtlsAliases {
+    /// Returns the endpoints below `{url}/realms/{realm}`.
+    pub fn below(realm_url: &str) -> Self {
+        let url = |path: &str| format!("{realm_url}/protocol/openid-connect/{path}");
+        Self {
+            token_endpoint: url("token"),
+            revocation_endpoint: url("revoke"),
+            introspection_endpoint: url("token/introspect"),
+            device_authorization_endpoint: url("auth/device"),
+            registration_endpoint: format!("{realm_url}/clients-registrations/openid-connect"),
+            userinfo_endpoint: url("userinfo"),
+            pushed_authorization_request_endpoint: url("ext/par/request"),
+            backchannel_authentication_endpoint: url("ext/ciba/auth"),
+        }
+    }
 }
 
 /// The supported response types.
@@ -186,6 +219,7 @@ impl<'a> Discovery<'a> {
             request_uri_parameter_supported: true,
             require_request_uri_registration: true,
             code_challenge_methods_supported: ["plain", "S256"],
+            tls_client_certificate_bound_access_tokens: true,
             dpop_signing_alg_values_supported: metadata.proofs,
             revocation_endpoint: server("revoke"),
             revocation_endpoint_auth_methods_supported: CLIENT_AUTHENTICATION,
@@ -198,6 +232,7 @@ impl<'a> Discovery<'a> {
             backchannel_authentication_request_signing_alg_values_supported: CIBA_REQUEST_ALGORITHMS,
             require_pushed_authorization_requests: false,
             pushed_authorization_request_endpoint: server("ext/par/request"),
+            mtls_endpoint_aliases: MtlsAliases::below(metadata.backend),
             authorization_response_iss_parameter_supported: true,
         }
     }

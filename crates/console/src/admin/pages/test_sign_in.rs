@@ -87,6 +87,10 @@ fn obstacle(client: &Client) -> Option<&'static str> {
             client.is_attribute(client_attribute::DPOP_BOUND_ACCESS_TOKENS),
             "This client requires DPoP proofs, which the test does not send.",
         ),
+        (
+            client.is_attribute(client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS),
+            "This client requires a TLS certificate, which the test does not send.",
+        ),
     ];
     reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
 }

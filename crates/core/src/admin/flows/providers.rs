@@ -262,7 +262,7 @@ pub static PROVIDERS: &[Provider] = {
         client("client-secret"),
         client("client-jwt"),
         client("client-secret-jwt"),
-        not_built("client-x509"),
+        client("client-x509"),
         client("federated-jwt"),
 
         step("webauthn-authenticator", A::WebAuthn, &[]).checking(credential_type::WEBAUTHN).enrolled_by(action_id::WEBAUTHN_REGISTER),

@@ -188,6 +188,10 @@ pub struct Context<'a> {
     pub has_dpop_proof: bool,
     /// The signature algorithm of that proof.
     pub proof_algorithm: Option<&'a str>,
+    /// The thumbprint of the request's client certificate.
+    pub certificate: Option<&'a str>,
+    /// The thumbprint that the request's token is bound to: empty if it is unbound, `None` without a readable token.
+    pub token_certificate: Option<&'a str>,
 }
 
 impl<'a> Context<'a> {
@@ -203,6 +207,8 @@ impl<'a> Context<'a> {
             parameters,
             has_dpop_proof: false,
             proof_algorithm: None,
+            certificate: None,
+            token_certificate: None,
         }
     }
 
@@ -244,6 +250,8 @@ pub struct Effects {
     pub omit_refresh_token: bool,
     /// Bind the refresh token to the `DPoP` key, but not the access token.
     pub bind_refresh_token_only: bool,
+    /// Bind the tokens to the client certificate, if the request has one.
+    pub bind_to_certificate: bool,
     /// Revoke a token only with a `DPoP` proof by the key that it is bound to.
     pub revocation_needs_dpop: bool,
     /// Keep the registration access token valid instead of replacing it.

@@ -109,7 +109,7 @@ impl ClientPolicies {
             }
             for executor in policy.profiles.iter().flat_map(|profile| &profile.executors) {
                 let executor = executor.as_ref().map_err(|why| policy.cannot_run(why))?;
-                run(executor.as_ref()).map_err(|violation| violation.in_policy(&policy.name))?;
+                run(executor.as_ref())?;
             }
         }
         Ok(())

@@ -12,6 +12,7 @@ mod dpop;
 mod fapi;
 mod intent;
 mod metadata_document;
+mod mtls;
 mod par_content;
 mod pkce;
 mod redirect_uris;
@@ -24,7 +25,6 @@ mod secure_session;
 mod signature_algorithm;
 mod subject_token;
 mod token_options;
-mod unsupported;
 
 pub(super) use self::fapi::additions;
 pub(crate) use self::metadata_document::DocumentRules;
@@ -55,6 +55,8 @@ pub(super) static REGISTRY: [Row; 36] = [
     dpop::PROVIDER,
     intent::PROVIDER,
     metadata_document::PROVIDER,
+    mtls::HOLDER_OF_KEY,
+    mtls::CA_SUBJECT_DN,
     par_content::PROVIDER,
     pkce::PROVIDER,
     redirect_uris::PROVIDER,
@@ -75,8 +77,6 @@ pub(super) static REGISTRY: [Row; 36] = [
     token_options::LIGHTWEIGHT,
     token_options::KEEP_REFRESH_TOKEN,
     token_options::KEEP_REGISTRATION_TOKEN,
-    unsupported::HOLDER_OF_KEY,
-    unsupported::CA_SUBJECT_DN,
 ];
 
 pub(super) fn find(id: &str) -> Option<&'static Row> {

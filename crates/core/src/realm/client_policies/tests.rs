@@ -82,7 +82,6 @@ fn client_policies_that_cannot_be_run_refuse_and_are_reported_by_name() {
     let bad_value = json!({"executor": "pkce-enforcer", "configuration": {"auto-configure": "maybe"}});
     for (policy, executor, name) in [
         (json!({}), json!({"executor": "custom-executor"}), "custom-executor"),
-        (json!({}), json!({"executor": "holder-of-key-enforcer"}), "holder-of-key-enforcer"),
         (json!({}), bad_value, "auto-configure"),
         (json!({}), json!({"executor": 7}), "executors[0]"),
         (json!({"conditions": [{"condition": "custom-condition"}]}), harmless.clone(), "custom-condition"),
@@ -106,19 +105,11 @@ fn client_policy_that_another_condition_rules_out_rejects_nothing() {
 }
 
 #[test]
-fn client_policy_report_names_the_global_profiles_that_need_mtls() {
+fn client_policy_report_names_no_global_profile() {
     let is_reported =
         |name: &&str| !unenforced(&realm(&json!({"profiles": [name]}), &json!({"executor": "x"}))).is_empty();
     let names = GLOBAL_PROFILES.iter().map(|profile| profile.name.as_str());
 
     assert_eq!(GLOBAL_PROFILES.len(), 10);
-    assert_eq!(
-        names.filter(is_reported).collect::<Vec<_>>(),
-        [
-            "fapi-1-advanced",
-            "fapi-2-security-profile",
-            "fapi-2-message-signing",
-            "oauth-2-1-for-confidential-client"
-        ]
-    );
+    assert_eq!(names.filter(is_reported).collect::<Vec<_>>(), Vec::<&str>::new());
 }

@@ -11,13 +11,12 @@ pub struct Violation {
     pub error: &'static str,
     /// Keycloak's error description.
     pub description: String,
-    is_unsupported: bool,
 }
 
 impl Violation {
     /// A violation with this error code.
     pub fn new(error: &'static str, description: impl Into<String>) -> Self {
-        Self { error, description: description.into(), is_unsupported: false }
+        Self { error, description: description.into() }
     }
 
     pub(super) fn request(description: impl Into<String>) -> Self {
@@ -26,22 +25,6 @@ impl Violation {
 
     pub(super) fn metadata(description: impl Into<String>) -> Self {
         Self::new("invalid_client_metadata", description)
-    }
-
-    /// The request depends on `what`, which is not built.
-    pub(super) fn unsupported(what: &str) -> Self {
-        Self { is_unsupported: true, ..Self::request(what) }
-    }
-
-    /// Adds the policy's name if the cause is something that is not built. Keycloak's own descriptions stay as they are.
-    pub(super) fn in_policy(self, policy: &str) -> Self {
-        if !self.is_unsupported {
-            return self;
-        }
-        let what = self.description;
-        Self::request(format!(
-            "The client policy '{policy}' requires {what}, which is not part of this release"
-        ))
     }
 
     /// The details of the error event.

@@ -102,11 +102,14 @@ pub const ATTRIBUTES: &[Settings] = &[
         client_attribute::FRONTCHANNEL_LOGOUT_URL,
         client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED,
     ]),
-    Settings::refuses(
-        &[client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS],
-        IfTrue,
-        "it gets no tokens",
-    ),
+    // Mutual TLS.
+    Settings::run(&[
+        client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
+        client_attribute::X509_ALLOW_REGEX,
+        client_attribute::X509_CASUBJECTDN,
+        client_attribute::X509_SELF_SIGNED,
+        client_attribute::X509_SUBJECTDN,
+    ]),
     Settings::refuses(&["external.token.enabled"], IfTrue, "it gets no tokens of identity providers"),
     Settings::refuses(&["oid4vci.enabled"], IfTrue, "it gets no verifiable credentials"),
     Settings::refuses(
@@ -131,12 +134,7 @@ pub const ATTRIBUTES: &[Settings] = &[
         "applies only to a grant or an endpoint that is refused",
     ),
     Settings::harmless(
-        &[
-            client_attribute::X509_SUBJECTDN,
-            "x509.casubjectdn",
-            "x509.allow.regex.pattern.comparison",
-            "attester_trust_idps",
-        ],
+        &["attester_trust_idps"],
         Never,
         "applies only to a client authenticator that is refused",
     ),

@@ -5,7 +5,7 @@ use std::{net::Ipv4Addr, sync::Arc};
 use crate::{
     config::Config,
     listener::{Listener, Protocols, Timeouts},
-    tls::{Certificate, Tls},
+    tls::{Certificate, ClientAuth, Tls, Verifier},
 };
 
 /// The bound sockets.
@@ -24,13 +24,22 @@ impl Listeners {
     /// Reads the certificates and binds every socket, so that a port in use is noticed before the database is migrated.
     pub(super) async fn bind(config: &Config) -> anyhow::Result<Self> {
         let mut certificates = Vec::new();
-        let mut acceptor = |name, tls: Option<Tls<'_>>| -> anyhow::Result<_> {
-            let (certificate, acceptor) = tls.map(Certificate::open).transpose()?.unzip();
+        let mut acceptor = |name, tls: Option<Tls<'_>>, clients: Option<Verifier>| -> anyhow::Result<_> {
+            let (certificate, acceptor) = tls.map(|tls| Certificate::open(tls, clients)).transpose()?.unzip();
             certificates.extend(certificate.map(|certificate| (name, certificate)));
             Ok(acceptor)
         };
-        let https = acceptor("certificate", config.https.tls())?;
-        let management_tls = acceptor("management certificate", config.management_tls())?;
+        let (mtls, trust) = (&config.mtls, &config.client_trust);
+        let https = acceptor("certificate", config.https.tls(), Verifier::of(mtls.client_auth, trust, true))?;
+        // No CAs are named on this port, because clients withhold a self-signed certificate that is not among them.
+        let mode =
+            if mtls.client_auth == ClientAuth::Required { ClientAuth::Required } else { ClientAuth::Request };
+        let mutual = acceptor(
+            "mtls certificate",
+            mtls.port.and(config.https.tls()),
+            Verifier::of(mode, trust, false),
+        )?;
+        let management_tls = acceptor("management certificate", config.management_tls(), None)?;
         let (http, own) = (&config.http, &config.management);
         let timeouts = Timeouts {
             first_request: http.first_request_timeout,
@@ -43,6 +52,7 @@ impl Listeners {
             } else {
                 Vec::new()
             },
+            client_trust: Arc::clone(trust),
             normalizes_paths: http.accept_non_normalized_paths,
             ..Protocols::default()
         };
@@ -51,9 +61,11 @@ impl Listeners {
         if http.enabled {
             main.push((Listener::bind(http.host, http.port, plain.clone(), timeouts).await?, "http"));
         }
-        if https.is_some() {
-            let protocols = Protocols { tls: https, ..plain };
-            main.push((Listener::bind(http.host, config.https.port, protocols, timeouts).await?, "https"));
+        for (tls, port) in [(https, Some(config.https.port)), (mutual, mtls.port)] {
+            if let Some(port) = port.filter(|_| tls.is_some()) {
+                let protocols = Protocols { tls, ..plain.clone() };
+                main.push((Listener::bind(http.host, port, protocols, timeouts).await?, "https"));
+            }
         }
         let allows_plain = management_tls.is_none() || own.allows_plain();
         let mut management = None;

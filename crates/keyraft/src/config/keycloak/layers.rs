@@ -29,7 +29,14 @@ const UNPREFIXED: [&str; 8] = [
 ];
 const CONFIG_FILE: &str = "KC_CONFIG_FILE";
 /// Settings that restrict access, and so are never ignored.
-const RESTRICTIONS: [&str; 4] = ["http.host", "management.host", "proxy.trusted_addresses", "hostname.admin"];
+const RESTRICTIONS: [&str; 6] = [
+    "mtls.client_auth",
+    "mtls.trust_store_file",
+    "http.host",
+    "management.host",
+    "proxy.trusted_addresses",
+    "hostname.admin",
+];
 
 /// A source of options. A later one overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

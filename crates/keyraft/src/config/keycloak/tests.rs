@@ -92,7 +92,6 @@ fn options_without_a_setting_stop_the_start_only_for_security() {
         assert_eq!(problems.len(), usize::from(REFUSED.contains(&option.as_str())), "{option}: {problems:?}");
     }
     for (flag, is_refused) in [
-        ("--https-client-auth=required", true),
         ("--https-client-auth=request", false),
         ("--https-management-client-auth=required", true),
         ("--fips-mode=strict", true),

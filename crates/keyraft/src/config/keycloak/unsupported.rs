@@ -20,7 +20,6 @@ pub(crate) fn problems(config: &Config, options: &[Ignored]) -> Vec<Problem> {
     let fips = features::switch(options, "fips").filter(|found| found.1).map(|found| found.0);
     let management = &config.management;
     let rules = [
-        (is("KC_HTTPS_CLIENT_AUTH", &["required"]), "clients without a certificate could connect", USE_PROXY),
         (
             is("KC_HTTPS_MANAGEMENT_CLIENT_AUTH", &["required"]),
             "clients without a certificate could connect to the management port",

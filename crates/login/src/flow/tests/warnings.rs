@@ -104,7 +104,7 @@ fn review_depends_on_the_purpose() {
         &[
             ("A client-secret, A client-x509", &[]),
             ("D client-secret", &[W::NoEnabledStep]),
-            ("A client-x509", &[not_built("client-x509")]),
+            ("A acme-proof", &[not_built("acme-proof")]),
             (
                 "A client-secret, R client-jwt",
                 &[W::RefusesPublicClients, W::IgnoredAlternatives("top".into())],

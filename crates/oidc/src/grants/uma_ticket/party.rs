@@ -81,9 +81,16 @@ impl Caller {
         let key = dpop::proof(cx.oidc, cx.req, &Method::POST, "token", bound).await?;
         if let Some(party) = &self.bearer {
             dpop::confirm(&party.token, key.as_deref())?;
+            confirm_certificate(cx, party)?;
         }
         Ok(key)
     }
+}
+
+/// Prevents unbinding a token: a bound one yields permissions only with its certificate.
+fn confirm_certificate(cx: &GrantContext<'_>, party: &Party) -> Result<(), Refusal> {
+    crate::mtls::confirm(&party.token, &cx.req.origin)
+        .map_err(|error| crate::grants::GrantError::from(error).into())
 }
 
 impl Party {
@@ -103,6 +110,7 @@ impl Party {
             Box::pin(Self::of_service_account(cx)).await?
         };
         dpop::confirm(&party.token, cx.key)?;
+        confirm_certificate(cx, &party)?;
         Ok(party)
     }
 
@@ -115,6 +123,7 @@ impl Party {
         match Self::of_token(cx.oidc, cx.req, &ACCESS, presented).await? {
             Ok(earlier) if earlier.live.user.user.id == self.live.user.user.id => {
                 dpop::confirm(&earlier.token, cx.key)?;
+                confirm_certificate(cx, &earlier)?;
                 let permissions = permissions::of_rpt(&earlier.token).unwrap_or_default();
                 Ok(Some(permissions.into_iter().map(Requested::from).collect()))
             }

@@ -167,6 +167,8 @@ fn tokens() -> Vec<Field> {
         ),
         toggle(names::DPOP_BOUND_ACCESS_TOKENS, "Require DPoP")
             .hint("Binds tokens to a key of the client (RFC 9449)."),
+        toggle(names::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS, "Certificate-bound tokens")
+            .hint("Binds tokens to the client's TLS certificate (RFC 8705)."),
         toggle(names::ACCESS_TOKEN_HEADER_TYPE_RFC9068, "Mark access tokens as at+jwt")
             .hint("Sets the typ header of RFC 9068."),
         toggle(names::LIGHTWEIGHT_ACCESS_TOKEN_ENABLED, "Lightweight access tokens")

@@ -10,10 +10,11 @@ use super::{
 use crate::admin::prelude::*;
 
 /// The client authenticators that Keyraft runs.
-const AUTHENTICATORS: [(&str, &str); 4] = [
+const AUTHENTICATORS: [(&str, &str); 5] = [
     ("client-secret", "Client secret"),
     ("client-jwt", "JWT signed with a private key (private_key_jwt)"),
     ("client-secret-jwt", "JWT signed with the secret (client_secret_jwt)"),
+    ("client-x509", "TLS certificate (tls_client_auth)"),
     ("federated-jwt", "JWT of an identity provider, Kubernetes or SPIFFE"),
 ];
 
@@ -42,6 +43,11 @@ pub(super) fn fields() -> Vec<Field> {
         ("client_secret_basic", "Only in the Authorization header (client_secret_basic)"),
         ("client_secret_post", "Only in the body (client_secret_post)"),
     ];
+    let comparisons = [
+        ("", "Default (regular expression)"),
+        ("false", "Distinguished name"),
+        ("true", "Regular expression"),
+    ];
     vec![
         Field::toggle("publicClient", "Public client")
             .hint("It does not authenticate, because it runs in a browser or on the user's device."),
@@ -56,6 +62,11 @@ pub(super) fn fields() -> Vec<Field> {
         Field::duration(attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP), "Maximum lifespan of the JWT"),
         Field::text(attribute(names::JWT_CREDENTIAL_ISSUER), "Identity provider of the JWT").hint("Its alias."),
         Field::text(attribute(names::JWT_CREDENTIAL_SUB), "Federated subject").hint("The sub claim of that provider's JWT, such as system:serviceaccount:shop:api."),
+        Field::text(attribute(names::X509_SUBJECTDN), "Subject of the certificate").hint("Such as CN=shop,O=Example."),
+        Field::select(attribute(names::X509_ALLOW_REGEX), "Compare the subject as", comparisons),
+        Field::text(attribute(names::X509_CASUBJECTDN), "Subject of the root CA").hint("If empty, any trusted CA will do."),
+        Field::toggle(attribute(names::X509_SELF_SIGNED), "Self-signed certificate")
+            .hint("Accepts a certificate for one of the client's keys, whatever its subject."),
     ]
 }
 

@@ -117,7 +117,7 @@ async fn internal(cx: &GrantContext<'_>, presented: &str) -> Result<Presented, G
     let view = cx.oidc.core.sessions.view().await?;
     let token = access_token(cx, presented, view.now()).ok_or(ExchangeError::Subject)?;
     let live = check_subject_token(cx, &view, &token).await?;
-    check_binding(&cx.client.client, &token, cx.key)?;
+    check_binding(cx, &token)?;
     Ok(Presented { token, live })
 }
 

@@ -1,0 +1,257 @@
+//! Settings for client certificates.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use keyraft_crypto::client_certificate::{MAX_CHAIN, TrustStore};
+use keyraft_web::client_certificate::{Lookup, Provider};
+use url::Url;
+
+use super::{Config, Problem, Truststore, section::section, setting::choices, truststore::Trusted};
+use crate::tls::ClientAuth;
+
+section! {
+    /// Mutual TLS: client certificates from the TLS handshake or from a proxy's header.
+    pub Mtls in "mtls" {
+        /// Whether the HTTPS port asks for a client certificate: `none`, `request` or `required`.
+        ///
+        /// `request` also admits a certificate that is not trusted, which can bind tokens but proves no name.
+        /// `required` admits only trusted ones.
+        ///
+        /// Default `none`. Env `KEYRAFT_HTTPS_CLIENT_AUTH`, Keycloak's `KC_HTTPS_CLIENT_AUTH`.
+        client_auth: ClientAuth = "HTTPS_CLIENT_AUTH" / "KC_HTTPS_CLIENT_AUTH", "none";
+
+        /// PEM file with the CAs of client certificates. The system's and Kubernetes' CAs never count.
+        ///
+        /// Default: those of `truststore.paths`. Env `KEYRAFT_HTTPS_TRUST_STORE_FILE`, Keycloak's
+        /// `KC_HTTPS_TRUST_STORE_FILE`.
+        trust_store_file: Option<PathBuf> = "HTTPS_TRUST_STORE_FILE" / "KC_HTTPS_TRUST_STORE_FILE", "";
+
+        /// Second HTTPS port, which always asks for a client certificate, so that the first need not ask browsers.
+        ///
+        /// No default. Env `KEYRAFT_MTLS_PORT`.
+        port: Option<u16> = "MTLS_PORT", "";
+
+        /// Public base URL of the `mtls_endpoint_aliases` in discovery.
+        ///
+        /// Default: `hostname.url`, on `mtls.port` if that is set. Env `KEYRAFT_MTLS_URL`.
+        url: Option<Url> = "MTLS_URL", "";
+
+        /// Source of client certificates: `default` for the handshake, or a header in the format of `apache`, `envoy`,
+        /// `haproxy`, `nginx`, `rfc9440` or `traefik`.
+        ///
+        /// Only `proxy.trusted_addresses` may send the header, and the proxy must overwrite it in every request.
+        ///
+        /// Default `default`. Env `KEYRAFT_MTLS_LOOKUP`, Keycloak's `KC_SPI_X509CERT_LOOKUP__PROVIDER` and
+        /// `KC_SPI_X509CERT_LOOKUP_PROVIDER`.
+        lookup: LookupProvider = "MTLS_LOOKUP" / "KC_SPI_X509CERT_LOOKUP__PROVIDER"
+            / "KC_SPI_X509CERT_LOOKUP_PROVIDER", "default";
+
+        /// Header with the client certificate.
+        ///
+        /// Default: the usual one of `envoy`, `rfc9440` and `traefik`. Env `KEYRAFT_MTLS_HEADER`, Keycloak's
+        /// `KC_SPI_X509CERT_LOOKUP__APACHE__SSL_CLIENT_CERT`,
+        /// `KC_SPI_X509CERT_LOOKUP_APACHE_SSL_CLIENT_CERT`,
+        /// `KC_SPI_X509CERT_LOOKUP__HAPROXY__SSL_CLIENT_CERT`,
+        /// `KC_SPI_X509CERT_LOOKUP_HAPROXY_SSL_CLIENT_CERT`,
+        /// `KC_SPI_X509CERT_LOOKUP__NGINX__SSL_CLIENT_CERT`,
+        /// `KC_SPI_X509CERT_LOOKUP_NGINX_SSL_CLIENT_CERT`,
+        /// `KC_SPI_X509CERT_LOOKUP__RFC9440__SSL_CLIENT_CERT` and
+        /// `KC_SPI_X509CERT_LOOKUP_RFC9440_SSL_CLIENT_CERT`.
+        header: Option<String> = "MTLS_HEADER"
+            / "KC_SPI_X509CERT_LOOKUP__APACHE__SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP_APACHE_SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP__HAPROXY__SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP_HAPROXY_SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP__NGINX__SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP_NGINX_SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP__RFC9440__SSL_CLIENT_CERT"
+            / "KC_SPI_X509CERT_LOOKUP_RFC9440_SSL_CLIENT_CERT", "";
+
+        /// Header with the certificates of the client's CAs.
+        ///
+        /// Default: `Client-Cert-Chain` with `rfc9440`. Env `KEYRAFT_MTLS_CHAIN_HEADER`, Keycloak's
+        /// `KC_SPI_X509CERT_LOOKUP__HAPROXY__SSL_CERT_CHAIN`,
+        /// `KC_SPI_X509CERT_LOOKUP_HAPROXY_SSL_CERT_CHAIN`,
+        /// `KC_SPI_X509CERT_LOOKUP__RFC9440__SSL_CERT_CHAIN` and
+        /// `KC_SPI_X509CERT_LOOKUP_RFC9440_SSL_CERT_CHAIN`.
+        chain_header: Option<String> = "MTLS_CHAIN_HEADER"
+            / "KC_SPI_X509CERT_LOOKUP__HAPROXY__SSL_CERT_CHAIN"
+            / "KC_SPI_X509CERT_LOOKUP_HAPROXY_SSL_CERT_CHAIN"
+            / "KC_SPI_X509CERT_LOOKUP__RFC9440__SSL_CERT_CHAIN"
+            / "KC_SPI_X509CERT_LOOKUP_RFC9440_SSL_CERT_CHAIN", "";
+
+        /// Prefix of the headers `PREFIX_0` to `PREFIX_8`, each with the certificate of one CA.
+        ///
+        /// No default. Env `KEYRAFT_MTLS_CHAIN_HEADER_PREFIX`, Keycloak's
+        /// `KC_SPI_X509CERT_LOOKUP__APACHE__SSL_CERT_CHAIN_PREFIX`,
+        /// `KC_SPI_X509CERT_LOOKUP_APACHE_SSL_CERT_CHAIN_PREFIX`,
+        /// `KC_SPI_X509CERT_LOOKUP__HAPROXY__SSL_CERT_CHAIN_PREFIX`,
+        /// `KC_SPI_X509CERT_LOOKUP_HAPROXY_SSL_CERT_CHAIN_PREFIX`,
+        /// `KC_SPI_X509CERT_LOOKUP__NGINX__SSL_CERT_CHAIN_PREFIX` and
+        /// `KC_SPI_X509CERT_LOOKUP_NGINX_SSL_CERT_CHAIN_PREFIX`.
+        chain_header_prefix: Option<String> = "MTLS_CHAIN_HEADER_PREFIX"
+            / "KC_SPI_X509CERT_LOOKUP__APACHE__SSL_CERT_CHAIN_PREFIX"
+            / "KC_SPI_X509CERT_LOOKUP_APACHE_SSL_CERT_CHAIN_PREFIX"
+            / "KC_SPI_X509CERT_LOOKUP__HAPROXY__SSL_CERT_CHAIN_PREFIX"
+            / "KC_SPI_X509CERT_LOOKUP_HAPROXY_SSL_CERT_CHAIN_PREFIX"
+            / "KC_SPI_X509CERT_LOOKUP__NGINX__SSL_CERT_CHAIN_PREFIX"
+            / "KC_SPI_X509CERT_LOOKUP_NGINX_SSL_CERT_CHAIN_PREFIX", "";
+
+        /// Believe the names in a certificate from the proxy without verifying its chain again.
+        ///
+        /// The proxy must refuse certificates that it cannot verify. `nginx` must instead send `ssl-client-verify`.
+        ///
+        /// Default `false`. Env `KEYRAFT_MTLS_TRUST_PROXY_VERIFICATION`, Keycloak's
+        /// `KC_SPI_X509CERT_LOOKUP__NGINX__TRUST_PROXY_VERIFICATION` and
+        /// `KC_SPI_X509CERT_LOOKUP_NGINX_TRUST_PROXY_VERIFICATION`.
+        trust_proxy_verification: bool = "MTLS_TRUST_PROXY_VERIFICATION"
+            / "KC_SPI_X509CERT_LOOKUP__NGINX__TRUST_PROXY_VERIFICATION"
+            / "KC_SPI_X509CERT_LOOKUP_NGINX_TRUST_PROXY_VERIFICATION", "false";
+    }
+}
+
+choices!(ClientAuth, "none, request or required": "none" => None, "request" => Request, "required" => Required);
+
+/// The id of a provider of Keycloak's `x509cert-lookup`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LookupProvider {
+    Default,
+    Apache,
+    Envoy,
+    HaProxy,
+    Nginx,
+    Rfc9440,
+    Traefik,
+}
+
+choices!(LookupProvider, "default, apache, envoy, haproxy, nginx, rfc9440 or traefik":
+    "default" => Default, "apache" => Apache, "envoy" => Envoy, "haproxy" => HaProxy, "nginx" => Nginx,
+    "rfc9440" => Rfc9440, "traefik" => Traefik);
+
+impl Mtls {
+    fn provider(&self) -> Option<Provider> {
+        Some(match self.lookup {
+            LookupProvider::Default => return None,
+            LookupProvider::Apache => Provider::Apache,
+            LookupProvider::Envoy => Provider::Envoy,
+            LookupProvider::HaProxy => Provider::HaProxy,
+            LookupProvider::Nginx => Provider::Nginx,
+            LookupProvider::Rfc9440 => Provider::Rfc9440,
+            LookupProvider::Traefik => Provider::Traefik,
+        })
+    }
+
+    /// Whether a trusted proxy's header replaces the handshake's certificate.
+    pub(crate) fn reads_header(&self) -> bool {
+        self.provider().is_some()
+    }
+
+    fn is_on(&self) -> bool {
+        self.client_auth != ClientAuth::None || self.port.is_some() || self.reads_header()
+    }
+
+    /// Returns the settings for reading the header, if that is the source.
+    pub(super) fn header_lookup(&self, trust: &Arc<TrustStore>) -> Option<Lookup> {
+        let provider = self.provider()?;
+        let standard = (provider == Provider::Rfc9440).then(|| "client-cert-chain".to_owned());
+        let numbered = self.chain_header_prefix.iter();
+        let numbered = numbered.flat_map(|prefix| (0..MAX_CHAIN - 1).map(move |at| format!("{prefix}_{at}")));
+        Some(Lookup {
+            provider,
+            header: self.header.as_deref().or(provider.default_header())?.to_owned(),
+            chain_headers: self.chain_header.clone().or(standard).into_iter().chain(numbered).collect(),
+            trusts_verification: self.trust_proxy_verification,
+            trust: Arc::clone(trust),
+        })
+    }
+
+    /// Returns the base URL of the endpoint aliases, if it differs from `frontend`.
+    pub(super) fn alias_url(&self, frontend: Option<&Url>) -> Option<Url> {
+        self.url.clone().or_else(|| {
+            let mut url = frontend?.clone();
+            url.set_scheme("https").ok()?;
+            url.set_port(Some(self.port?)).ok()?;
+            Some(url)
+        })
+    }
+
+    /// Reads the CAs of client certificates. Those of Kubernetes would vouch for the certificates of its nodes and users.
+    pub(super) fn load(&self, truststore: &Truststore, keycloak_home: Option<&Path>) -> Trusted {
+        if !self.is_on() {
+            return Trusted::default();
+        }
+        let Some(file) = &self.trust_store_file else {
+            let all = Truststore { kubernetes_enabled: false, ..truststore.clone() }.load(keycloak_home);
+            // The truststore's own problems are reported already.
+            return Trusted { roots: all.roots, ..Trusted::default() };
+        };
+        let mut trusted = Truststore { paths: vec![file.clone()], kubernetes_enabled: false }.load(None);
+        for problem in &mut trusted.problems {
+            "mtls.trust_store_file".clone_into(&mut problem.setting);
+        }
+        trusted
+    }
+}
+
+/// Collects the problems of these settings.
+pub(super) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
+    let mtls = &config.mtls;
+    let (has_cas, names) = (!config.client_trust.certificates().is_empty(), config.names());
+    let is_required = mtls.client_auth == ClientAuth::Required;
+    let is_header = |name: &String| http::HeaderName::try_from(name.as_str()).is_ok();
+    let refusals = [
+        (
+            is_required && !(has_cas && config.https.is_on()),
+            "mtls.client_auth",
+            "is `required`, but HTTPS is off or no CA of client certificates is set",
+            "Set the server's certificate, and KEYRAFT_HTTPS_TRUST_STORE_FILE to a PEM file.",
+        ),
+        (
+            mtls.port.is_some() && !config.https.is_on(),
+            "mtls.port",
+            "is set, but HTTPS is off",
+            "Set the server's certificate and its key.",
+        ),
+        (
+            (mtls.port.is_some() || mtls.url.is_some()) && names.frontend.is_none(),
+            "hostname.url",
+            "must be a full URL with mtls.port or mtls.url, so that tokens have one issuer",
+            "Set KEYRAFT_HOSTNAME to a URL such as https://sso.example.com.",
+        ),
+        (
+            mtls.reads_header() && !names.certificate_lookup.as_ref().is_some_and(|it| is_header(&it.header)),
+            "mtls.header",
+            "must name a header for this mtls.lookup",
+            "Set KEYRAFT_MTLS_HEADER to the header in which the proxy sends the certificate.",
+        ),
+        (
+            mtls.reads_header() && config.proxy.protocol_enabled,
+            "mtls.lookup",
+            "is set together with proxy.protocol_enabled: behind a TCP proxy, clients could forge the header",
+            "Take certificates from the handshake with KEYRAFT_HTTPS_CLIENT_AUTH=request.",
+        ),
+    ];
+    for (_, setting, message, remedy) in refusals.into_iter().filter(|refusal| refusal.0) {
+        problems.push(Problem::new(setting, message, remedy));
+    }
+    let cautions = [
+        (
+            mtls.is_on() && !has_cas && !(mtls.reads_header() && mtls.trust_proxy_verification),
+            "no CA of client certificates is set (mtls.trust_store_file), so no client or user can authenticate by a \
+             certificate's name",
+        ),
+        (
+            mtls.reads_header() && config.proxy.trusted_addresses.is_empty(),
+            "mtls.lookup is set without proxy.trusted_addresses, so any caller in a private network can claim a \
+             client certificate",
+        ),
+        (
+            is_required && (config.http.enabled || config.management.is_on()),
+            "mtls.client_auth applies neither to plain HTTP nor to the management port",
+        ),
+    ];
+    warnings.extend(cautions.into_iter().filter(|caution| caution.0).map(|caution| caution.1.to_owned()));
+}

@@ -1,0 +1,106 @@
+//! Asks for client certificates in the TLS handshake.
+
+use std::sync::Arc;
+
+use keyraft_crypto::client_certificate::{self, TrustStore};
+use rustls::{
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
+    client::danger::HandshakeSignatureValid,
+    crypto::{WebPkiSupportedAlgorithms, aws_lc_rs::default_provider, verify_tls13_signature_with_raw_key},
+    pki_types::{CertificateDer, UnixTime},
+    server::danger::{ClientCertVerified, ClientCertVerifier},
+};
+
+/// The most CAs that the server names to clients. A longer list might not fit the handshake's message.
+const MAX_HINTS: usize = 64;
+
+/// The values of Keycloak's `https-client-auth`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ClientAuth {
+    /// No certificate is asked for.
+    None,
+    /// Any certificate, or none, is accepted.
+    Request,
+    /// Only a certificate with a path to the trust store is accepted.
+    Required,
+}
+
+/// Checks that a client has the private key of its certificate, and the certificate's path if one is required.
+#[derive(Debug)]
+pub(crate) struct Verifier {
+    required: Option<Arc<TrustStore>>,
+    hints: Vec<DistinguishedName>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Verifier {
+    /// Returns the verifier of a port, if it asks for certificates. With `names_cas`, browsers offer only fitting ones.
+    pub(crate) fn of(mode: ClientAuth, trust: &Arc<TrustStore>, names_cas: bool) -> Option<Self> {
+        let mut named = RootCertStore::empty();
+        if names_cas && trust.certificates().len() <= MAX_HINTS {
+            named.add_parsable_certificates(trust.certificates().iter().cloned());
+        }
+        (mode != ClientAuth::None).then(|| Self {
+            required: (mode == ClientAuth::Required).then(|| Arc::clone(trust)),
+            hints: named.subjects(),
+            algorithms: default_provider().signature_verification_algorithms,
+        })
+    }
+}
+
+impl ClientCertVerifier for Verifier {
+    fn client_auth_mandatory(&self) -> bool {
+        self.required.is_some()
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.hints
+    }
+
+    fn verify_client_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        if let Some(trust) = &self.required {
+            let chain = std::iter::once(end_entity).chain(intermediates).take(client_certificate::MAX_CHAIN);
+            let chain: Vec<_> = chain.map(|certificate| certificate.clone().into_owned()).collect();
+            let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+            trust.path(&chain, now).ok_or(CertificateError::UnknownIssuer)?;
+        }
+        Ok(ClientCertVerified::assertion())
+    }
+
+    // Both signatures are checked with the bare key, because `rustls` cannot read certificates of version 1.
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let is_valid = self.algorithms.mapping.iter().any(|(scheme, algorithms)| {
+            *scheme == dss.scheme
+                && client_certificate::has_signed(cert, algorithms, message, dss.signature())
+        });
+        if is_valid {
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
+        }
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let key = client_certificate::public_key_info(cert).ok_or(CertificateError::BadEncoding)?;
+        verify_tls13_signature_with_raw_key(message, &key, dss, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,111 @@
+//! Reads the client certificate that a TLS-terminating proxy passes on in a header (Keycloak's `x509cert-lookup`).
+//!
+//! A certificate is public, so its header proves possession of the key only if the proxy wrote it. Callers must check
+//! that the peer is a trusted proxy. A repeated header means that the proxy did not overwrite the caller's.
+
+use std::sync::Arc;
+
+use http::HeaderMap;
+use keyraft_crypto::client_certificate::{self, ClientCertificate, MAX_CHAIN, Source, TrustStore};
+use keyraft_crypto::encoding;
+use percent_encoding::percent_decode_str;
+
+/// The proxies' ways to pass a certificate, by the ids of Keycloak's providers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Provider {
+    /// PEM, with further certificates in numbered headers.
+    Apache,
+    /// The `Cert` or `Chain` of `x-forwarded-client-cert`.
+    Envoy,
+    /// DER in base64.
+    HaProxy,
+    /// URL-encoded PEM.
+    Nginx,
+    /// `Client-Cert` and `Client-Cert-Chain`.
+    Rfc9440,
+    /// A list in `X-Forwarded-Tls-Client-Cert`.
+    Traefik,
+}
+
+impl Provider {
+    /// Returns the header with the certificate, if the proxy or a standard fixes its name.
+    pub fn default_header(self) -> Option<&'static str> {
+        match self {
+            Self::Envoy => Some("x-forwarded-client-cert"),
+            Self::Rfc9440 => Some("client-cert"),
+            Self::Traefik => Some("x-forwarded-tls-client-cert"),
+            Self::Apache | Self::HaProxy | Self::Nginx => None,
+        }
+    }
+}
+
+/// The settings for reading a certificate from headers.
+#[derive(Clone, Debug)]
+pub struct Lookup {
+    /// The format.
+    pub provider: Provider,
+    /// The header with the caller's certificate.
+    pub header: String,
+    /// The headers with the certificates of its CAs.
+    pub chain_headers: Vec<String>,
+    /// Whether the proxy's verification replaces that against the trust store.
+    pub trusts_verification: bool,
+    /// The CAs of client certificates.
+    pub trust: Arc<TrustStore>,
+}
+
+impl Lookup {
+    /// Returns the certificate in a trusted proxy's request; `None` if there is none or it is malformed.
+    pub(crate) fn read(&self, headers: &HeaderMap) -> Option<ClientCertificate> {
+        let value = only(headers, &self.header)?;
+        let mut chain = decode(if self.provider == Provider::Envoy { of_envoy(value)? } else { value });
+        if chain.is_empty() {
+            return None;
+        }
+        let lines = self.chain_headers.iter().flat_map(|name| headers.get_all(name.as_str()));
+        chain.extend(lines.filter_map(|line| line.to_str().ok()).take(MAX_CHAIN).flat_map(decode));
+        chain.truncate(MAX_CHAIN);
+        // With `optional_no_ca`, nginx also passes on certificates that it could not verify.
+        let is_vouched_for = self.trusts_verification
+            && (self.provider != Provider::Nginx || only(headers, "ssl-client-verify") == Some("SUCCESS"));
+        let source = if is_vouched_for { Source::VerifyingProxy } else { Source::Proxy };
+        ClientCertificate::new(chain, source, Arc::clone(&self.trust)).ok()
+    }
+}
+
+fn only<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let mut lines = headers.get_all(name).iter();
+    lines.next().filter(|_| lines.next().is_none())?.to_str().ok()
+}
+
+/// Decodes a list of certificates in PEM or base64, URL-encoded or not, up to the first malformed one.
+fn decode(value: &str) -> Vec<Vec<u8>> {
+    let text = percent_decode_str(value).decode_utf8_lossy();
+    let text = text.replace("-----BEGIN CERTIFICATE-----", ",").replace("-----END CERTIFICATE-----", ",");
+    let items = text.split([',', ':', '"']).filter(|item| !item.trim().is_empty()).take(MAX_CHAIN);
+    let decoded =
+        items.map(|item| client_certificate::split(&encoding::from_base64(item).unwrap_or_default()));
+    decoded.take_while(|certificates| !certificates.is_empty()).flatten().collect()
+}
+
+/// Returns the `Chain`, or else the `Cert`, of an `x-forwarded-client-cert` header in which only one hop has either.
+fn of_envoy(value: &str) -> Option<&str> {
+    let mut found = unquoted_split(value, ',').into_iter().filter_map(|element| {
+        let pairs = unquoted_split(element, ';');
+        ["Chain=", "Cert="]
+            .into_iter()
+            .find_map(|key| pairs.iter().find_map(|pair| (*pair).trim().strip_prefix(key)))
+    });
+    found.next().filter(|_| found.next().is_none())
+}
+
+/// Splits at the separators outside quotes. The quoted `Subject` is text that the caller chose.
+fn unquoted_split(text: &str, separator: char) -> Vec<&str> {
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    let separates = |c: char| {
+        is_quoted ^= c == '"' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        c == separator && !is_quoted
+    };
+    text.split(separates).collect()
+}
