@@ -1,7 +1,7 @@
 //! Client metadata as defined by OpenID Connect Dynamic Client Registration 1.0 section 2 and RFC 7591 section 2.
 
 use http::{StatusCode, Uri};
-use keyraft_core::RealmView;
+use keyraft_core::{RealmView, admin::mappers::pairwise};
 use keyraft_model::{Client, JsonObject, client_attribute};
 use keyraft_oidc::{
     client_descriptions::{ALGORITHMS, GRANTS},
@@ -118,8 +118,9 @@ pub(super) fn client(
         "jwks",
         client.attribute(client_attribute::JWKS_STRING).and_then(|text| serde_json::from_str(text).ok()),
     );
-    let is_pairwise = client.protocol_mappers.iter().any(|it| it.protocol_mapper.contains("pairwise-sub"));
-    put("subject_type", Some(json!(if is_pairwise { "pairwise" } else { "public" })));
+    let mapper = client.protocol_mappers.iter().find(|it| it.protocol_mapper.contains("pairwise-sub"));
+    put("sector_identifier_uri", mapper.and_then(|it| it.config(pairwise::SECTOR)).map(|uri| json!(uri)));
+    put("subject_type", Some(json!(if mapper.is_some() { "pairwise" } else { "public" })));
     for (name, attribute) in ALGORITHMS {
         put(name, text(attribute));
     }
