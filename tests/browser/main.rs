@@ -26,6 +26,7 @@ mod passkeys;
 mod recovery;
 mod required_actions;
 mod second_factors;
+mod session_iframe;
 mod sign_in;
 mod single_sign_on;
 mod typing;

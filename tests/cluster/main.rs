@@ -10,6 +10,7 @@
 
 mod abuse_limits;
 mod account;
+mod assertions;
 mod authorization;
 mod branding;
 mod brokering;

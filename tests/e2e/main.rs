@@ -98,6 +98,7 @@ mod requested_claims;
 mod required_actions;
 mod reset_links;
 mod saml;
+mod self_registered;
 mod service_accounts;
 mod settings;
 mod shop;
