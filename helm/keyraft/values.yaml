@@ -81,6 +81,16 @@ https:
   # -- Secret of type `kubernetes.io/tls` with which pods serve HTTPS on 8443. Empty: they serve HTTP on 8080, behind a proxy.
   existingSecret: ""
 
+mtls:
+  # -- Whether pods that serve HTTPS ask for a client certificate: `none`, `request` or `required`.
+  clientAuth: none
+  # -- Proxy whose header has the client certificate, such as `nginx` or `traefik`. Narrow `proxy.trustedAddresses` to it.
+  lookup: ""
+  # -- Name of that header, such as `ssl-client-cert` for ingress-nginx. Empty: the usual one of the proxy.
+  header: ""
+  # -- Secret whose `ca.crt` has the CAs of client certificates.
+  caSecret: ""
+
 cluster:
   # -- Cluster name. It is recorded in the database and cannot be changed later.
   name: keyraft

@@ -18,6 +18,7 @@ mod keycloak_crate;
 mod keycloak_node;
 mod keycloak_python;
 mod mcp;
+mod mtls;
 mod oauth2_proxy;
 mod oidc_provider;
 mod openid_client;

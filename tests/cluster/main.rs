@@ -34,6 +34,7 @@ mod load;
 mod login;
 mod members;
 mod metadata_documents;
+mod mtls;
 mod names;
 mod operators;
 mod outage;

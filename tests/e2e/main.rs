@@ -75,6 +75,7 @@ mod mail;
 mod mappers;
 mod matrix;
 mod metadata_documents;
+mod mtls;
 mod offline;
 mod organizations;
 mod outage;

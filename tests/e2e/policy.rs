@@ -312,7 +312,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
         .realm("named", json!({ "eventsEnabled": true, "users": users, "authenticationFlows": [cards] }))
         .await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let bank = Shop::open_with(&realm, "bank", json!({ "clientAuthenticatorType": "client-x509" })).await?;
+    let bank = Shop::open_with(&realm, "bank", json!({ "clientAuthenticatorType": "acme-proof" })).await?;
     let nobody = direct(&shop, "nobody", "walks").await?;
 
     assert_eq!(direct(&shop, "alice", "walks").await?.body, nobody.body);
@@ -322,7 +322,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     assert_eq!(direct(&shop, "bob", "walks").await?.body, nobody.body);
 
     let events = keyraft.read(&realm.path("/events")).await?.to_string();
-    for name in ["credential_not_supported", "sms-enrolment", "client-x509", "http-basic-authenticator"] {
+    for name in ["credential_not_supported", "sms-enrolment", "acme-proof", "http-basic-authenticator"] {
         assert!(events.contains(name), "{name}: {events}");
     }
     Ok(())

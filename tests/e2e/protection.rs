@@ -22,24 +22,35 @@ async fn a_client_gets_no_weaker_tokens_than_it_was_configured_for() -> Result<(
     let realm = keyraft.realm("bound", json!({ "eventsEnabled": true })).await?;
     let alice = realm.person("alice").await?;
     let setting = "tls.client.certificate.bound.access.tokens";
-    let shop = Shop::open_with(&realm, "bank", json!({ "attributes": { setting: "true" } })).await?;
+    let shop = Shop::open_with(
+        &realm,
+        "bank",
+        json!({ "attributes": { setting: "true" }, "implicitFlowEnabled": true }),
+    )
+    .await?;
+    let reason = "Client Certification missing";
 
     let own = shop.token(&[("grant_type", "client_credentials")]).await?;
     let login = [("grant_type", "password"), ("username", "alice"), ("password", &alice.password)];
     let hers = shop.token(&login).await?;
-    let sent_back = Agent::new(&keyraft).open(&shop.authorize(&[])?).await?;
+    let sent_back = Agent::new(&keyraft).open(&shop.authorize(&[("response_type", "token")])?).await?;
 
     for refused in [own, hers] {
         assert_eq!(refused.refusal(), (400, "invalid_request"));
-        assert!(refused.text("error_description")?.contains(setting), "{}", refused.body);
+        assert!(refused.text("error_description")?.contains(reason), "{}", refused.body);
     }
-    assert!(parameter(&sent_back.url, "error_description")?.contains(setting), "{}", sent_back.url);
+    assert!(
+        sent_back.url.fragment().is_some_and(|text| text.contains("error=unauthorized_client")),
+        "{}",
+        sent_back.url
+    );
     let events = keyraft.read(&realm.path("/events?client=bank")).await?;
-    let named =
-        events.as_array().into_iter().flatten().filter(|event| {
-            event["details"]["reason"].as_str().is_some_and(|reason| reason.contains(setting))
-        });
-    assert_eq!(named.count(), 3, "{events}");
+    let named = events
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|event| event["details"]["reason"].as_str().is_some_and(|text| text.contains(reason)));
+    assert_eq!(named.count(), 2, "{events}");
     Ok(())
 }
 

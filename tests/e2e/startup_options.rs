@@ -34,7 +34,7 @@ fn keycloaks_other_commands_take_its_options() -> Result<()> {
 
     for (line, code, text) in [
         ("build --db=postgres --features=preview", 0, "`start` needs these too: --db"),
-        ("build --https-client-auth required", 2, "would weaken security"),
+        ("build --https-management-client-auth required", 2, "would weaken security"),
         ("-v show-config --log-console-output json all", 0, "json   (--log-console-output)"),
         ("start --help-all", 0, "--truststore-paths"),
         ("start-dev --dry-run --cache=local", 0, "ignored Keycloak options: --cache"),

@@ -2,5 +2,6 @@
 hostname: {url: https://id.example.com}
 database: {host: cockroachdb-public}
 https: {existingSecret: id-tls}
+mtls: {clientAuth: request, caSecret: client-cas}
 proxy: {headers: ""}
 service: {type: NodePort, port: 8443}

@@ -22,6 +22,16 @@ paths from here, so that no two of them can differ.
 {{- if $values.https.existingSecret -}}
 {{- $_ := merge $settings.https (dict "certificate_file" "/run/secrets/https/tls.crt" "certificate_key_file" "/run/secrets/https/tls.key") -}}
 {{- end -}}
+{{- $mtls := $values.mtls | default dict -}}
+{{- if or $mtls.lookup (ne ($mtls.clientAuth | default "none") "none") $mtls.caSecret -}}
+{{- $_ := set $settings "mtls" (dict "client_auth" $mtls.clientAuth "lookup" ($mtls.lookup | default "default") "header" $mtls.header) -}}
+{{- if $mtls.caSecret -}}
+{{- $_ := set $settings.mtls "trust_store_file" "/run/secrets/mtls/ca.crt" -}}
+{{- end -}}
+{{- if $mtls.lookup -}}
+{{- $_ := set $settings.proxy "trusted_addresses" $values.proxy.trustedAddresses -}}
+{{- end -}}
+{{- end -}}
 {{- if $values.proxy.headers -}}
 {{- $_ := merge $settings.proxy (dict "headers" $values.proxy.headers "trusted_addresses" $values.proxy.trustedAddresses) -}}
 {{- end -}}

@@ -118,6 +118,9 @@ spec:
             {{- if $values.https.existingSecret }}
             - {name: https, mountPath: /run/secrets/https, readOnly: true}
             {{- end }}
+            {{- if ($values.mtls).caSecret }}
+            - {name: mtls, mountPath: /run/secrets/mtls, readOnly: true}
+            {{- end }}
             {{- if and $isClustered $values.cluster.certManager.enabled }}
             - {name: node-certificate, mountPath: /run/secrets/node, readOnly: true}
             {{- end }}
@@ -144,6 +147,10 @@ spec:
           configMap: {name: {{ include "keyraft.name" . }}-replicas}
         {{- end }}
         {{- include "keyraft.secretVolumes" . | nindent 8 }}
+        {{- with ($values.mtls).caSecret }}
+        - name: mtls
+          secret: {secretName: {{ . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
         {{- with $values.https.existingSecret }}
         - name: https
           secret: {secretName: {{ . }}, defaultMode: 0440}

@@ -22,15 +22,8 @@ async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act
     let realm = keyraft.realm("policy-unbuilt", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
 
-    enforce(&realm, "holder-of-key-enforcer", json!({})).await?;
-    assert_names(&outcome(&shop.token(&CLIENT_CREDENTIALS).await?), "holder-of-key-enforcer");
     enforce(&realm, "auth-flow-enforcer", json!({ "auth-flow-alias": "deleted" })).await?;
     assert_names(&authorize(&shop, &[]).await?, "deleted");
-    enforce(&realm, "tls-client-auth-ca-subject-dn", json!({})).await?;
-    assert_names(
-        &create(&realm, json!({ "clientAuthenticatorType": "client-x509" })).await?,
-        "tls-client-auth",
-    );
 
     set_policy(
         &realm,
