@@ -1,6 +1,6 @@
 //! `openid-client` with mutual TLS (RFC 8705): directly, and through nginx.
 
-use std::{path::PathBuf, process::Command};
+use std::{path::PathBuf, process::Command, sync::{Mutex, PoisonError}};
 
 use anyhow::Result;
 use keyraft_harness::{Child, Keyraft, find_program, free_port, skip};
@@ -18,6 +18,9 @@ struct Application {
 
 impl Application {
     fn start() -> Result<Option<Self>> {
+        // Each start copies the program, which another test's Node must not be reading.
+        static STARTING: Mutex<()> = Mutex::new(());
+        let _starting = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
         if find_program("openssl").is_none() {
             skip("openssl is not installed");
             return Ok(None);
