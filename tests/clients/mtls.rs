@@ -1,6 +1,10 @@
 //! `openid-client` with mutual TLS (RFC 8705): directly, and through nginx.
 
-use std::{path::PathBuf, process::Command, sync::{Mutex, PoisonError}};
+use std::{
+    path::PathBuf,
+    process::Command,
+    sync::{Mutex, PoisonError},
+};
 
 use anyhow::Result;
 use keyraft_harness::{Child, Keyraft, find_program, free_port, skip};

@@ -112,7 +112,7 @@ impl Hostname {
         let is_alias =
             mutual_tls.as_deref().is_some_and(|url| seen.as_deref().map(authority) == Some(authority(url)));
         let backchannel = match (self.backchannel_dynamic, &seen) {
-            // Client assertions and `DPoP` proofs may then name the alias.
+            // `DPoP` proofs may then name the alias.
             _ if is_alias => mutual_tls.clone(),
             (true, Some(seen)) => Some(seen.clone()),
             (true, None) => return Err(OriginError::BadHost),

@@ -169,6 +169,14 @@ assert.deepEqual([binding(twice.access_token), twice.token_type], [thumbprint(se
 await client.refreshTokenGrant(app, twice.refresh_token ?? '', {}, { DPoP })
 assert.equal(await outcome(client.genericGrantRequest(await connect('app', {}, client.None()), 'password', LOGIN)), 'invalid_request')
 
+// A client assertion may name the alias of the endpoint.
+const pair = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, ['sign'])
+const published = JSON.stringify({ keys: [{ ...await crypto.subtle.exportKey('jwk', pair.publicKey), key_ops: undefined, use: 'sig' }] })
+const signing = { ...BOUND, 'use.jwks.string': 'true', 'jwks.string': published }
+await admin('POST', '/mtls/clients', { ...usual, clientId: 'signer', clientAuthenticatorType: 'client-jwt', attributes: signing })
+const toAlias = client.PrivateKeyJwt(pair.privateKey, { [client.modifyAssertion]: (_, claims) => { claims.aud = endpoints?.token_endpoint } })
+assert.equal(binding((await client.clientCredentialsGrant(await connect('signer', selfSigned, toAlias))).access_token), thumbprint(selfSigned))
+
 // Dynamic registration of both methods.
 const initialAccessToken = (await admin('POST', '/mtls/clients-initial-access', { count: 9 })).token
 /** @type {(metadata: object, identity: Identity) => Promise<client.Configuration>} */

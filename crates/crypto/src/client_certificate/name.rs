@@ -8,8 +8,8 @@ use crate::{der, encoding};
 /// The maximum length of a name in text, in bytes.
 const MAX_TEXT: usize = 4_096;
 
-/// Attribute types by keyword. The first keyword of a type is the one that Java prints.
-const KEYWORDS: [(&str, &str); 15] = [
+/// Attribute types by the keywords that Java prints.
+const KEYWORDS: [(&str, &str); 17] = [
     ("CN", "2.5.4.3"),
     ("SURNAME", "2.5.4.4"),
     ("SERIALNUMBER", "2.5.4.5"),
@@ -21,26 +21,35 @@ const KEYWORDS: [(&str, &str); 15] = [
     ("OU", "2.5.4.11"),
     ("T", "2.5.4.12"),
     ("GIVENNAME", "2.5.4.42"),
+    ("INITIALS", "2.5.4.43"),
+    ("GENERATION", "2.5.4.44"),
     ("DNQ", "2.5.4.46"),
     ("UID", "0.9.2342.19200300.100.1.1"),
     ("DC", "0.9.2342.19200300.100.1.25"),
     ("EMAILADDRESS", "1.2.840.113549.1.9.1"),
 ];
 /// Further keywords that are only read.
-const SYNONYMS: [(&str, &str); 13] = [
+const SYNONYMS: [(&str, &str); 11] = [
     ("SN", "2.5.4.4"),
     ("S", "2.5.4.8"),
     ("TITLE", "2.5.4.12"),
     ("BUSINESSCATEGORY", "2.5.4.15"),
     ("POSTALCODE", "2.5.4.17"),
-    ("INITIALS", "2.5.4.43"),
-    ("GENERATION", "2.5.4.44"),
     ("DNQUALIFIER", "2.5.4.46"),
     ("ORGANIZATIONIDENTIFIER", "2.5.4.97"),
     ("E", "1.2.840.113549.1.9.1"),
     ("EMAIL", "1.2.840.113549.1.9.1"),
     ("JURISDICTIONC", "1.3.6.1.4.1.311.60.2.1.3"),
     ("JURISDICTIONCOUNTRYNAME", "1.3.6.1.4.1.311.60.2.1.3"),
+];
+
+/// The keywords in which Bouncy Castle differs from Java.
+const BOUNCY_CASTLE: [(&str, &str); 5] = [
+    ("BusinessCategory", "2.5.4.15"),
+    ("PostalCode", "2.5.4.17"),
+    ("DN", "2.5.4.46"),
+    ("Pseudonym", "2.5.4.65"),
+    ("E", "1.2.840.113549.1.9.1"),
 ];
 
 /// A distinguished name. Values are compared exactly, whatever their ASN.1 string type.
@@ -128,8 +137,8 @@ impl DistinguishedName {
     /// header, such as `C=DE,O=Acme\, Inc.,CN=app`.
     pub fn to_bouncy_castle(&self) -> String {
         let attribute = |it: &Attribute| {
-            let keyword =
-                keyword(&it.oid).map_or(it.oid.as_str(), |it| if it == "EMAILADDRESS" { "E" } else { it });
+            let own = BOUNCY_CASTLE.iter().find(|(_, oid)| *oid == it.oid).map(|(keyword, _)| *keyword);
+            let keyword = own.or_else(|| keyword(&it.oid)).unwrap_or(it.oid.as_str());
             format!("{keyword}={}", it.value.escaped())
         };
         let parts = self.0.iter().map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"));
@@ -205,7 +214,8 @@ impl Value {
             Self::Binary(bytes) => format!("#{}", encoding::hex(bytes)),
             Self::Text(text) => {
                 let escape = |c: char| ",+=<>;\\\"".contains(c).then_some('\\').into_iter().chain([c]);
-                text.chars().flat_map(escape).collect()
+                let hash = text.starts_with('#').then_some('\\');
+                hash.into_iter().chain(text.chars().flat_map(escape)).collect()
             }
         }
     }

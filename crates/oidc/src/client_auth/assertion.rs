@@ -139,7 +139,13 @@ pub(super) async fn authenticate(
         _ => return Err(ClientAuthError::WrongCredentials),
     };
     let now = oidc.core.sessions.view().await?.now().secs();
-    check_own_audiences(&claims, &audiences(&req.issuer).each_ref().map(String::as_str))?;
+    let mut own = audiences(&req.issuer).to_vec();
+    if let Some(base) = &req.origin.mutual_tls {
+        // The aliases come from the configuration, not from the request.
+        let realm_url = format!("{base}/realms/{}", keyraft_web::extract::segment(&req.realm.name));
+        own.extend(audiences(&realm_url).into_iter().skip(1));
+    }
+    check_own_audiences(&claims, &own.iter().map(String::as_str).collect::<Vec<_>>())?;
     let (jti, lifespan) = check_times(&client.client, &claims, now)?;
     let key = OnceKey {
         kind: OnceKind::ClientAssertion,
