@@ -170,6 +170,6 @@ impl Core {
             let revocation = Revocation { core: self, realm: &realm.id, config, path: &path, now_secs };
             Box::pin(revocation.check()).await.map_err(Refusal::Invalid)?;
         }
-        identity::extract(config, &path[0])
+        identity::extract(config, presented, &path[0])
     }
 }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use keyraft_crypto::{digest, encoding};
+use keyraft_crypto::{
+    client_certificate::{ClientCertificate, DistinguishedName, Source},
+    digest, encoding,
+};
 use keyraft_model::User;
 use keyraft_store::UserQuery;
 
@@ -23,9 +26,16 @@ const SUBJECT_SOURCE: &str = "match subjectdn using regular expression";
 const MAX_CANDIDATES: i64 = 20;
 
 /// Returns the identity that the configured source yields.
-pub(super) fn extract(config: Config<'_>, certificate: &Certificate<'_>) -> Result<String, Refusal> {
-    let text = |name: Option<Name<'_>>| {
-        name.map(|name| if config.flag(CANONICAL_DN) { name.canonical() } else { name.text() })
+pub(super) fn extract(
+    config: Config<'_>,
+    presented: &ClientCertificate,
+    certificate: &Certificate<'_>,
+) -> Result<String, Refusal> {
+    let text = |name: Option<Name<'_>>, parsed: &DistinguishedName| match presented.source() {
+        _ if config.flag(CANONICAL_DN) => name.map(|name| name.canonical()),
+        Source::Handshake => name.map(|name| name.text()),
+        // Keycloak spells a name from a header differently, and its patterns and stored attributes follow that.
+        Source::Proxy | Source::VerifyingProxy => Some(parsed.to_bouncy_castle()),
     };
     let serial = if config.flag(HEX_SERIAL) {
         encoding::hex(certificate.serial())
@@ -34,16 +44,17 @@ pub(super) fn extract(config: Config<'_>, certificate: &Certificate<'_>) -> Resu
     };
     let source = config.filled(SOURCE).unwrap_or(SUBJECT_SOURCE);
     let identity = match source.to_ascii_lowercase().as_str() {
-        SUBJECT_SOURCE => matched(config, text(certificate.subject()))?,
-        "match issuerdn using regular expression" => matched(config, text(certificate.issuer()))?,
+        SUBJECT_SOURCE => matched(config, text(certificate.subject(), presented.subject()))?,
+        "match issuerdn using regular expression" => {
+            matched(config, text(certificate.issuer(), presented.issuer()))?
+        }
         "subject's e-mail" => certificate.subject().and_then(|name| name.email()),
         "subject's common name" => certificate.subject().and_then(|name| name.common_name()),
         "subject's alternative name e-mail" => certificate.alternative_email(),
         "subject's alternative name othername (upn)" => certificate.other_name(),
         "certificate serial number" => Some(serial),
-        "certificate serial number and issuerdn" => {
-            text(certificate.issuer()).map(|issuer| format!("{serial}{SEPARATOR}{issuer}"))
-        }
+        "certificate serial number and issuerdn" => text(certificate.issuer(), presented.issuer())
+            .map(|issuer| format!("{serial}{SEPARATOR}{issuer}")),
         "sha-256 thumbprint" => Some(encoding::hex(&digest::sha256(certificate.der))),
         "full certificate in pem format" => Some(encoding::base64(certificate.der)),
         _ => return Err(Refusal::Invalid(format!("User identity source '{source}' is unknown."))),
