@@ -39,7 +39,7 @@ pub(crate) struct Tls<'a> {
     pub key: &'a Path,
     /// The allowed versions, such as `TLSv1.3`.
     pub protocols: &'a [String],
-    /// The IANA names of the allowed cipher suites; empty for the default.
+    /// The IANA names of the allowed cipher suites; empty for all.
     pub cipher_suites: &'a [String],
 }
 
@@ -53,9 +53,7 @@ impl Tls<'_> {
         let mut provider = default_provider();
         provider.cipher_suites.retain(|suite| {
             let name = suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_");
-            // FAPI 1.0 Advanced section 8.5 allows only AES-GCM in TLS 1.2.
-            let is_default = !name.contains("_WITH_CHACHA20_");
-            if self.cipher_suites.is_empty() { is_default } else { lists(self.cipher_suites, &name) }
+            self.cipher_suites.is_empty() || lists(self.cipher_suites, &name)
         });
         let versions = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
         let versions = versions.filter(|(name, _)| lists(self.protocols, name)).map(|(_, version)| version);

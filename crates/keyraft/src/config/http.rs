@@ -118,8 +118,7 @@ section! {
         ///
         /// Only AES-GCM and ChaCha20-Poly1305 with ephemeral key exchange are available; other names are skipped.
         ///
-        /// Default: all available, but only AES-GCM in TLS 1.2. Env `KEYRAFT_HTTPS_CIPHER_SUITES`, Keycloak's
-        /// `KC_HTTPS_CIPHER_SUITES`.
+        /// Default: all available. Env `KEYRAFT_HTTPS_CIPHER_SUITES`, Keycloak's `KC_HTTPS_CIPHER_SUITES`.
         cipher_suites: Vec<String> = "HTTPS_CIPHER_SUITES" / "KC_HTTPS_CIPHER_SUITES", "";
     }
 }
