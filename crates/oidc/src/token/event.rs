@@ -67,6 +67,7 @@ impl GrantEvents<'_> {
             }
             GrantType::Ciba => {
                 details.insert("consent".to_owned(), "consent_granted".to_owned());
+                details.insert("username".to_owned(), made.username.clone());
                 details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
             }
             GrantType::Password => {
