@@ -9,19 +9,17 @@ use serde_json::json;
 
 use super::{is_healthy, ran, retry, skipped};
 
-const REALM: &str = "/admin/realms/hooked";
-
 /// Causes one admin event and one user event at a node.
-async fn cause_events(nodes: &Nodes, place: usize, name: &str) -> Result<()> {
+async fn cause_events(nodes: &Nodes, place: usize, realm: &str, name: &str) -> Result<()> {
     let server = nodes.server(place)?;
     let group = json!({"name": format!("{name}-{place}")});
-    server.admin(Method::POST, &format!("{REALM}/groups"), Some(group)).await?;
-    let url = format!("{}/realms/hooked/protocol/openid-connect/token", server.url());
+    server.admin(Method::POST, &format!("/admin/realms/{realm}/groups"), Some(group)).await?;
+    let url = format!("{}/realms/{realm}/protocol/openid-connect/token", server.url());
     let form =
         [("grant_type", "client_credentials"), ("client_id", "till"), ("client_secret", "till's secret")];
     server.http().post(url).form(&form).send().await?.error_for_status()?;
     // A listing waits until this node has written its user events.
-    server.read(&format!("{REALM}/webhooks/crm/messages")).await?;
+    server.read(&format!("/admin/realms/{realm}/webhooks/crm/messages")).await?;
     Ok(())
 }
 
@@ -58,7 +56,7 @@ async fn webhook_messages_survive_a_crash_during_their_delivery() -> Result<()> 
         let hanging = receiver.until("crm", 504, 0).await?.len();
         receiver.set("crm", &secret, "hang").await?;
         for place in 0..3 {
-            cause_events(&nodes, place, victim).await?;
+            cause_events(&nodes, place, realm.name(), victim).await?;
         }
         receiver.until("crm", 504, hanging + 1).await?;
 
@@ -71,7 +69,7 @@ async fn webhook_messages_survive_a_crash_during_their_delivery() -> Result<()> 
         ensure!((received.len(), logins * 2) == (expected, expected), "{received:?}");
         let survivor = nodes.server((killed + 1) % 3)?;
         retry(async || {
-            let counts = survivor.read(&format!("{REALM}/webhooks/crm/messages/count")).await?;
+            let counts = survivor.read(&realm.path("/webhooks/crm/messages/count")).await?;
             ensure!(counts == json!({"pending": 0, "delivered": expected, "failed": 0}), "{counts}");
             Ok(())
         })
