@@ -128,11 +128,18 @@ const [shop, second] = [await connect('shop', own), await connect('shop', renewe
 const endpoints = shop.serverMetadata().mtls_endpoint_aliases
 assert.equal(endpoints?.token_endpoint, `${alias}/realms/mtls/protocol/openid-connect/token`)
 const LOGIN = { username: 'alice', password: 'long walks', scope: 'openid' }
-const page = await fetchAs({})((await client.buildAuthorizationUrlWithPAR(shop, { redirect_uri: REDIRECT, scope: 'openid' })).href)
+const begun = await fetchAs({})((await client.buildAuthorizationUrlWithPAR(shop, { redirect_uri: REDIRECT, scope: 'openid' })).href)
+const cookie = begun.headers.getSetCookie().map(line => line.split(';')[0]).join('; ')
+const login = new URL(begun.headers.get('location') ?? '', url)
+assert.equal(login.origin, url, login.href)
+const page = await fetchAs({})(login.href, { headers: { cookie } })
 const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
-const action = (await page.text()).match(/<form[^>]* action="([^"]*)"/)?.[1].replace(/&amp;|&#38;/g, '&')
-const cookie = page.headers.getSetCookie().map(line => line.split(';')[0]).join('; ')
-const back = await fetchAs({})(new URL(action ?? '', url).href, { method: 'POST', headers: { ...FORM, cookie }, body: new URLSearchParams(LOGIN) })
+const [html, body] = [await page.text(), new URLSearchParams(LOGIN)]
+for (const [, name, value] of html.matchAll(/type="hidden"[^>]* name="([^"]*)" value="([^"]*)"/g)) body.set(name, value)
+const action = html.match(/<form[^>]* action="([^"]*)"/)?.[1].replace(/&amp;|&#38;/g, '&')
+const cookies = [...page.headers.getSetCookie().map(line => line.split(';')[0]), cookie].join('; ')
+const back = await fetchAs({})(new URL(action ?? '', url).href, { method: 'POST', headers: { ...FORM, cookie: cookies }, body })
+assert.equal(back.status, 302, `${html} ${await back.text()}`)
 const tokens = await client.authorizationCodeGrant(shop, new URL(back.headers.get('location') ?? ''))
 const [access, refresh] = [tokens.access_token, tokens.refresh_token ?? '']
 assert.deepEqual([binding(access), binding(refresh), tokens.token_type], [thumbprint(own), thumbprint(own), 'bearer'])
