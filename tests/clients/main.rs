@@ -13,6 +13,7 @@ mod apache;
 mod authlib;
 mod encryption;
 mod forward_auth;
+mod fapi;
 mod in_the_browser;
 mod keycloak_crate;
 mod keycloak_node;
