@@ -286,6 +286,9 @@ fn authentication(flows: &[Flow]) -> Vec<Field> {
         Field::lines(attribute(names::DEFAULT_ACR_VALUES), "Default ACR values")
             .hint("They apply if a request names none. One on each line."),
         Field::text(attribute(names::MINIMUM_ACR_VALUE), "Minimum ACR value"),
+        Field::json(attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE), "Audiences of assertions").hint(
+            r#"For the JWT authorization grant, such as [{"key": "provider's alias", "value": "audience"}]."#,
+        ),
         Field::text(attribute(names::RESOURCE_URL), "Resource URL").hint(
             "With the feature resource-indicators, other clients request tokens for this one by this URL.",
         ),
