@@ -90,7 +90,7 @@ fn registration_property(cx: &Context, mut property: Value) -> Value {
             property["options"] = scopes.chain(["openid"]).collect();
         }
         "allowed-protocol-mapper-types" => {
-            property["options"] = server_info::mapper_kinds(cx.core.features())
+            property["options"] = server_info::mapper_kinds(cx.core.features());
         }
         _ => {}
     }
