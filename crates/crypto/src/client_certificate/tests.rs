@@ -14,6 +14,9 @@ fn issue(name: &str, is_ca: bool, issuer: Option<&Signer>) -> (Vec<u8>, Signer) 
     params.distinguished_name.push(DnType::OrganizationName, "Acme, Inc.");
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = if is_ca { IsCa::Ca(BasicConstraints::Unconstrained) } else { IsCa::ExplicitNoCa };
+    if name == "expired" {
+        params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    }
     let certificate = match issuer {
         Some(issuer) => params.signed_by(&key, issuer),
         None => params.self_signed(&key),
@@ -34,6 +37,8 @@ fn only_a_path_to_a_trusted_ca_verifies_a_certificate() {
     let (leaf, _) = issue("app", false, Some(&by_middle));
     let (pinned, by_pinned) = issue("app", false, None);
     let (forged, _) = issue("other", false, Some(&by_pinned));
+    let (expired, by_expired) = issue("expired", true, Some(&by_root));
+    let (late, _) = issue("app", false, Some(&by_expired));
     let length =
         |chain: &[&[u8]], trusted: &[&[u8]]| presented(chain, trusted).trusted_path(NOW).map(|it| it.len());
 
@@ -45,6 +50,7 @@ fn only_a_path_to_a_trusted_ca_verifies_a_certificate() {
     assert_eq!(length(&[&leaf, &middle, &root], &[]), None);
     assert_eq!(length(&[&pinned, &root], &[&root]), None);
     assert_eq!(length(&[&forged], &[&pinned]), None, "only a CA vouches for others");
+    assert_eq!(length(&[&late], &[&expired, &root]), None, "an expired intermediate CA vouches for none");
     assert!(!presented(&[&leaf], &[&middle]).is_verified(0));
     assert_eq!(split(&[leaf.clone(), middle.clone()].concat()), [leaf, middle]);
 }

@@ -64,17 +64,20 @@ impl TrustStore {
     pub fn path(&self, chain: &[CertificateDer<'static>], now: i64) -> Option<Path> {
         let (first, presented) = chain.split_first()?;
         let leaf = der::certificate(first).ok()?;
-        let validity = leaf.validity();
-        if !(validity.not_before.timestamp()..=validity.not_after.timestamp()).contains(&now) {
+        if !is_valid_at(&leaf, now) {
             return None;
         }
         let issuers = if leaf.version() == X509Version::V1 {
-            self.roots.issuer_of(&leaf).or_else(|| self.intermediates.issuer_of(&leaf))
+            self.roots.issuer_of(&leaf).or_else(|| {
+                let issuers = self.intermediates.valid_at(now).issuer_of(&leaf)?;
+                let root = self.roots.issuer_of(&der::certificate(issuers.first()?).ok()?);
+                Some([issuers, root.unwrap_or_default()].concat())
+            })
         } else {
             let known = [presented, self.intermediates.certificates.as_slice()].concat();
             self.roots
                 .issuers(first, &known, now)
-                .or_else(|| self.intermediates.issuers(first, presented, now))
+                .or_else(|| self.intermediates.valid_at(now).issuers(first, presented, now))
         };
         let issuers = issuers.or_else(|| self.all.contains(first).then(Vec::new))?;
         Some([vec![first.clone()], issuers].concat())
@@ -82,6 +85,19 @@ impl TrustStore {
 }
 
 impl Anchors {
+    /// Returns those within their validity period, which an anchor does not have. Otherwise an expired intermediate CA
+    /// would fail on the path to its root, and then vouch for the certificate as an anchor.
+    fn valid_at(&self, now: i64) -> Self {
+        let mut valid = Self::default();
+        for (anchor, certificate) in self.anchors.iter().zip(&self.certificates) {
+            if der::certificate(certificate).is_ok_and(|it| is_valid_at(&it, now)) {
+                valid.anchors.push(anchor.clone());
+                valid.certificates.push(certificate.clone());
+            }
+        }
+        valid
+    }
+
     /// Returns the CAs on a valid path from `leaf` to an anchor.
     fn issuers(&self, leaf: &CertificateDer<'_>, known: &[CertificateDer<'_>], now: i64) -> Option<Path> {
         if self.anchors.is_empty() {
@@ -110,6 +126,11 @@ impl Anchors {
         });
         found.map(|(_, certificate)| vec![certificate.clone()])
     }
+}
+
+fn is_valid_at(certificate: &X509Certificate<'_>, now: i64) -> bool {
+    let validity = certificate.validity();
+    (validity.not_before.timestamp()..=validity.not_after.timestamp()).contains(&now)
 }
 
 fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
