@@ -167,7 +167,9 @@ impl Core {
         }
         settings::check_purposes(config, &path[0]).map_err(Refusal::Invalid)?;
         if checks_revocation {
-            let revocation = Revocation { core: self, realm: &realm.id, config, path: &path, now_secs };
+            let trust = presented.trust_store();
+            let revocation =
+                Revocation { core: self, realm: &realm.id, config, path: &path, trust, now_secs };
             Box::pin(revocation.check()).await.map_err(Refusal::Invalid)?;
         }
         identity::extract(config, presented, &path[0])

@@ -96,7 +96,7 @@ impl Crl {
         self.next_update.is_some_and(|next| next < now_secs)
     }
 
-    fn is_issued_by(&self, ca: &Certificate<'_>) -> bool {
+    pub(super) fn is_issued_by(&self, ca: &Certificate<'_>) -> bool {
         let is_named = ca.subject().is_some_and(|name| name.canonical() == self.issuer);
         if !is_named || ca.has_key_usage(CRL_SIGN) == Some(false) {
             return false;

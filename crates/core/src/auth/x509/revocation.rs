@@ -1,11 +1,11 @@
 //! Runs the configured revocation checks. A check that cannot be run refuses, unless OCSP is set to fail open.
 
-use keyraft_crypto::{encoding, random};
+use keyraft_crypto::{client_certificate::TrustStore, encoding, random};
 use keyraft_model::RealmId;
 
 use super::{
     certificate::Certificate,
-    crl,
+    crl::{self, Crl},
     crl_cache::is_http,
     ocsp::{Query, Status},
     settings::{
@@ -25,6 +25,7 @@ pub(super) struct Revocation<'a> {
     pub(super) config: Config<'a>,
     /// The verified path, from the user's certificate to a trusted CA.
     pub(super) path: &'a [Certificate<'a>],
+    pub(super) trust: &'a TrustStore,
     pub(super) now_secs: i64,
 }
 
@@ -39,7 +40,14 @@ impl Revocation<'_> {
         if !self.config.flag(OCSP) {
             return Ok(());
         }
-        match self.ask_responders(certificate, issuer).await {
+        let pem = self.config.filled(RESPONDER_URI).and(self.config.filled(RESPONDER_CERTIFICATE));
+        let der = pem.and_then(|pem| encoding::from_base64(pem.split("-----").nth(2).unwrap_or(pem)));
+        let responder = der.as_deref().and_then(Certificate::read);
+        // Failing open would otherwise discard this responder's every answer, also "revoked".
+        if pem.is_some() && responder.is_none() {
+            return Err("The OCSP responder's certificate is malformed.".into());
+        }
+        match self.ask_responders(certificate, issuer, responder.as_ref()).await {
             Ok(Status::Good) => Ok(()),
             Ok(Status::Revoked) => Err("Certificate's been revoked.".into()),
             Err(reason) if self.config.flag(OCSP_FAIL_OPEN) => {
@@ -78,7 +86,18 @@ impl Revocation<'_> {
         }
         let must_be_current =
             self.config.filled(CRL_MUST_BE_CURRENT).is_none() || self.config.flag(CRL_MUST_BE_CURRENT);
-        crl::check(self.path, &crls, must_be_current, self.now_secs)
+        crl::check(self.path, &crls, must_be_current, self.now_secs)?;
+        // A list that cannot be verified might be the one that revokes a CA of the path.
+        if from_certificate || crls.iter().all(|list| self.is_of_trusted_ca(list)) {
+            Ok(())
+        } else {
+            Err("A CRL has no valid signature of a trusted CA.".into())
+        }
+    }
+
+    fn is_of_trusted_ca(&self, list: &Crl) -> bool {
+        let mut stored = self.trust.certificates().iter().filter_map(|der| Certificate::read(der));
+        self.path.iter().any(|ca| list.is_issued_by(ca)) || stored.any(|ca| list.is_issued_by(&ca))
     }
 
     /// Returns the first status that a responder determines.
@@ -86,14 +105,12 @@ impl Revocation<'_> {
         &self,
         certificate: &Certificate<'_>,
         issuer: &Certificate<'_>,
+        responder: Option<&Certificate<'_>>,
     ) -> Result<Status, String> {
         let configured = self.config.filled(RESPONDER_URI);
         let urls = configured.map_or_else(|| certificate.ocsp_urls(), |url| vec![url.trim().to_owned()]);
-        let pem = configured.and(self.config.filled(RESPONDER_CERTIFICATE));
-        let der = pem.and_then(|pem| encoding::from_base64(pem.split("-----").nth(2).unwrap_or(pem)));
-        let responder = der.as_deref().and_then(Certificate::read);
         let (nonce, now_secs) = (random::bytes(), self.now_secs);
-        let query = Query { certificate, issuer, responder: responder.as_ref(), nonce, now_secs };
+        let query = Query { certificate, issuer, responder, nonce, now_secs };
         let mut failure = "the certificate names no responder".to_owned();
         for url in urls.iter().take(MAX_URLS) {
             match self.post(url, query.request()).await.and_then(|body| Ok(query.status(&body)?)) {
