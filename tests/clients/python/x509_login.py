@@ -156,6 +156,8 @@ class Run:
         """Checks the cache, a changed file, a lockout and the events."""
         pki, ada, bob = self.staff.pki, self.staff.ada, self.staff.bob
         self.expect("requests for one CRL", pki.requests, pki.requests.count("/ca.crl") == 1)
+        (pki.folder / "conf/crl.pem").write_bytes(b"truncated")
+        self.expect_grant("malformed file", self.grant("direct", ada), "Unable to load")
         (pki.folder / "conf/crl.pem").write_bytes(crl(pki.ca, [SERIAL, 1]).public_bytes(Encoding.PEM))
         self.expect_grant("changed file", self.grant("direct", ada), "has been revoked")
         self.expect_grant("before the lockout", self.grant("direct", bob), "bob")

@@ -58,6 +58,10 @@ struct Entry {
 }
 
 impl Entry {
+    fn result(&self) -> Result<Arc<Crl>, String> {
+        self.crl.clone().ok_or_else(|| self.failure.clone())
+    }
+
     fn is_due(&self, now: UnixMs) -> bool {
         let is_current = self.crl.as_ref().is_some_and(|crl| !crl.is_outdated(now.secs()));
         now.since(self.attempted) >= if is_current { MAX_AGE } else { MIN_INTERVAL }
@@ -95,29 +99,39 @@ async fn read(path: &Path) -> std::io::Result<Vec<u8>> {
 }
 
 impl Core {
-    /// Returns the list at a URL or path, or its last copy if it cannot be loaded. The error completes "the CRL …".
+    /// Returns the list at a URL or path, or the last copy if its URL fails. The error completes "the CRL …".
     pub(super) async fn crl(&self, realm: &RealmId, location: &str) -> Result<Arc<Crl>, String> {
         let file = if is_http(location) { None } else { Some(file_of(location)?) };
         let key = (realm.clone(), self.caches.generation(realm), location.to_owned());
         let entry = self.crls.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default())).unwrap_or_default();
         // Concurrent callers wait for one request.
-        let mut entry = entry.lock().await;
+        let mut entry = entry.lock_owned().await;
         let version = match &file {
             Some(path) => Some(version_of(path).await?),
             None => None,
         };
         if entry.version != version || entry.is_due(self.cluster.local_view().now()) {
-            let loaded = self.load_crl(location, file.as_deref()).await;
-            (entry.version, entry.attempted) = (version, self.cluster.local_view().now());
-            match loaded {
-                Ok(crl) => (entry.crl, entry.failure) = (Some(Arc::new(crl)), String::new()),
-                Err(reason) => {
-                    tracing::warn!(%realm, location, "failed to load a CRL: it {reason}");
-                    entry.failure = reason;
+            let (core, realm, location) = (self.clone(), realm.clone(), location.to_owned());
+            // A task outlives a caller that gives up. Otherwise each waiting caller would begin a slow request anew.
+            let reload = tokio::spawn(async move {
+                let loaded = core.load_crl(&location, file.as_deref()).await;
+                (entry.version, entry.attempted) = (version, core.cluster.local_view().now());
+                match loaded {
+                    Ok(crl) => (entry.crl, entry.failure) = (Some(Arc::new(crl)), String::new()),
+                    Err(reason) => {
+                        tracing::warn!(%realm, %location, "failed to load a CRL: it {reason}");
+                        entry.failure = reason;
+                        // The copy of a file that was replaced lacks the new revocations.
+                        if file.is_some() {
+                            entry.crl = None;
+                        }
+                    }
                 }
-            }
+                entry.result()
+            });
+            return reload.await.map_err(|_| "cannot be loaded".to_owned())?;
         }
-        entry.crl.clone().ok_or_else(|| entry.failure.clone())
+        entry.result()
     }
 
     async fn load_crl(&self, location: &str, file: Option<&Path>) -> Result<Crl, String> {
