@@ -9,7 +9,7 @@ use http::Method;
 use keyraft_harness::{Keyraft, ProxiedBrowser, Realm, skip};
 use serde_json::{Value, json};
 
-use crate::keyraft;
+use crate::{keyraft, login::try_password, step_up::climbing};
 
 const ENABLED: &str = "keyraft.forward-auth.enabled";
 const WIKI: &str = "https://wiki.example";
@@ -166,6 +166,21 @@ async fn forward_auth_ends_with_the_group_the_session_and_not_before() -> Result
     assert_eq!(browser.status().await?, 200);
     keyraft.admin(Method::POST, &format!("{user}/logout"), None).await?;
     assert_eq!(browser.status().await?, 401);
+    Ok(())
+}
+
+#[tokio::test]
+async fn forward_auth_request_cannot_lower_the_clients_default_acr() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = climbing(&keyraft, 600).await?;
+    protect(&realm, "wiki", json!({ "default.acr.values": "2" })).await?;
+    let (alice, mut browser) = (realm.person_with_otp("alice").await?, visitor(&keyraft, &realm));
+
+    let edited = format!("{}&acr_values=1", browser.navigate("/").await?.header("location")?);
+    let page = browser.agent.open(&edited).await?;
+    let page = try_password(&mut browser.agent, &page, "alice", &alice.password).await?;
+
+    assert!(page.body.contains("name=\"otp\""), "{page:?}");
     Ok(())
 }
 

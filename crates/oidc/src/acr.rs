@@ -4,6 +4,7 @@
 //! number.
 
 use indexmap::IndexMap;
+use keyraft_core::auth::forward_auth;
 use keyraft_login::protocol::Finished;
 use keyraft_model::{Client, Realm, client_attribute, realm_attribute};
 use keyraft_wire::oauth::AuthorizationRequest;
@@ -144,16 +145,27 @@ pub(crate) fn requested(
     let mut requested: Vec<String> =
         all.filter(|name| known.level(name) >= least).map(str::to_owned).collect();
     if requested.is_empty() && least.is_some() {
-        requested.extend(client.attribute(client_attribute::MINIMUM_ACR_VALUE).map(str::to_owned));
+        let own = client.attribute(client_attribute::MINIMUM_ACR_VALUE).into_iter();
+        let own = own.chain(enforced_defaults(client)).filter(|name| known.level(name) >= least);
+        requested.extend(own.map(str::to_owned));
     }
     requested
 }
 
-/// The level of the client's `minimum.acr.value`.
+/// The level of the client's `minimum.acr.value`, or of its enforced defaults if that is higher.
 pub(crate) fn minimum(realm: &Realm, client: &Client) -> Option<i64> {
-    client
-        .attribute(client_attribute::MINIMUM_ACR_VALUE)
-        .and_then(|name| LevelNames::of(realm, client).level(name))
+    let level = |name: &str| LevelNames::of(realm, client).level(name);
+    let of_defaults = enforced_defaults(client).map(|name| level(name).unwrap_or(0)).min();
+    client.attribute(client_attribute::MINIMUM_ACR_VALUE).and_then(level).max(of_defaults)
+}
+
+/// The `default.acr.values` of a client with forward authentication.
+///
+/// Prevents a downgrade: the user can edit the authorization request, and the application has no ID token to check.
+fn enforced_defaults(client: &Client) -> impl Iterator<Item = &str> {
+    let names = client.attribute(client_attribute::DEFAULT_ACR_VALUES);
+    let names = names.filter(|_| forward_auth::is_enabled(client)).unwrap_or_default();
+    names.split("##").filter(|name| !name.is_empty())
 }
 
 /// Returns the `acr` for a finished login. If the flow has no levels, authentication is level 1 and single sign-on is

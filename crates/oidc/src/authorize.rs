@@ -22,7 +22,7 @@ use axum::extract::State;
 use axum::response::Response;
 use keyraft_cluster::session::Kind;
 use keyraft_core::realm::token_protection::Protected;
-use keyraft_core::{ClientView, admin::mappers::pairwise};
+use keyraft_core::{ClientView, admin::mappers::pairwise, auth::forward_auth};
 use keyraft_login::FlowBinding;
 use keyraft_login::protocol::{Browser, LoginRequest};
 use keyraft_model::{Client, Realm, client_attribute};
@@ -271,10 +271,12 @@ async fn check_protection(
 
 /// The request's `max_age`, else the client's `default.max.age`.
 fn max_age(request: &AuthorizationRequest, client: &Client) -> Option<i64> {
-    request
-        .max_age
-        .or_else(|| client.attribute_number(client_attribute::DEFAULT_MAX_AGE))
-        .filter(|secs| *secs >= 0)
+    let default = client.attribute_number(client_attribute::DEFAULT_MAX_AGE);
+    // The user can edit the request, and an application behind forward authentication cannot check `auth_time`.
+    if forward_auth::is_enabled(client) {
+        return request.max_age.into_iter().chain(default).filter(|secs| *secs >= 0).min();
+    }
+    request.max_age.or(default).filter(|secs| *secs >= 0)
 }
 
 /// Returns the user that an `id_token_hint` names. An invalid hint is ignored, as in Keycloak.
