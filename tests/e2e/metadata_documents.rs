@@ -194,6 +194,7 @@ async fn registrant_cannot_set_attributes_that_grant_access() -> Result<()> {
         let created = register(&realm, &json!({ "attributes": attributes })).await?;
         assert_eq!([created.status, update(&attributes).await?.status], [403, 403], "{name}");
     }
+    assert_eq!(update(&json!({ EXPIRY: "false" })).await?.status, 403);
     // A registrant may repeat what an administrator has set.
     let attributes = json!({ "jwt.credential.sub": "workload" });
     let path = realm.path(&format!("/clients/{}", made.text("id")?));

@@ -27,14 +27,19 @@ const ATTRIBUTES: [&str; 9] = [
     client_attribute::FORWARD_AUTH_PATH,
 ];
 
+/// The reserved attributes for which `false` means the same as no value.
+const BOOLEANS: [&str; 2] =
+    [client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK, client_attribute::FORWARD_AUTH_ENABLED];
+
 /// Refuses an input that sets, changes or removes a reserved attribute, unless the caller manages clients.
 pub(super) fn check(
     actor: &Actor,
     stored: Option<&Client>,
     input: &ClientInput,
 ) -> Result<(), RegistrationError> {
-    let is_set = |value: &&str| !matches!(*value, "" | "false");
     let is_changed = |name: &&str| {
+        let is_boolean = BOOLEANS.contains(name);
+        let is_set = |value: &&str| if *value == "false" { !is_boolean } else { !value.is_empty() };
         let wanted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(*name));
         let kept = stored.and_then(|client| client.attribute(name));
         wanted.is_some_and(|wanted| wanted.as_deref().filter(is_set) != kept.filter(is_set))
