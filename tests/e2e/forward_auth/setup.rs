@@ -59,7 +59,10 @@ async fn forward_auth_speaks_the_dialects_of_nginx_and_envoy() -> Result<()> {
     }
     let finished = envoy(&keyraft, ("GET", &callback), &browser.cookie_header()).await?;
     assert!(finished.contains("location: https://wiki.example/\r\n"), "{finished}");
-    browser.sign_in("/", &alice).await?;
+    // A public browser's HTTPS connection to the application satisfies `sslRequired`.
+    let callback = browser.callback("/", &alice).await?;
+    let finished = browser.request(&callback, &[("x-forwarded-for", "203.0.113.9")]).await?;
+    assert_eq!(finished.header("location")?, "https://wiki.example/");
     nginx.cookies.clone_from(&browser.cookies);
     assert_eq!(nginx.navigate("/").await?.header("remote-user")?, "alice");
 

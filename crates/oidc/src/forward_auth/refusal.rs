@@ -26,7 +26,7 @@ pub(super) enum Refusal {
     #[error("{0} is not among the client's redirect URIs.")]
     NotRegistered(String),
     #[error(
-        "Keyraft does not know its own URL. Set hostname.url, or send Keyraft's name in the Host header."
+        "Keyraft does not know its own URL. Set hostname.url to a full URL, such as https://sso.example.com."
     )]
     NoOwnUrl,
     #[error("internal error")]

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use http::{HeaderMap, Uri, header};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
 
-use super::{Hostname, OriginError, host_of, is_host, scheme, without_default_port};
+use super::{Hostname, OriginError, ProxyHeaders, host_of, is_host, scheme, without_default_port};
 use crate::RequestOrigin;
 
 /// The characters that browsers leave in a URL, although RFC 3986 does not allow them there.
@@ -56,7 +56,7 @@ pub struct ProxyCheck {
     pub client_id: String,
     /// Whether the proxy reads only the status, and asks again for the response to a refused request.
     pub is_status_only: bool,
-    /// Whether the request's [`RequestOrigin`] names this server. Otherwise it was built from the application's `Host`.
+    /// Whether the request's [`RequestOrigin`] names this server. Otherwise browsers cannot be sent to it.
     pub knows_own_url: bool,
     /// The request to the application.
     pub original: Result<OriginalRequest, UnusableCheck>,
@@ -148,7 +148,13 @@ impl Hostname {
             let named = original.as_ref().ok().and_then(|original| original.origin.split_once("://"));
             named.is_some_and(|(scheme, named)| named == without_default_port(&host, scheme))
         };
-        let knows_own_url = self.frontend.is_some() || !host_of(uri, headers).is_some_and(is_applications);
+        // A bare host name takes its scheme and port from the headers of the server's own proxy, which a check lacks.
+        let lacks_scheme = self.host.is_some() && self.proxy_headers != ProxyHeaders::Off;
+        let is_misleading = lacks_scheme || host_of(uri, headers).is_some_and(is_applications);
+        let knows_own_url = self.frontend.is_some() || !is_misleading;
+        let mut origin = self.resolve(uri, &own, peer, tls)?;
+        // For `sslRequired`: the browser's connection is the one to the application.
+        origin.https |= original.as_ref().is_ok_and(|original| original.origin.starts_with("https:"));
         let decoded = |segment: &str| percent_decode_str(segment).decode_utf8_lossy().into_owned();
         let check = ProxyCheck {
             realm: decoded(endpoint.realm),
@@ -157,6 +163,6 @@ impl Hostname {
             knows_own_url,
             original,
         };
-        Ok((self.origin(uri, &own, peer, tls)?, check))
+        Ok((RequestOrigin::from(origin), check))
     }
 }
