@@ -39,6 +39,7 @@ async fn parameterized_scope_values_are_validated_and_mapped() -> Result<()> {
         .await?;
     scope(&realm, "hidden", "string", USERS, &none).await?;
     assert!(scope(&realm, "broken", "custom", VALUES, &none).await.is_err());
+    realm.create("/client-scopes", json!({ "name": "zone:us", "protocol": "openid-connect" })).await?;
     let scopes = ["order", "draft", "zone", "peer", "hidden"];
     let settings = json!({ "defaultClientScopes": ["basic"], "optionalClientScopes": scopes });
     let shop = Shop::open_with(&realm, "shop", settings).await?;
@@ -51,7 +52,7 @@ async fn parameterized_scope_values_are_validated_and_mapped() -> Result<()> {
         ]
     };
 
-    for bad in ["order", "order:", "order:x", "draft:yes", "draft:true draft:false", "zone:eur"] {
+    for bad in ["order", "order:", "order:x", "draft:yes", "draft:true draft:false", "zone:eur", "zone:us"] {
         assert_eq!(shop.token(&login(bad)).await?.refusal(), (400, "invalid_scope"), "{bad}");
     }
     let granted = "order:1 order:2 draft:true zone:eu peer:bob hidden:bob";

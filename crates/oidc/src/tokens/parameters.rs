@@ -34,9 +34,8 @@ impl<'a> ScopeValue<'a> {
                 rest.is_empty() || (rest.starts_with(':') && realm.scope_parameters.contains_key(&scope.id))
             })
         };
-        let assigned = client.optional_client_scopes.iter().chain(&client.default_client_scopes);
-        let scopes = assigned.filter_map(|id| realm.scopes.get(id));
-        let scope = scopes.filter(is_named).max_by_key(|scope| scope.name.len())?;
+        // All of the realm's scopes count, or a value could spell a scope that this client may not request.
+        let scope = realm.scopes.values().filter(is_named).max_by_key(|scope| scope.name.len())?;
         let rules = realm.scope_parameters.get(&scope.id)?;
         rules.value_in(scope, word)?;
         let is_usable = client.optional_client_scopes.contains(&scope.id)
