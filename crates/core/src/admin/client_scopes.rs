@@ -199,6 +199,9 @@ impl Core {
         list: ScopeList,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, Resource::ClientScope(id))?;
+        if list == ScopeList::Default && realm.scope_parameters.contains_key(id) {
+            return Err(invalid("scope", "Can't assign a Parameterized Scope as a Default Scope"));
+        }
         if realm.default_scopes.contains(id) || realm.optional_scopes.contains(id) {
             return Err(Error::Conflict { what: "realm client scope", name: id.to_string() });
         }

@@ -1,5 +1,7 @@
 //! `client-scopes`: one of the given scopes is a default scope of the client, or an optional one that is requested.
 
+use keyraft_model::ClientScope;
+
 use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
 use crate::realm::{
     client_policies::{Context, Event, provider::InvalidValue},
@@ -48,11 +50,15 @@ impl Condition for ClientScopes {
         );
         let Some(client) = cx.client.filter(|_| has_scope) else { return Vote::Abstain };
         let listed = |ids| cx.realm.scopes_of(ids).filter(|scope| self.names.contains(&scope.name));
-        let is_requested =
-            |name: &str| cx.scope.unwrap_or_default().split_whitespace().any(|word| word == name);
+        let is_requested = |scope: &ClientScope| {
+            let rules = cx.realm.scope_parameters.get(&scope.id);
+            let mut words = cx.scope.unwrap_or_default().split_whitespace();
+            words.any(|word| {
+                word == scope.name || rules.is_some_and(|rules| rules.value_in(scope, word).is_some())
+            })
+        };
         let by_default = self.default && listed(&client.default_client_scopes).next().is_some();
-        let by_request =
-            self.optional && listed(&client.optional_client_scopes).any(|scope| is_requested(&scope.name));
+        let by_request = self.optional && listed(&client.optional_client_scopes).any(is_requested);
         Some(by_default || by_request).into()
     }
 }
