@@ -6,6 +6,9 @@ use keyraft_model::{Client, ClientScope, Consent, ScopeId, client_attribute, sco
 
 use crate::{RealmView, UserRecord, realm::authz};
 
+/// The most values of parameterized scopes in one stored consent.
+const MAX_STORED_VALUES: usize = 500;
+
 /// One item that a client asks consent for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConsentItem<'a> {
@@ -76,6 +79,16 @@ pub fn stored_value(entry: &ScopeId) -> Option<(ScopeId, &str)> {
     entry.as_str().split_once(':').map(|(id, value)| (ScopeId::from(id), value))
 }
 
+/// Drops the oldest values beyond the limit from the entries of a consent, but none that were just `granted`.
+pub(crate) fn limit_values(entries: &mut Vec<ScopeId>, granted: &[ScopeId]) {
+    let mut excess = entries.iter().filter_map(stored_value).count().saturating_sub(MAX_STORED_VALUES);
+    entries.retain(|entry| {
+        let is_dropped = excess > 0 && stored_value(entry).is_some() && !granted.contains(entry);
+        excess -= usize::from(is_dropped);
+        !is_dropped
+    });
+}
+
 /// Returns the values of parameterized scopes in a consent, as `name:value`.
 pub fn granted_values(realm: &RealmView, consent: &Consent) -> Vec<String> {
     let values = consent.scopes.iter().filter_map(stored_value);
@@ -119,6 +132,18 @@ mod tests {
         assert!(ids(&client, &[&quiet]).is_empty());
         client.attributes.insert("display.on.consent.screen".into(), "true".into());
         assert_eq!(ids(&client, &[&quiet]), ["shop"]);
+    }
+
+    #[test]
+    fn consent_drops_its_oldest_values_beyond_the_limit() {
+        let value = |number: usize| ScopeId::from(format!("order:{number}").as_str());
+        let mut entries = vec![ScopeId::from("email")];
+        entries.extend((0..=MAX_STORED_VALUES).map(value));
+
+        limit_values(&mut entries, &[value(0)]);
+
+        assert_eq!(entries[..3], [ScopeId::from("email"), value(0), value(2)]);
+        assert_eq!(entries.len(), MAX_STORED_VALUES + 1);
     }
 
     #[test]

@@ -12,6 +12,7 @@ use keyraft_store::{consents, credentials, users};
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
+    auth::consent_screen,
     realm::federation,
     storage::{disk_cache::Key, load::ClientKey, unavailable::or_cached},
 };
@@ -331,6 +332,7 @@ impl Core {
             let created = representation.as_ref().map_or(now, |consent| consent.created);
             let mut all = representation.map(|consent| consent.scopes).unwrap_or_default();
             all.extend(scopes.iter().filter(|scope| !all.contains(scope)).cloned().collect::<Vec<_>>());
+            consent_screen::limit_values(&mut all, scopes);
             let consent = Consent { client: client.clone(), scopes: all, created, updated: now };
             consents::put(&tx, realm, user, &consent).await
         })
