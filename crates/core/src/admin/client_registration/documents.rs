@@ -114,7 +114,8 @@ impl Core {
         let DocumentRequest { client_id, parameters, request, convert } = request;
         let stored = self.client(realm, client_id).await?;
         let rules = rules_for(realm, parameters, stored.as_ref().map(|view| &view.client))?;
-        if rules.is_empty() {
+        let source = stored.as_ref().map(|view| UrlSource::of_client(&view.client));
+        if rules.is_empty() || source == Some(UrlSource::Administrator) {
             return Ok(());
         }
         let redirect_uri = parameters.iter().find(|(name, _)| *name == "redirect_uri").map(|(_, uri)| *uri);
