@@ -1,4 +1,4 @@
-//! The listing of the global profiles, Open Banking intents, and the level of a flow that a policy selects.
+//! The global profiles, Open Banking intents, and the level of a flow that a policy selects.
 
 use anyhow::Result;
 use axum::{Json, Router, routing::post};
@@ -6,7 +6,7 @@ use keyraft_harness::{Agent, Answer};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use super::{authorize, condition, enforce, enforce_if};
+use super::{S256, SECURE, authorize, condition, enforce, enforce_if, open, set_policy};
 use crate::{
     flows::{flow, step},
     keyraft,
@@ -116,5 +116,21 @@ async fn client_policy_global_profiles_are_listed_on_request_and_not_stored() ->
     assert_eq!(listed["globalProfiles"].as_array().map(Vec::len), Some(10));
     assert_eq!(listed["globalProfiles"][1]["name"], "fapi-1-advanced");
     assert_eq!(keyraft.read(&path).await?, json!({ "profiles": [] }));
+    Ok(())
+}
+
+/// Keycloak accepts this request.
+#[tokio::test]
+async fn client_policy_fapi_2_requires_a_pushed_request_under_a_late_condition() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("policy-pushed", json!({})).await?;
+    Shop::open_with(&realm, "shop", json!({ "redirectUris": [SECURE] })).await?;
+    let conditions = [condition("client-access-type", json!({ "type": ["confidential"] }))];
+    set_policy(&realm, json!({ "conditions": conditions, "profiles": ["fapi-2-security-profile"] })).await?;
+
+    let request = [("client_id", "shop"), ("response_type", "code"), ("redirect_uri", SECURE)];
+    let url = url::Url::parse_with_params(&realm.endpoint("auth"), request.into_iter().chain(S256))?;
+
+    assert_eq!(open(&realm, url.as_str()).await?, "invalid_request: PAR request_uri not included.");
     Ok(())
 }

@@ -20,6 +20,9 @@ enum Requirement {
     AssertionAlgorithm,
     /// A request object is signed (FAPI 1.0 Advanced section 5.2.2, FAPI 2.0 Message Signing section 5.3.1).
     SignedRequest,
+    /// An authorization request is pushed (FAPI 2.0 Security Profile section 5.3.2.2). `secure-par-content` checks that
+    /// before the request is validated, when conditions such as `client-scopes` abstain.
+    Pushed,
     /// A pushed request uses PKCE with S256 (FAPI 1.0 Advanced section 5.2.2).
     PushedPkce,
     /// A `DPoP` proof is not signed with RS256, RS384 or RS512 (FAPI 2.0 Security Profile section 5.4).
@@ -28,13 +31,13 @@ enum Requirement {
 
 /// Returns the additional executors of the global profile with this name.
 pub(in crate::realm::client_policies) fn additions(profile: &str) -> Vec<Box<dyn Executor>> {
-    use Requirement::{AssertionAlgorithm, ProofAlgorithm, PushedPkce, SignedRequest};
+    use Requirement::{AssertionAlgorithm, ProofAlgorithm, Pushed, PushedPkce, SignedRequest};
     let requirements: &[Requirement] = match profile {
         "fapi-1-advanced" => &[AssertionAlgorithm, SignedRequest, PushedPkce],
-        "fapi-2-security-profile" => &[AssertionAlgorithm],
-        "fapi-2-message-signing" => &[AssertionAlgorithm, SignedRequest],
-        "fapi-2-dpop-security-profile" => &[AssertionAlgorithm, ProofAlgorithm],
-        "fapi-2-dpop-message-signing" => &[AssertionAlgorithm, SignedRequest, ProofAlgorithm],
+        "fapi-2-security-profile" => &[Pushed, AssertionAlgorithm],
+        "fapi-2-message-signing" => &[Pushed, AssertionAlgorithm, SignedRequest],
+        "fapi-2-dpop-security-profile" => &[Pushed, AssertionAlgorithm, ProofAlgorithm],
+        "fapi-2-dpop-message-signing" => &[Pushed, AssertionAlgorithm, SignedRequest, ProofAlgorithm],
         _ => &[],
     };
     requirements.iter().map(|requirement| Box::new(*requirement) as Box<dyn Executor>).collect()
@@ -51,6 +54,9 @@ impl Executor for Requirement {
             ),
             (Self::SignedRequest, Event::PushedAuthorization(_)) => require_signature(cx),
             (Self::SignedRequest, Event::Authorization(_)) if !is_pushed => require_signature(cx),
+            (Self::Pushed, Event::Authorization(_)) => {
+                require(is_pushed, "invalid_request", "PAR request_uri not included.")
+            }
             (Self::PushedPkce, Event::PushedAuthorization(request)) => pkce::require_s256(request),
             (Self::PushedPkce, Event::Authorization(request)) if is_pushed => {
                 pkce::require_s256(request.effective)
