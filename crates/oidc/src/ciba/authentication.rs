@@ -84,6 +84,10 @@ impl Refusal {
             Self::Client(error) => {
                 return ErrorResponse { status: StatusCode::UNAUTHORIZED, ..error.error_response() };
             }
+            // CIBA Core section 13.
+            Self::Policy(violation) if violation.error == ErrorCode::InvalidClient.as_str() => {
+                (StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient)
+            }
             Self::Policy(violation) => return client_policies::error_response(violation),
             Self::BearerOnly => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient),
             Self::Off => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidGrant),

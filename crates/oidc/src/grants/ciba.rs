@@ -79,10 +79,12 @@ pub(crate) async fn redeem(
     check: &mut PolicyCheck<'_>,
 ) -> Result<Authorization, TokenError> {
     let ticket = ticket(&cx).map_err(GrantError::from)?;
-    // Keycloak answers `invalid_grant` here, whatever the executor's error code.
-    check
-        .run(Event::BackchannelGrant, Some(&ticket.scope))
-        .map_err(|violation| TokenError::Policy(ErrorCode::InvalidGrant, violation))?;
+    check.run(Event::BackchannelGrant, Some(&ticket.scope)).map_err(|violation| {
+        // Keycloak answers `invalid_grant` to every violation, but checks no client assertion here.
+        let is_of_client = violation.error == ErrorCode::InvalidClient.as_str();
+        let code = if is_of_client { ErrorCode::InvalidClient } else { ErrorCode::InvalidGrant };
+        TokenError::Policy(code, violation)
+    })?;
     Ok(sign_in(cx, &ticket).await?)
 }
 

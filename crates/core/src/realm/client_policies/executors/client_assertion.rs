@@ -70,7 +70,10 @@ impl Executor for Algorithm {
         let token = jose::decode_unverified(cx.parameters.get("client_assertion").unwrap_or_default())
             .map_err(|_| Violation::request("not allowed input format."))?;
         let is_allowed = FAPI_ALGORITHMS.contains(&token.header.alg());
-        require(is_allowed, "invalid_request", "not allowed signature algorithm.")
+        // Keycloak does not check CIBA requests, and FAPI-CIBA expects a failure of client authentication.
+        let is_ciba = matches!(cx.event, Event::BackchannelAuthentication(_) | Event::BackchannelGrant);
+        let error = if is_ciba { "invalid_client" } else { "invalid_request" };
+        require(is_allowed, error, "not allowed signature algorithm.")
     }
 }
 
