@@ -185,13 +185,14 @@ async fn prepare(
     let mut check = PolicyCheck::new(req, &client.client, received);
     policies::before_validation(&mut check, pushed)?;
     checks::check_client(&client.client)?;
-    let unpacked = if is_pushed {
+    let mut unpacked = if is_pushed {
         // Its request object was unpacked when it was pushed.
         request_object::check_transport(&client.client, Transport::RequestUri)?;
         None
     } else {
         request_object::unpack(oidc, req, &client.client, params).await?
     };
+    let fault = unpacked.as_mut().and_then(|unpacked| unpacked.fault.take());
     let contradicts = unpacked.as_ref().is_some_and(|unpacked| unpacked.contradicts);
     let params = unpacked.as_ref().map_or(params, |unpacked| &unpacked.params);
     let request = AuthorizationRequest::read(params).map_err(AuthorizeError::ParseError)?;
@@ -212,6 +213,10 @@ async fn prepare(
             now: req.origin.at.secs(),
         };
         policies::after_validation(&mut check, &policy_input)?;
+    }
+    // After the policies, so that `secure-request-object` reports it to the client, as in Keycloak.
+    if let Some(fault) = fault {
+        return Err(fault.into());
     }
     policies::check_intents(oidc, &check, &client.client, &validated).await?;
     let is_signed = validated.target.mode.is_signed();

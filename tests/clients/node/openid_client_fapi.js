@@ -177,7 +177,8 @@ async function deviate (app, isFapi1) {
       await expect(style.par ? 'invalid_request_uri' : 'invalid_request_object', { claims })
     }
     const unverified = style.par ? 'invalid_request_object' : 'page'
-    for (const claims of [{ exp: now - 3600 }, { aud: 'https://other.example' }, { request_uri: 'urn:other' }]) await expect(unverified, { claims })
+    for (const claims of [{ exp: now - 3600 }, { aud: 'https://other.example' }]) await expect('invalid_request_object', { claims })
+    await expect(unverified, { claims: { request_uri: 'urn:other' } })
     await expect(id.endsWith('older') ? 'invalid_request_object' : unverified, { signer: weak })
     await expect('accepted', { claims: { nbf: now + 8, aud: ['https://other.example', issuer] } })
     assert.equal(await outcome(signIn({ ...app, style: { ...style, jar: false } })), 'invalid_request')

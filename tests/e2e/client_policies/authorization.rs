@@ -148,6 +148,8 @@ async fn client_policy_request_object_executor_checks_claims() -> Result<()> {
     for (name, value, expected) in [
         ("iat", json!(now), "login".to_owned()),
         ("exp", Value::Null, invalid("Missing parameter in the 'request' object: exp")),
+        ("exp", json!(now - 3600), invalid("Request Expired")),
+        ("nbf", json!(now + 500), invalid("Request not yet being processed")),
         ("nbf", Value::Null, invalid("Missing parameter in the 'request' object: nbf")),
         ("exp", json!(now + 901), invalid("Request's available period is long")),
         ("iat", json!(now + 500), invalid("Request issued in the future")),
@@ -170,6 +172,10 @@ async fn client_policy_request_object_executor_checks_claims() -> Result<()> {
 
     enforce(&realm, "secure-request-object", json!({ "verify-nbf": false })).await?;
     assert_eq!(authorize(&shop, &[("request", &object("nbf", Value::Null))]).await?, "login");
+    assert_page(
+        &authorize(&shop, &[("request", &object("nbf", json!(now + 500)))]).await?,
+        "Invalid Request",
+    );
     Ok(())
 }
 

@@ -33,7 +33,7 @@ const PROTECTIVE: [&str; 7] =
 /// The allowed clock skew.
 const SKEW_SECS: i64 = 15;
 
-/// An invalid request object. It is never redirected, because the redirect URI is in the object.
+/// An invalid request object. Only a client policy redirects an error, because the redirect URI is in the object.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestObjectError {
     /// Both `request` and `request_uri` are present.
@@ -104,6 +104,16 @@ pub(crate) struct Unpacked {
     pub(crate) contradicts: bool,
     /// Whether the object was encrypted.
     pub(crate) is_encrypted: bool,
+    /// The error in its times or audience. The caller must refuse the request, but may run client policies first.
+    pub(crate) fault: Option<RequestObjectError>,
+}
+
+/// A request object that is decrypted and verified.
+struct Object {
+    claims: Map<String, Value>,
+    is_encrypted: bool,
+    /// The error in its times or audience.
+    fault: Option<RequestObjectError>,
 }
 
 /// Unpacks the request object of a browser's request; `None` if there is none and none is required.
@@ -122,7 +132,7 @@ pub(crate) async fn unpack(
         return Ok(None);
     }
     let (value, address) = (params.get("request"), params.get("request_uri"));
-    let (claims, is_encrypted) = match (value, address) {
+    let Object { claims, is_encrypted, fault } = match (value, address) {
         (None, None) => return check_transport(client, Transport::Parameters).map(|()| None),
         (Some(_), Some(_)) => return Err(RequestObjectError::Both),
         (Some(object), None) => {
@@ -137,7 +147,7 @@ pub(crate) async fn unpack(
             read(oidc, req, client, &object).await?
         }
     };
-    merge(client, params, &claims).map(|unpacked| Some(Unpacked { is_encrypted, ..unpacked }))
+    merge(client, params, &claims).map(|unpacked| Some(Unpacked { is_encrypted, fault, ..unpacked }))
 }
 
 /// Like [`unpack`] for a pushed request, where outer parameters are ignored (RFC 9126 section 3).
@@ -160,7 +170,10 @@ pub(crate) async fn unpack_pushed(
         };
         return check_transport(client, sent).map(|()| None);
     };
-    let (claims, is_encrypted) = read(oidc, req, client, object).await?;
+    let Object { claims, is_encrypted, fault } = read(oidc, req, client, object).await?;
+    if let Some(fault) = fault {
+        return Err(fault);
+    }
     merge(client, &Params::default(), &claims).map(|unpacked| Some(Unpacked { is_encrypted, ..unpacked }))
 }
 
@@ -223,43 +236,47 @@ pub(crate) fn check_request_uri(
     if uris.allow(&resource(address)) { Ok(()) } else { Err(RequestObjectError::Foreign) }
 }
 
-/// Returns the object's claims, and whether it was encrypted. Anyone can encrypt, so that replaces no signature.
+/// Decrypts and verifies an object. Anyone can encrypt, so that replaces no signature.
 async fn read(
     oidc: &Oidc,
     req: &RealmRequest,
     client: &Client,
     object: &str,
-) -> Result<(Map<String, Value>, bool), RequestObjectError> {
-    if !jwe::is_encrypted(object) {
-        return Ok((verify(oidc, req, client, object).await?, false));
-    }
-    let content = decrypt(&req.realm, client, object)?;
-    let Some(claims) = jose::parse_object(content.as_bytes()) else {
-        return Ok((verify(oidc, req, client, &content).await?, true));
+) -> Result<Object, RequestObjectError> {
+    let is_encrypted = jwe::is_encrypted(object);
+    let (claims, is_signed) = if is_encrypted {
+        let content = decrypt(&req.realm, client, object)?;
+        match jose::parse_object(content.as_bytes()) {
+            None => verify(oidc, req, client, &content).await?,
+            Some(_) if required_algorithm(client).is_some_and(|required| required != "none") => {
+                return Err(RequestObjectError::Algorithm);
+            }
+            Some(claims) => (claims, false),
+        }
+    } else {
+        verify(oidc, req, client, object).await?
     };
-    if required_algorithm(client).is_some_and(|required| required != "none") {
-        return Err(RequestObjectError::Algorithm);
-    }
-    check_times(&claims, oidc.core.sessions.view().await?.now().secs())?;
-    Ok((claims, true))
+    let now = oidc.core.sessions.view().await?.now().secs();
+    let audience = if is_signed { check_audience(&claims, &req.issuer) } else { Ok(()) };
+    let fault = check_times(&claims, now).and(audience).err();
+    Ok(Object { claims, is_encrypted, fault })
 }
 
-/// Returns the claims of a JWS. Unsigned objects are accepted unless the client requires a signature, because they
-/// are trusted no more than parameters.
+/// Returns the claims of a JWS, and whether it is signed. Unsigned objects are accepted unless the client requires a
+/// signature, because they are trusted no more than parameters.
 async fn verify(
     oidc: &Oidc,
     req: &RealmRequest,
     client: &Client,
     object: &str,
-) -> Result<Map<String, Value>, RequestObjectError> {
+) -> Result<(Map<String, Value>, bool), RequestObjectError> {
     let unverified = jose::decode_unverified(object).map_err(|_| RequestObjectError::Signature)?;
     let named = unverified.header.alg();
     if required_algorithm(client).is_some_and(|required| required != named) {
         return Err(RequestObjectError::Algorithm);
     }
-    check_times(&unverified.claims, oidc.core.sessions.view().await?.now().secs())?;
     if named == "none" {
-        return Ok(unverified.claims);
+        return Ok((unverified.claims, false));
     }
     let algorithm: Algorithm = named.parse().map_err(|_| RequestObjectError::Signature)?;
     let keys = if SYMMETRIC.contains(&algorithm) {
@@ -269,8 +286,7 @@ async fn verify(
     };
     let verified =
         jose::verify_inbound(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
-    check_audience(&verified.claims, &req.issuer)?;
-    Ok(verified.claims)
+    Ok((verified.claims, true))
 }
 
 /// Prevents replay of an object that the client signed for another server. `aud` is optional, and may name an endpoint.
@@ -323,6 +339,7 @@ fn merge(
         params: Params::new(kept.chain(claimed.iter().cloned()).collect()),
         object: Params::new(claimed),
         is_encrypted: false,
+        fault: None,
     })
 }
 
