@@ -54,10 +54,12 @@ impl LevelNames {
     }
 }
 
-/// Returns a realm's `acr` values for its discovery document: the named levels, `0` and `1`.
-pub(crate) fn known(realm: &Realm) -> Vec<String> {
+/// Returns a realm's `acr` values for its discovery document: `0`, `1`, the named levels and those in `of_flow`.
+pub(crate) fn known(realm: &Realm, of_flow: &[String]) -> Vec<String> {
     let mut named: Vec<String> = LevelNames::of(realm, &Client::default()).0.into_keys().collect();
+    named.extend(of_flow.iter().filter(|level| level.parse::<i64>().is_ok()).cloned());
     named.sort();
+    named.dedup();
     ["0".to_owned(), "1".to_owned()]
         .into_iter()
         .chain(named.into_iter().filter(|name| name != "0" && name != "1"))
@@ -257,8 +259,9 @@ mod tests {
     fn acr_uses_the_realms_level_names() {
         let mut realm = Realm::default();
         realm.attributes.insert("acr.loa.map".into(), r#"{"gold":"2"}"#.into());
-        assert_eq!(known(&realm), ["0", "1", "gold"]);
-        assert_eq!(known(&Realm::default()), ["0", "1"]);
+        assert_eq!(known(&realm, &[]), ["0", "1", "gold"]);
+        assert_eq!(known(&realm, &["1", "2", "2", "x"].map(str::to_owned)), ["0", "1", "2", "gold"]);
+        assert_eq!(known(&Realm::default(), &[]), ["0", "1"]);
     }
 
     #[test]

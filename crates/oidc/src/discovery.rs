@@ -4,6 +4,7 @@
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode, header};
+use keyraft_core::admin::clients::browser_levels;
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{ClientScope, scope_attribute};
 use keyraft_wire::oauth::token_request::GrantType;
@@ -50,7 +51,7 @@ pub(crate) fn serve(
 ) -> Response {
     let algorithms: Vec<&str> = Algorithm::ALL.iter().map(|algorithm| algorithm.as_str()).collect();
     let proofs = dpop::ALGORITHMS.map(Algorithm::as_str);
-    let acr_values = acr::known(&req.realm.settings);
+    let acr_values = acr::known(&req.realm.settings, &browser_levels(&req.realm));
     let acr_values: Vec<&str> = acr_values.iter().map(String::as_str).collect();
     let scopes: Vec<&str> =
         req.realm.scopes.values().filter(|scope| is_listed(scope)).map(|scope| scope.name.as_str()).collect();

@@ -28,6 +28,7 @@ pub(crate) use rules::check_imported_urls;
 pub(crate) use build::new_client;
 pub use input::{ClientInput, ClientPatch};
 pub use keys::{ClientKeys, KeystoreInput};
+pub use levels::browser_levels;
 pub(crate) use read::masked;
 pub use read::{ClientSearch, VisibleClient, representation};
 

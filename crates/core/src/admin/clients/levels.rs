@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_model::{Client, Flow, client_attribute, realm_attribute};
+use keyraft_model::{Client, client_attribute, realm_attribute};
 use serde_json::Value;
 
 use super::rules::{RuleResult, is_uri, refuse};
@@ -28,11 +28,8 @@ pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
     let of_realm =
         || realm.attributes.get(realm_attribute::ACR_LOA_MAP).and_then(|map| read(map)).unwrap_or_default();
     let names = if own.is_empty() { of_realm() } else { own };
-    let mut steps = vec!["1".to_owned()];
-    if let Some(flow) = realm.flows.iter().find(|flow| flow.alias == realm.browser_flow) {
-        let found = levels(realm, flow);
-        steps = if found.is_empty() { steps } else { found };
-    }
+    let found = browser_levels(realm);
+    let steps = if found.is_empty() { vec!["1".to_owned()] } else { found };
     let is_known =
         |value: &str| value.is_empty() || names.contains_key(value) || steps.iter().any(|s| s == value);
     let mut results = Vec::new();
@@ -82,8 +79,11 @@ fn read(text: &str) -> Option<BTreeMap<String, Value>> {
     map.values().all(is_level).then_some(map)
 }
 
-/// Returns the levels that the executions of a flow and its sub-flows reach.
-fn levels(realm: &RealmView, flow: &Flow) -> Vec<String> {
+/// Returns the levels that the executions of the realm's browser flow and its sub-flows reach.
+pub fn browser_levels(realm: &RealmView) -> Vec<String> {
+    let Some(flow) = realm.flows.iter().find(|flow| flow.alias == realm.browser_flow) else {
+        return Vec::new();
+    };
     let steps = walk(realm, flow).into_iter().map(|step| step.execution);
     let configs = steps
         .filter(|step| step.authenticator.as_deref() == Some(STEP))
