@@ -64,6 +64,30 @@ async fn client_assertion_names_the_issuer_or_an_endpoint_and_may_have_fractiona
 }
 
 #[tokio::test]
+async fn client_assertion_beside_another_client_id_is_refused() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("assertions", json!({})).await?;
+    for name in ["shop", "bank"] {
+        Shop::open_with(&realm, name, json!({ "clientAuthenticatorType": "client-secret-jwt" })).await?;
+    }
+    Shop::open(&realm, "plain").await?;
+    let now = now()?;
+
+    for (named, expected) in [("bank", (400, "invalid_client")), ("plain", (401, "unauthorized_client"))] {
+        let claims = json!({ "iss": "shop", "sub": "shop", "aud": realm.issuer(), "jti": named, "iat": now, "exp": now + 60.0 });
+        let form = [
+            ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"),
+            ("client_assertion", &signed(claims, &json!({}))),
+            ("client_id", named),
+            ("grant_type", "client_credentials"),
+        ];
+        let answer = reply(keyraft.http().post(realm.endpoint("token")).form(&form)).await?;
+        assert_eq!(answer.refusal(), expected, "{named}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn request_object_is_refused_if_expired_or_for_another_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("objects", json!({})).await?;

@@ -122,8 +122,17 @@ pub(super) async fn authenticate(
     }
     let client_id = text("sub").ok_or(ClientAuthError::NoClient)?;
     let client = find(oidc, req, client_id).await?;
-    if params.get("client_id").is_some_and(|named| named != client_id) {
-        return Err(ClientAuthError::WrongCredentials);
+    if let Some(named) = params.get("client_id").filter(|named| *named != client_id) {
+        // As in Keycloak, a named client that has a secret fails for the lack of it.
+        let named = oidc.core.client(&req.realm, named).await?;
+        let uses_secret = named.is_none_or(|named| {
+            matches!(named.client.client_authenticator_type.as_str(), "client-secret" | "")
+        });
+        return Err(if uses_secret {
+            ClientAuthError::WrongCredentials
+        } else {
+            AssertionError::OtherClient.into()
+        });
     }
     let claims = match client.client.client_authenticator_type.as_str() {
         "client-jwt" if client.client.is_confidential() => {
