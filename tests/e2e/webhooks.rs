@@ -137,6 +137,21 @@ async fn webhook_inputs_are_validated_and_limited() -> Result<()> {
 }
 
 #[tokio::test]
+async fn deleting_a_webhook_with_the_realms_id_keeps_the_realms_components() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("namesake", json!({})).await?;
+    let settings = keyraft.read(&realm.path("")).await?;
+    let id = settings["id"].as_str().context("no id")?;
+    realm.create("/webhooks", webhook(&realm, id, &json!({"enabled": false}))).await?;
+    let components = keyraft.read(&realm.path("/components")).await?;
+
+    keyraft.admin(Method::DELETE, &realm.path(&format!("/webhooks/{id}")), None).await?;
+
+    assert_eq!(keyraft.read(&realm.path("/components")).await?, components);
+    Ok(())
+}
+
+#[tokio::test]
 async fn webhook_secrets_are_masked_and_endpoints_survive_export_and_import() -> Result<()> {
     let keyraft = keyraft().await?;
     let audited = json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true});

@@ -95,6 +95,16 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, 
     Ok(is_gone)
 }
 
+/// Deletes a component but not those that name its id as their parent, and returns whether it existed.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_without_children(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, Error> {
+    let is_gone = tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
+    touch(tx, realm);
+    Ok(is_gone)
+}
+
 fn touch(tx: &Tx, realm: &RealmId) {
     tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
 }

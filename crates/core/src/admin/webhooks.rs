@@ -206,7 +206,8 @@ impl Core {
         let audit = audit(actor, realm, Operation::Delete, id);
         let (of, component) = (&realm.id, &ComponentId::from(id));
         self.write_audited(&audit, async |tx| {
-            if components::delete(&tx, of, component).await? {
+            // The caller chose the id. It may be the realm's, which is the parent of its keys and directories.
+            if components::delete_without_children(&tx, of, component).await? {
                 Ok(())
             } else {
                 Err(Error::NotFound("webhook"))
