@@ -22,8 +22,10 @@ statements! {
              WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 LIMIT $4) AS page";
     UPDATE = "UPDATE webhook_message SET state = $5, due_ms = $6, doc = $7 \
               WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4";
+    /// The inner condition on `due_ms` keeps the log unread if the planner turns the subquery into a join.
     QUEUES_DUE = "SELECT c.realm_id, c.id FROM component c WHERE c.kind = $1 AND (SELECT m.due_ms FROM webhook_message m \
-                  WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id ORDER BY m.due_ms LIMIT 1) <= $2";
+                  WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id AND m.due_ms <= $2 \
+                  ORDER BY m.due_ms LIMIT 1) IS NOT NULL";
     /// `~` sorts after every id, so this steps over a queue without reading it.
     NEXT_QUEUE = "SELECT realm_id, endpoint_id FROM webhook_message WHERE (realm_id, endpoint_id, id) > ($1, $2, '~') \
                   ORDER BY realm_id, endpoint_id, id LIMIT 1";

@@ -64,6 +64,10 @@ async fn run(core: Core) -> Result<(), Error> {
             busy.retain(|_, task| *task != id);
             outcome = outcome.and(result);
         }
+        // The messages of a failed task are still due, so the round would never end and report the failure.
+        if outcome.is_err() && tasks.is_empty() {
+            return outcome;
+        }
         if round.core.job_lease.is_held() {
             let now = round.core.cluster.view().await?.now();
             let mut due = webhook_messages::queues_due(&round.core.store, PROVIDER_TYPE, now).await?;
