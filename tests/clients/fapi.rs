@@ -1,7 +1,7 @@
 //! `openid-client` with its FAPI options, under the global client profiles.
 
 use anyhow::Result;
-use keyraft_harness::{Folder, Keyraft, free_port};
+use keyraft_harness::{Child, Keyraft, free_port};
 use serde_json::{Value, json};
 
 use crate::KEYRAFT;
@@ -16,10 +16,10 @@ fn identity() -> Result<Value> {
 #[tokio::test]
 async fn openid_client_conforms_to_each_global_profile() -> Result<()> {
     let Some(mut application) = program("openid_client_fapi.js")? else { return Ok(()) };
-    let (folder, port) = (Folder::new()?, free_port()?.to_string());
+    let (folder, port) = (Child::folder("fapi")?, free_port()?.to_string());
     let (server, own, foreign) = (identity()?, identity()?, identity()?);
     let write = |name: &str, parts: [&Value; 2]| -> Result<String> {
-        let path = folder.path().join(name);
+        let path = folder.join(name);
         std::fs::write(&path, parts.map(|part| part.as_str().unwrap_or_default()).concat())?;
         Ok(path.display().to_string())
     };

@@ -18,6 +18,7 @@ crate::names::attribute_keys! {
     CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG = "ciba.backchannel.auth.request.signing.alg",
     CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT = "ciba.backchannel.client.notification.endpoint",
     CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE = "ciba.backchannel.token.delivery.mode",
+    CIMD_CACHE_EXPIRY = "cimd.cache.expiry.time.in.sec",
     CLIENT_CREDENTIALS_USE_REFRESH_TOKEN = "client_credentials.use_refresh_token",
     CONSENT_SCREEN_TEXT = "consent.screen.text",
     DEFAULT_ACR_VALUES = "default.acr.values",

@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// The client attribute with the time, in Unix seconds, after which the document is fetched again.
-pub(crate) const EXPIRY: &str = "cimd.cache.expiry.time.in.sec";
+pub(crate) const EXPIRY: &str = keyraft_model::client_attribute::CIMD_CACHE_EXPIRY;
 
 /// The most clients that documents create in one realm.
 const MAX_CLIENTS: usize = 1_000;

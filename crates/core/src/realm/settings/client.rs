@@ -107,7 +107,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS,
         client_attribute::X509_ALLOW_REGEX,
         client_attribute::X509_CASUBJECTDN,
-        client_attribute::X509_SELF_SIGNED,
         client_attribute::X509_SUBJECTDN,
     ]),
     Settings::refuses(&["external.token.enabled"], IfTrue, "it gets no tokens of identity providers"),
@@ -155,5 +154,5 @@ pub const ATTRIBUTES: &[Settings] = &[
         IfTrue,
         "the client is not treated as Keycloak's admin console",
     ),
-    Settings::run(&["cimd.cache.expiry.time.in.sec"]),
+    Settings::run(&[client_attribute::CIMD_CACHE_EXPIRY]),
 ];

@@ -21,7 +21,8 @@ use crate::admin::prelude::*;
 const OTHERS: &str = "otherAttributes";
 
 /// The attributes that the server or an action maintains.
-const MAINTAINED: [&str; 7] = [
+const MAINTAINED: [&str; 8] = [
+    names::CIMD_CACHE_EXPIRY,
     names::REALM_CLIENT,
     names::SECRET_CREATION_TIME,
     names::SECRET_EXPIRATION_TIME,
