@@ -121,7 +121,9 @@ async function authorize ({ style, config, DPoP }, { fields, claims, signer = ke
     : client.buildAuthorizationUrl(config, parameters)
   const callback = await browse(start, button)
   if (callback === 'page') throw new Error('page')
-  const checks = { pkceCodeVerifier, expectedState: all.state, expectedNonce: all.nonce, idTokenExpected: true }
+  // The library reads no hybrid response without a nonce to compare, not even an error.
+  const expectedNonce = all.nonce ?? (style.hybrid ? 'absent' : undefined)
+  const checks = { pkceCodeVerifier, expectedState: all.state, expectedNonce, idTokenExpected: true }
   return { start, callback, checks }
 }
 

@@ -10,7 +10,8 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import AuthorityInformationAccessOID, ExtendedKeyUsageOID, NameOID
 from x509_pki import DAY, Holder, Pki, crl
 
-SUBJECT = "EMAILADDRESS=ada@example.com, CN=ada, OU=Zürich  Lab, C=GB"
+# Java quotes a value with two spaces in a row.
+SUBJECT = 'EMAILADDRESS=ada@example.com, CN=ada, OU="Zürich  Lab", C=GB'
 ISSUER = 'CN=Staff CA, O="Example, Inc.", C=GB'
 SERIAL = 0xA1B2
 BY_NAME = {"mapping-source-selection": "Subject's Common Name"}

@@ -168,7 +168,7 @@ class Run:
         for _ in range(100):
             events = self.admin("GET", "/x509/events?max=500")
             subject = "x509_cert_subject_distinguished_name"
-            wanted -= {(one.get("clientId"), one.get("error"), one["details"].get(subject)) for one in events}
+            wanted -= {(one.get("clientId"), one.get("error"), one.get("details", {}).get(subject)) for one in events}
             if not wanted:
                 break
             time.sleep(0.1)
