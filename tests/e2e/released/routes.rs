@@ -20,6 +20,9 @@ async fn released_routes_are_still_served() -> Result<()> {
     let port = free_port()?.to_string();
     let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &[("KC_HTTP_MANAGEMENT_PORT", &port)]).await?;
     keyraft.admin(Method::POST, "/admin/realms", Some(realm())).await?;
+    let url = format!("{}/{UNKNOWN}", keyraft.url());
+    let webhook = json!({ "id": NAME, "name": NAME, "url": url, "types": ["*"], "enabled": false });
+    keyraft.admin(Method::POST, &format!("/admin/realms/{NAME}/webhooks"), Some(webhook)).await?;
     let main_port = Prober::new(&keyraft, keyraft.url()).await?;
     let management_port = Prober::new(&keyraft, &format!("http://127.0.0.1:{port}")).await?;
 
