@@ -13,6 +13,8 @@ import yaml
 from .chart import ROOT, Release
 
 MASTER_KEY = base64.b64encode(bytes(range(32))).decode()
+# The server parses the CAs of client certificates when it checks its settings.
+CERTIFICATE = (ROOT / "crates/wire/src/saml/tests/fixtures/p256.crt").read_text()
 
 
 def binary() -> str:
@@ -35,7 +37,7 @@ def contents(volume: dict, release: Release):
         elif "secret" in source:
             certificate = [{"path": name} for name in ("ca.crt", "tls.crt", "tls.key")]
             for item in source["secret"].get("items", certificate):
-                yield item["path"], MASTER_KEY
+                yield item["path"], CERTIFICATE if item["path"] == "ca.crt" else MASTER_KEY
         elif "downwardAPI" in source:
             for item in source["downwardAPI"]["items"]:
                 name = item["fieldRef"]["fieldPath"].removeprefix("metadata.annotations['").removesuffix("']")
