@@ -150,7 +150,7 @@ impl Browser {
             let pair = line.split(';').next().unwrap_or_default().trim();
             let name = pair.split('=').next().unwrap_or_default();
             self.cookies.retain(|cookie| cookie.split('=').next() != Some(name));
-            if !pair.ends_with('=') {
+            if pair.split_once('=').is_some_and(|(_, value)| !value.is_empty()) {
                 self.cookies.push(pair.to_owned());
             }
         }
