@@ -24,6 +24,7 @@ pub use admin::role_lists::RolesOf;
 pub use error::Error;
 use keyraft_cluster::Cluster;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
+use keyraft_model::ErasedArc;
 use keyraft_store::Db;
 pub use realm::view::{ClientView, RealmView, UserRecord};
 
@@ -35,7 +36,7 @@ use crate::{
 
 /// The shared state of all operations. There is one per server, and it is cheap to clone.
 #[derive(Clone)]
-pub struct Core(Arc<Parts>);
+pub struct Core(ErasedArc<Parts>);
 
 /// See [`Core`].
 pub struct Parts {
@@ -120,7 +121,7 @@ impl Core {
         events.attach(Arc::clone(&caches));
         let sessions = Sessions::new(cluster.clone());
         cluster.serve_cache(Arc::new(disk_cache.clone()));
-        Self(Arc::new(Parts {
+        Self(ErasedArc::new(Parts {
             store,
             sessions,
             cluster: cluster.clone(),

@@ -70,7 +70,7 @@ use client_keys::ClientKeys;
 use encryption::EncryptionKeys;
 use keyraft_core::{Core, Error, RealmView, UserRecord};
 use keyraft_login::Login;
-use keyraft_model::{ClientUuid, RealmId, UserId};
+use keyraft_model::{ClientUuid, ErasedArc, RealmId, UserId};
 use quick_cache::sync::Cache;
 use tokens::{Plans, Sources, verify::Signatures};
 
@@ -83,7 +83,7 @@ const MAX_SERVICE_ACCOUNTS: usize = 10_000;
 
 /// The state that the endpoints share: one per server, and cheap to clone.
 #[derive(Clone)]
-pub struct Oidc(Arc<Services>);
+pub struct Oidc(ErasedArc<Services>);
 
 /// See [`Oidc`].
 pub struct Services {
@@ -104,7 +104,7 @@ pub struct Services {
 impl Oidc {
     /// Creates the service. `login` must use the [`OpenIdConnect`] protocol.
     pub fn new(core: Core, login: Login) -> Self {
-        Self(Arc::new(Services {
+        Self(ErasedArc::new(Services {
             core,
             login,
             plans: Plans::default(),

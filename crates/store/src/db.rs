@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use keyraft_model::ErasedArc;
 use sqlx::{
     SqlitePool,
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous},
@@ -102,7 +103,7 @@ struct Inner {
 
 /// The database. Cheap to clone.
 #[derive(Clone)]
-pub struct Db(Arc<Inner>);
+pub struct Db(ErasedArc<Inner>);
 
 impl Db {
     /// Connects. Migrations are a separate step: [`migrate::run`](crate::migrate::run).
@@ -136,7 +137,7 @@ impl Db {
             }
         };
         let (breaker, last_outage, on_commit) = Default::default();
-        Ok(Self(Arc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit })))
+        Ok(Self(ErasedArc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit })))
     }
 
     /// Detects the server's flavor, once.

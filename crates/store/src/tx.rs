@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use keyraft_model::ErasedArc;
 use sqlx::{Sqlite, Transaction};
 use tokio::sync::Mutex;
 
@@ -63,7 +64,7 @@ struct Shared {
 
 /// An open transaction. Clones share it; once it has ended, every statement fails.
 #[derive(Clone)]
-pub struct Tx(Arc<Shared>);
+pub struct Tx(ErasedArc<Shared>);
 
 enum End {
     Done(Outcome),
@@ -293,7 +294,7 @@ impl Db {
             self.record(name, Some(Failure::of(error)));
         }
         let conn = conn.map_err(|error| (Failure::of(&error), Error::from_driver(begin.name, error)))?;
-        Ok(Tx(Arc::new(Shared {
+        Ok(Tx(ErasedArc::new(Shared {
             flavor: self.flavor(),
             conn: Mutex::new(Some(conn)),
             failure: StdMutex::new(None),

@@ -37,12 +37,21 @@ impl Form<'_> {
     /// Appends the form to a page, or passes its valid contents to `save`.
     ///
     /// If `save` fails, the form is shown again with the error and with what the user typed.
-    pub(in crate::admin) async fn serve<F, R>(self, cx: &Context, page: Page, save: F) -> Result<Reply, Error>
+    pub(in crate::admin) fn serve<'a, F, R>(self, cx: &'a Context, page: Page, save: F) -> Saving<'a>
     where
-        F: FnOnce(Submission) -> R + Send,
-        R: Future<Output = Result<Reply, Error>> + Send,
+        Self: 'a,
+        F: FnOnce(Submission) -> R + Send + 'a,
+        R: Future<Output = Result<Reply, Error>> + Send + 'a,
     {
-        self.run(cx, page, Box::new(|submission| Box::pin(save(submission)))).await
+        self.serve_boxed(cx, page, Box::new(|submission| Box::pin(save(submission))))
+    }
+
+    /// Not generic, so that it is compiled once for all forms.
+    fn serve_boxed<'a>(self, cx: &'a Context, page: Page, save: Save<'a>) -> Saving<'a>
+    where
+        Self: 'a,
+    {
+        Box::pin(async move { self.run(cx, page, save).await })
     }
 
     async fn run(&self, cx: &Context, page: Page, save: Save<'_>) -> Result<Reply, Error> {
