@@ -62,13 +62,18 @@ pub(super) fn make(dir: &Path) -> io::Result<File> {
     Ok(file)
 }
 
+/// Whether all bytes are zero. Comparing whole pages is fast even in an unoptimized build.
+fn is_zero(bytes: &[u8]) -> bool {
+    bytes.chunks(PAGE).all(|page| page == &[0; PAGE][..page.len()])
+}
+
 /// Zeroes a file from byte `from` on and extends it to full size. On a full disk it may stay smaller, and then grows
 /// with the writes while space lasts.
 fn clear(file: &File, from: u64) -> io::Result<()> {
     let end = file.metadata()?.len();
     let mut rest = vec![0; usize::try_from(end.saturating_sub(from)).map_err(io::Error::other)?];
     file.read_exact_at(&mut rest, from)?;
-    if rest.iter().any(|byte| *byte != 0) {
+    if !is_zero(&rest) {
         write_zeros(file, from, end)?;
     }
     match write_zeros(file, end.max(from), SIZE) {
@@ -153,7 +158,7 @@ impl LogFile {
                     records.push((RecordLocation { file: self.start, start, size }, written));
                     at = bytes.len() - rest.len();
                 }
-                Err(_) if bytes[at..].iter().all(|byte| *byte == 0) => return Ok(records),
+                Err(_) if is_zero(&bytes[at..]) => return Ok(records),
                 Err(_) if is_last && is_unfinished(&bytes, at) && !self.was_synced(&bytes, at) => {
                     tracing::warn!(
                         file = self.name(),
@@ -185,7 +190,7 @@ fn is_unfinished(bytes: &[u8], at: usize) -> bool {
     while from < end {
         let next = (from / SECTOR + 1) * SECTOR;
         let Some(sector) = bytes.get(from..next.min(end)) else { return true };
-        if sector.iter().all(|byte| *byte == 0) {
+        if is_zero(sector) {
             return true;
         }
         from = next;
