@@ -106,6 +106,8 @@ impl Writer {
                         wait_for_changes(&mut applied).await;
                     }
                 }
+                // The next leader writes the rows. Founders that campaign at once can depose the first one.
+                Err(RoundError::Log(_)) if !self.proposer.leads() => {}
                 Err(stopped) => {
                     if unavailable_since.is_none() {
                         tracing::warn!(error = %stopped, "failed to write session rows; will retry");
