@@ -10,7 +10,7 @@ use crate::page::{accessible, eventually, fits};
 #[tokio::test]
 async fn account_page_signs_out_all_other_devices() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("devices", json!({})).await?;
@@ -47,7 +47,7 @@ async fn account_page_signs_out_all_other_devices() -> Result<()> {
 #[tokio::test]
 async fn account_pages_are_accessible_in_english_and_arabic() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let settings = json!({

@@ -10,7 +10,7 @@ use crate::every_page::check_page;
 #[tokio::test]
 async fn refused_user_gets_an_accessible_page_and_signs_in_as_another() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let settings = json!({

@@ -9,7 +9,7 @@ use crate::{KEYRAFT, every_page::check_page};
 #[tokio::test]
 async fn email_code_and_link_pages_are_accessible_in_arabic_at_320_pixels() -> Result<()> {
     let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak does not have these authenticators
     }
     let steps = [("auth-username-form", 1), ("keyraft-email-code", 2), ("keyraft-email-link", 3)].map(

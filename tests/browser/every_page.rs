@@ -40,7 +40,7 @@ async fn right_to_left_pages_are_accessible() -> Result<()> {
 #[tokio::test]
 async fn two_step_login_and_expired_page_are_accessible() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's appearance is not tested
     }
     let steps = [("auth-username-form", 1), ("auth-password-form", 2)].map(

@@ -10,7 +10,7 @@ use crate::every_page::check_page;
 #[tokio::test]
 async fn linking_pages_are_accessible_and_link_and_unlink_an_account() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let provider = Provider::start().await?;

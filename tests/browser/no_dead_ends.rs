@@ -156,7 +156,7 @@ async fn a_page_may_be_loaded_again() -> Result<()> {
 #[tokio::test]
 async fn form_from_another_browser_restarts_the_request() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak shows an error page without a link to continue
     }
     let realm = keyraft.realm("foreign", json!({})).await?;

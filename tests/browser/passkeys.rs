@@ -53,7 +53,7 @@ fn policy(algorithm: &str, mediation: &str) -> Value {
 #[tokio::test]
 async fn offered_passkey_signs_in_by_button_and_by_autofill_with_each_algorithm() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak makes no offer
     }
     let realm = keyraft.realm("passkeys", json!({})).await?;
@@ -106,7 +106,7 @@ async fn offered_passkey_signs_in_by_button_and_by_autofill_with_each_algorithm(
 #[tokio::test]
 async fn security_key_pages_are_accessible_in_arabic_and_survive_a_cancelled_prompt() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's appearance is not tested
     }
     let steps = [("auth-username-password-form", 1), ("webauthn-authenticator", 2)].map(

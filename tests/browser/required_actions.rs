@@ -10,7 +10,7 @@ use crate::{KEYRAFT, every_page::check_page, sign_in::ALERT};
 #[tokio::test]
 async fn account_action_pages_are_accessible_in_arabic() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's appearance is not tested
     }
     let settings = json!({ "internationalizationEnabled": true, "supportedLocales": ["en", "ar"], "defaultLocale": "ar" });

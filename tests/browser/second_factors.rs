@@ -11,7 +11,7 @@ use crate::sign_in::ALERT;
 #[tokio::test]
 async fn recovery_code_and_trust_pages_are_accessible() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak has no trusted devices
     }
     let steps = [

@@ -15,7 +15,7 @@ async fn input_attributes(browser: &Browser, field: &str) -> Result<Value> {
 #[tokio::test]
 async fn a_password_can_be_shown_and_is_hidden_again_when_it_is_sent() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's page has different elements
     }
     let realm = keyraft.realm("typing", json!({})).await?;
@@ -40,7 +40,7 @@ async fn a_password_can_be_shown_and_is_hidden_again_when_it_is_sent() -> Result
 #[tokio::test]
 async fn fields_have_input_hints_and_a_caps_lock_warning() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's page has different elements
     }
     let realm = keyraft.realm("typing", json!({})).await?;

@@ -51,7 +51,7 @@ async fn login_page_with_passkeys_and_three_identity_providers_is_small_too() ->
 /// Checks the first page of a realm with these settings, which must show `form`.
 async fn check_weight(settings: Value, form: &str) -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's page is fifty times as large
     }
     let realm = keyraft.realm("weight", settings).await?;

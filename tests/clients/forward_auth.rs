@@ -108,7 +108,7 @@ async fn application() -> Result<String> {
 
 async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };

@@ -1,9 +1,7 @@
 //! Third-party SAML software. Each scenario is a Python program in `saml/` that also passes against Keycloak.
 
-use std::path::Path;
-
 use anyhow::{Context as _, Result};
-use keyraft_harness::{Keyraft, SamlProgram, find_program, folder, node_modules, skip};
+use keyraft_harness::{Keyraft, SamlProgram, folder, node_modules, skip, skip_without};
 
 use crate::KEYRAFT;
 
@@ -27,7 +25,7 @@ async fn xmlsec1_verifies_and_decrypts_each_algorithm() -> Result<()> {
 
 #[tokio::test]
 async fn node_saml_signs_in_and_out() -> Result<()> {
-    if !are_installed(&["node", "npm"]) {
+    if skip_without(&["node", "npm"]) {
         return Ok(());
     }
     let source = folder().join("clients/node");
@@ -53,7 +51,7 @@ async fn simplesamlphp_signs_in_and_out_in_both_roles() -> Result<()> {
 
 #[tokio::test]
 async fn keycloak_signs_in_and_out_in_both_roles() -> Result<()> {
-    if !is_full_run() || !are_installed(&CHROMIUM) {
+    if !is_full_run() || skip_without(&CHROMIUM) {
         return Ok(());
     }
     run_with_keycloak("keycloak_peer.py").await
@@ -73,7 +71,7 @@ async fn run(program: Option<SamlProgram>) -> Result<()> {
 }
 
 async fn run_in_chromium(name: &str, needs: &[&str]) -> Result<()> {
-    if !is_full_run() || !are_installed(&CHROMIUM) || !are_installed(needs) {
+    if !is_full_run() || skip_without(&CHROMIUM) || skip_without(needs) {
         return Ok(());
     }
     run(SamlProgram::new(name)?).await
@@ -97,16 +95,4 @@ fn is_full_run() -> bool {
         skip("slow; `cargo xtask test --full` runs it");
     }
     is_full
-}
-
-/// Whether all programs and absolute paths exist. If not, reports a skip.
-fn are_installed(needs: &[&str]) -> bool {
-    let exists = |need: &str| {
-        if need.starts_with('/') { Path::new(need).exists() } else { find_program(need).is_some() }
-    };
-    let missing = needs.iter().find(|need| !exists(need));
-    if let Some(missing) = missing {
-        skip(&format!("{missing} is not installed"));
-    }
-    missing.is_none()
 }

@@ -260,8 +260,8 @@ async fn check_address_grouping(caller: Caller<'_>) -> Result<()> {
 
 #[tokio::test]
 async fn abuse_limit_holds_for_parallel_guesses_and_recovers_after_its_window() -> Result<()> {
-    let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    let keyraft = crate::in_process(&[]).await?;
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = keyraft.realm("parallel", on_loopback("failedLoginsPerAddress", "3/1h")).await?;
@@ -281,20 +281,17 @@ async fn abuse_limit_holds_for_parallel_guesses_and_recovers_after_its_window() 
     }
     assert!(answered <= 4, "{answered}");
 
-    realm.change(on_loopback("failedLoginsPerAddress", "1/1s")).await?;
+    realm.change(on_loopback("failedLoginsPerAddress", "1/60s")).await?;
     assert_eq!(caller.grant("alice", "guess", "").await?, 400);
-    let began = Instant::now();
-    while caller.grant("alice", &alice.password, "").await? != 200 {
-        ensure!(began.elapsed() < Duration::from_secs(30), "the limit does not recover");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    keyraft.advance(Duration::from_secs(61)).await?;
+    assert_eq!(caller.grant("alice", &alice.password, "").await?, 200);
     Ok(())
 }
 
 #[tokio::test]
 async fn abuse_limit_counts_otps_of_unknown_usernames() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let required = |names: [&str; 2]| Vec::from(names.map(|name| step(name, "REQUIRED")));
@@ -322,7 +319,7 @@ async fn attributes(keyraft: &Keyraft, realm: &Realm<'_>) -> Result<Value> {
 #[tokio::test]
 async fn abuse_limit_settings_are_validated_and_defaults_are_not_shown() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = keyraft.realm("settings", json!({})).await?;

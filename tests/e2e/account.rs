@@ -169,7 +169,7 @@ async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
 #[tokio::test]
 async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("devices", json!({})).await?;
@@ -231,7 +231,7 @@ async fn profile_update_leaves_the_email_to_the_update_email_action() -> Result<
 #[tokio::test]
 async fn account_pages_require_the_account_client_and_its_roles() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("pages", json!({})).await?;
@@ -361,7 +361,7 @@ async fn new_master_realm_has_keycloaks_name_only_in_the_api() -> Result<()> {
 #[tokio::test]
 async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("stolen", json!({})).await?;
@@ -384,8 +384,9 @@ async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
 #[tokio::test]
 async fn well_known_change_password_works_with_a_single_realm() -> Result<()> {
     let keyraft = keyraft().await?;
-    if keyraft.inside().is_none() {
-        return Ok(()); // an external server has other realms
+    if !keyraft.is_started_here() {
+        keyraft_harness::skip("an external server has other realms");
+        return Ok(());
     }
     let realm = keyraft.realm("only", json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));

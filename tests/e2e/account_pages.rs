@@ -15,7 +15,7 @@ const OUT_OF_DATE: &str = "That page was out of date";
 
 /// Returns a server, unless it is Keycloak, whose account console is a separate application.
 async fn own_keyraft() -> Result<Option<Keyraft>> {
-    Ok(Some(crate::keyraft().await?).filter(Keyraft::is_own))
+    Ok(Some(crate::in_process(&[]).await?).filter(|keyraft| !keyraft.skip_unless_own()))
 }
 
 /// A browser on the account pages.

@@ -1,8 +1,8 @@
 //! Required actions and application-initiated actions.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_harness::{Agent, Answer, Person, base32, code_now};
 use serde_json::json;
@@ -175,20 +175,18 @@ async fn password_update_rejects_a_replayed_finished_login() -> Result<()> {
 
 #[tokio::test]
 async fn application_initiated_action_requires_recent_authentication() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm = keyraft.realm("recent", json!({ "passwordPolicy": "maxAuthAge(1)" })).await?;
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft.realm("recent", json!({ "passwordPolicy": "maxAuthAge(30)" })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let config = realm.path("/authentication/required-actions/CONFIGURE_TOTP/config");
-    keyraft.admin(Method::PUT, &config, Some(json!({ "config": { "max_auth_age": "1" } }))).await?;
-    let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
+    keyraft.admin(Method::PUT, &config, Some(json!({ "config": { "max_auth_age": "30" } }))).await?;
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
     for (action, field) in [("UPDATE_PASSWORD", "password-new"), ("CONFIGURE_TOTP", "totp")] {
         let asked = [("kc_action", action)];
-        while !agent.open(&shop.authorize(&asked)?).await?.form()?.has("password") {
-            ensure!(begun.elapsed() < Duration::from_secs(20), "{action} never asks who it is");
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
+        keyraft.advance(Duration::from_secs(31)).await?;
+        assert!(agent.open(&shop.authorize(&asked)?).await?.form()?.has("password"), "{action}");
         assert!(enter(&mut agent, &shop, &alice, &asked).await?.form()?.has(field), "{action}");
     }
     let other = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?;
@@ -218,18 +216,16 @@ async fn otp_used_for_setup_cannot_be_reused_to_sign_in() -> Result<()> {
 
 #[tokio::test]
 async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let policy = json!({ "passwordPolicy": "maxAuthAge(3)" });
+    let keyraft = crate::in_process(&[]).await?;
+    let policy = json!({ "passwordPolicy": "maxAuthAge(30)" });
     let realm = keyraft.realm("slow", policy).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let (asked, mut agent) = (shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?, Agent::new(&keyraft));
     shop.code(&mut agent, &alice).await?;
-    let (mut form, begun) = (agent.open(&asked).await?.form()?, Instant::now());
+    let mut form = agent.open(&asked).await?.form()?;
     form.fields = vec![("password-new".to_owned(), "typed slowly".to_owned())];
-    while !agent.clone().open(&asked).await?.form()?.has("password") {
-        ensure!(begun.elapsed() < Duration::from_secs(20), "the proof never grows old");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    keyraft.advance(Duration::from_secs(31)).await?;
+    assert!(agent.clone().open(&asked).await?.form()?.has("password"), "the login is too old");
 
     realm.change(json!({ "accessCodeLifespanUserAction": 1 })).await?;
     let late = agent.clone().send(&form).await?;

@@ -12,7 +12,6 @@ use crate::{
     shop::{Reply, Shop, claims},
 };
 
-const BINARY: &str = env!("CARGO_BIN_EXE_keyraft");
 const GRANT: &str = "urn:openid:params:grant-type:ciba";
 const ENDPOINT: &str = "ext/ciba/auth";
 const ALICE: [(&str, &str); 2] = [("scope", "openid"), ("login_hint", "alice")];
@@ -23,7 +22,7 @@ pub(crate) async fn server(channel: &CibaChannel) -> Result<Keyraft> {
         "--spi-ciba-auth-channel-ciba-http-auth-channel-http-authentication-channel-uri={}",
         channel.url()
     );
-    Keyraft::start_with(BINARY, &["start-dev", &option], &[]).await
+    crate::in_process(&[&option]).await
 }
 
 async fn till<'a>(realm: &'a Realm<'a>, name: &str, mut client: Value) -> Result<Shop<'a>> {
@@ -203,13 +202,8 @@ async fn levels_and_expiry(realm: &Realm<'_>, channel: &CibaChannel) -> Result<(
     assert_eq!(claims(poll(&bank, &id).await?.text("id_token")?)?["acr"], "gold");
     assert_eq!(ask(&bank, &[("requested_expiry", "9999")]).await?.body["expires_in"], 120);
 
-    let expired = async {
-        while poll(&bank, &brief).await?.refusal() != (400, "expired_token") {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        anyhow::Ok(())
-    };
-    tokio::time::timeout(Duration::from_secs(10), expired).await??;
+    realm.keyraft().advance(Duration::from_secs(2)).await?;
+    assert_eq!(poll(&bank, &brief).await?.refusal(), (400, "expired_token"));
     assert_eq!(late.approve(realm.keyraft(), realm.name()).await?, 403);
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! The consent page.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
 use keyraft_harness::{Agent, Realm};
 use serde_json::json;
@@ -75,11 +75,11 @@ async fn consent_is_required_for_a_client_shown_on_the_consent_screen() -> Resul
 
 #[tokio::test]
 async fn consent_page_has_the_lifespan_of_an_action_page() -> Result<()> {
-    let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    let keyraft = crate::in_process(&[]).await?;
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak renews the page on each view, regardless of cookies
     }
-    let realm = keyraft.realm("late", json!({ "accessCodeLifespanUserAction": 2 })).await?;
+    let realm = keyraft.realm("late", json!({ "accessCodeLifespanUserAction": 30 })).await?;
     let shop = asking(&realm, "shop", &["basic", "profile"], json!({})).await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -87,10 +87,10 @@ async fn consent_page_has_the_lifespan_of_an_action_page() -> Result<()> {
     let mut form = shown.form()?;
     form.fields.push(("accept".into(), "yes".into()));
 
-    let begun = Instant::now();
-    while agent.clone().open(shown.url.as_str()).await?.form()?.has("code") {
-        ensure!(begun.elapsed() < Duration::from_secs(20), "the page never grows old");
-        tokio::time::sleep(Duration::from_millis(200)).await;
+    // A view of the page does not renew it.
+    for is_shown in [true, false] {
+        keyraft.advance(Duration::from_secs(16)).await?;
+        assert_eq!(agent.clone().open(shown.url.as_str()).await?.form()?.has("code"), is_shown);
     }
     let late = agent.send(&form).await?;
 

@@ -107,7 +107,7 @@ async fn device_approval_is_required_of_a_signed_in_user_and_can_be_denied() -> 
 
 #[tokio::test]
 async fn device_code_is_bound_to_its_client_verifier_and_lifespan() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("proofs", json!({})).await?;
     let shop = television(&realm, "600").await?;
     let alice = realm.person("alice").await?;
@@ -132,7 +132,7 @@ async fn device_code_is_bound_to_its_client_verifier_and_lifespan() -> Result<()
     let realm = keyraft.realm("brief", json!({})).await?;
     let shop = television(&realm, "1").await?;
     let (device, _) = begin(&shop, &[]).await?;
-    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    keyraft.advance(Duration::from_millis(1_100)).await?;
     assert_eq!(poll(&shop, &device, &[]).await?.refusal(), (400, "expired_token"));
     Ok(())
 }

@@ -92,6 +92,9 @@ fn bash(folder: &Path, script: &str) -> Command {
 
 #[tokio::test]
 async fn getting_started_commands_print_what_the_page_shows() -> Result<()> {
+    if keyraft_harness::skip_without(&["bash", "curl"]) {
+        return Ok(());
+    }
     let (port, management) = (free_port()?, free_port()?);
     let page = read(&root().join(GETTING_STARTED))?
         .replace("localhost:8080", &format!("localhost:{port}"))

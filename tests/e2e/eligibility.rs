@@ -142,7 +142,7 @@ async fn request_reset(shop: &Shop<'_>, name: &str) -> Result<Answer> {
 #[tokio::test]
 async fn eligibility_of_a_managed_member_is_shown_but_never_stored() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let users = [("alice", json!({})), ("bob", json!({}))];
@@ -181,7 +181,7 @@ async fn eligibility_of_a_managed_member_is_shown_but_never_stored() -> Result<(
 #[tokio::test]
 async fn eligibility_of_a_service_account_ends_with_its_user_or_its_client() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = keyraft.realm("robots", json!({})).await?;
@@ -209,7 +209,7 @@ async fn eligibility_of_a_service_account_ends_with_its_user_or_its_client() -> 
 #[tokio::test]
 async fn eligibility_of_master_administrators_cannot_be_switched_off() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let master = keyraft.realm_to_be("master");

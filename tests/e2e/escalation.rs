@@ -300,7 +300,7 @@ fn id(entity: &Value) -> &str {
 #[tokio::test]
 async fn callers_cannot_grant_permissions_that_they_lack() -> Result<()> {
     let keyraft = super::keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak allows some of these
     }
     let scene = Scene::set(&keyraft).await?;
@@ -384,7 +384,7 @@ async fn callers_can_grant_held_and_unprivileged_roles() -> Result<()> {
 #[tokio::test]
 async fn service_account_secret_is_hidden_from_less_privileged_callers() -> Result<()> {
     let keyraft = super::keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak shows it to every caller with `view-clients`
     }
     let scene = Scene::set(&keyraft).await?;

@@ -86,7 +86,7 @@ async fn hotp_is_single_use_in_the_direct_grant() -> Result<()> {
 #[tokio::test]
 async fn concurrent_hotps_are_single_use_and_advance_the_counter() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak does not guarantee this
     }
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
@@ -144,7 +144,7 @@ async fn username_first_login_shows_two_forms() -> Result<()> {
 #[tokio::test]
 async fn unknown_username_gets_the_otp_form_too() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak reveals that the username is unknown
     }
     for requirement in ["REQUIRED", "ALTERNATIVE"] {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::{Keyraft, ProxiedBrowser, Realm, skip};
+use keyraft_harness::{Keyraft, ProxiedBrowser, Realm};
 use serde_json::{Value, json};
 
 use crate::{keyraft, login::try_password, step_up::climbing};
@@ -186,18 +186,14 @@ async fn forward_auth_request_cannot_lower_the_clients_default_acr() -> Result<(
 
 #[tokio::test]
 async fn forward_auth_checks_postpone_the_idle_timeout() -> Result<()> {
-    if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
-        skip("it waits for a timeout; KEYRAFT_TEST_FULL is not set");
-        return Ok(());
-    }
-    let keyraft = keyraft().await?;
+    let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("forward-idle", json!({})).await?;
-    protect(&realm, "wiki", json!({ "client.session.idle.timeout": "6" })).await?;
+    protect(&realm, "wiki", json!({ "client.session.idle.timeout": "60" })).await?;
     let mut browser = visitor(&keyraft, &realm);
     browser.sign_in("/", &realm.person("alice").await?).await?;
 
-    for (pause, status) in [(2, 200), (2, 200), (2, 200), (2, 200), (7, 401)] {
-        tokio::time::sleep(Duration::from_secs(pause)).await;
+    for (pause, status) in [(20, 200), (20, 200), (20, 200), (20, 200), (70, 401)] {
+        keyraft.advance(Duration::from_secs(pause)).await?;
         assert_eq!(browser.status().await?, status);
     }
     Ok(())

@@ -27,7 +27,7 @@ fn user(name: &str, algorithm: &str, value: &str) -> Value {
 #[tokio::test]
 async fn bcrypt_and_scrypt_hashes_sign_in_count_as_history_and_are_rehashed() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let users = [user("long", "bcrypt", LONG), user("bea", "bcrypt", BCRYPT), user("sam", "scrypt", SCRYPT)];

@@ -178,7 +178,7 @@ async fn invitation_creates_only_one_account() -> Result<()> {
 
 #[tokio::test]
 async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let (keyraft, mailbox) = (crate::in_process(&[]).await?, Mailbox::start().await?);
     let realm = realm_with(&keyraft, "void", &mailbox).await?;
     let club = Organization::found(&realm, "acme").await?;
     realm.person("alice").await?;
@@ -212,9 +212,8 @@ async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
     realm.change(json!({ "actionTokenGeneratedByAdminLifespan": 1 })).await?;
     club.invite(&[("email", "zoe@example.com")]).await?;
     let old = mailbox.get(sent).await?.link()?;
-    while club.invitations().await?[0]["status"] != "EXPIRED" {
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
+    keyraft.advance(std::time::Duration::from_secs(2)).await?;
+    assert_eq!(club.invitations().await?[0]["status"], "EXPIRED");
     let page = Agent::new(&keyraft).open(&old).await?;
 
     assert_eq!(page.status, 400);

@@ -20,8 +20,7 @@ async fn keyraft() -> Result<Keyraft> {
     if std::env::var_os("KEYRAFT_TEST_URL").is_some() {
         return crate::keyraft().await;
     }
-    let arguments = ["start-dev", "--features=token-exchange,admin-fine-grained-authz:v1"];
-    Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &arguments, &[]).await
+    crate::in_process(&["--features=token-exchange,admin-fine-grained-authz:v1"]).await
 }
 
 async fn exchange(client: &Shop<'_>, form: &[(&str, &str)]) -> Result<Reply> {

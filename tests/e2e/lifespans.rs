@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use keyraft_harness::Agent;
+use keyraft_harness::{Agent, Keyraft};
 use serde_json::json;
 
 use crate::{
@@ -11,27 +11,40 @@ use crate::{
     shop::{Shop, parameter, reply},
 };
 
-/// Polls until the result is false, and returns the time taken.
-async fn until_refused(mut is_served: impl AsyncFnMut() -> Result<bool>) -> Result<Duration> {
-    let begun = Instant::now();
+/// The lifespan that the tests outlive, in seconds.
+const LIFESPAN: u64 = 60;
+
+/// Advances the clock in steps until the result is false, which it must become at the end of [`LIFESPAN`].
+async fn until_refused(
+    keyraft: &Keyraft,
+    begun: Instant,
+    mut is_served: impl AsyncFnMut() -> Result<bool>,
+) -> Result<()> {
+    const STEP: Duration = Duration::from_secs(7);
+    let mut advanced = Duration::ZERO;
     while is_served().await? {
-        ensure!(begun.elapsed() < Duration::from_mins(1), "it goes on for ever");
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        ensure!(advanced.as_secs() <= LIFESPAN, "still served after {advanced:?}");
+        keyraft.advance(STEP).await?;
+        advanced += STEP;
     }
-    Ok(begun.elapsed())
+    // Sessions begin with a whole second.
+    let age = advanced + begun.elapsed();
+    ensure!(age.as_secs() >= LIFESPAN - 1, "already refused after {age:?}");
+    Ok(())
 }
 
 #[tokio::test]
 async fn idle_session_expires() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm =
-        keyraft.realm("idle", json!({ "ssoSessionIdleTimeout": 3, "accessTokenLifespan": 600 })).await?;
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft
+        .realm("idle", json!({ "ssoSessionIdleTimeout": LIFESPAN, "accessTokenLifespan": 600 }))
+        .await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let mut agent = Agent::new(&keyraft);
+    let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
     // Introspection does not count as session activity.
-    until_refused(async || shop.is_active(tokens.text("access_token")?).await).await?;
+    until_refused(&keyraft, begun, async || shop.is_active(tokens.text("access_token")?).await).await?;
 
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
     let silent = agent.open(&shop.authorize(&[("prompt", "none")])?).await?;
@@ -41,15 +54,14 @@ async fn idle_session_expires() -> Result<()> {
 
 #[tokio::test]
 async fn active_session_expires_at_its_maximum_lifespan() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm = keyraft.realm("longest", json!({ "ssoSessionMaxLifespan": 4 })).await?;
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft.realm("longest", json!({ "ssoSessionMaxLifespan": LIFESPAN })).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let mut agent = Agent::new(&keyraft);
-    let begun = Instant::now();
+    let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
     let mut token = tokens.text("refresh_token")?.to_owned();
-    until_refused(async || {
+    until_refused(&keyraft, begun, async || {
         let answer = shop.refresh(&token).await?;
         if answer.status == 200 {
             answer.text("refresh_token")?.clone_into(&mut token);
@@ -58,8 +70,6 @@ async fn active_session_expires_at_its_maximum_lifespan() -> Result<()> {
     })
     .await?;
 
-    // Sessions begin with a whole second.
-    assert!(begun.elapsed() >= Duration::from_secs(3), "{:?}", begun.elapsed());
     let silent = agent.open(&shop.authorize(&[("prompt", "none")])?).await?;
     assert_eq!(parameter(&silent.url, "error")?, "login_required");
     Ok(())
@@ -68,18 +78,18 @@ async fn active_session_expires_at_its_maximum_lifespan() -> Result<()> {
 #[tokio::test]
 async fn client_session_can_expire_before_the_user_session() -> Result<()> {
     for limit in ["client.session.max.lifespan", "client.session.idle.timeout"] {
-        let keyraft = keyraft().await?;
+        let keyraft = crate::in_process(&[]).await?;
         let realm = keyraft.realm("part", json!({})).await?;
-        let short = json!({ "attributes": { limit: "3" } });
+        let short = json!({ "attributes": { limit: LIFESPAN.to_string() } });
         let (bank, shop) = (Shop::open_with(&realm, "bank", short).await?, Shop::open(&realm, "shop").await?);
         let alice = realm.person("alice").await?;
-        let mut agent = Agent::new(&keyraft);
+        let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
         let banks = bank.redeem(&bank.code(&mut agent, &alice).await?).await?;
         let shops = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
-        assert!(banks.body["refresh_expires_in"].as_u64() <= Some(3), "{limit}: {}", banks.body);
+        assert!(banks.body["refresh_expires_in"].as_u64() <= Some(LIFESPAN), "{limit}: {}", banks.body);
         let token = banks.text("refresh_token")?;
-        until_refused(async || {
+        until_refused(&keyraft, begun, async || {
             // The token is not used, because that would reset the idle timeout.
             let form = [("token", token), ("token_type_hint", "refresh_token")];
             Ok(bank.post("token/introspect", &form).await?.body["active"] == json!(true))
@@ -154,15 +164,15 @@ async fn odd_lifespans_mean_what_they_mean_in_keycloak() -> Result<()> {
 
 #[tokio::test]
 async fn refresh_token_keeps_its_expiry_after_a_limit_is_raised() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = crate::in_process(&[]).await?;
     let case = async |limit: &str, revokes: bool| {
-        let realm = keyraft.realm(limit, json!({ limit: 6, "revokeRefreshToken": revokes })).await?;
+        let realm = keyraft.realm(limit, json!({ limit: LIFESPAN, "revokeRefreshToken": revokes })).await?;
         let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
         let tokens = shop.sign_in(&alice).await?;
         realm.change(json!({ limit: 600 })).await?;
         let tokens = shop.refresh(tokens.text("refresh_token")?).await?;
 
-        tokio::time::sleep(Duration::from_secs(7)).await;
+        keyraft.advance(Duration::from_secs(LIFESPAN + 1)).await?;
 
         assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200, "{limit}");
         anyhow::Ok(())

@@ -1,4 +1,4 @@
-//! The end-to-end suite: the binary over HTTP, one file per feature.
+//! The end-to-end suite: the server over HTTP, one file per feature.
 //!
 //! Every test has a server to itself, creates its own realms and uses only public interfaces. With `KEYRAFT_TEST_URL` the
 //! tests run against another server, such as Keycloak, to confirm their expectations. Tests of the binary itself
@@ -100,6 +100,7 @@ mod required_actions;
 mod reset_links;
 mod saml;
 mod self_registered;
+mod server;
 mod service_accounts;
 mod settings;
 mod shop;
@@ -118,16 +119,6 @@ mod unauthorized;
 mod user_profile;
 mod verifier;
 mod webhooks;
+mod x509;
 
-use anyhow::Result;
-use keyraft_harness::Keyraft;
-
-/// A server that this test has to itself, usually taken over from a finished test.
-async fn keyraft() -> Result<Keyraft> {
-    Keyraft::reuse(env!("CARGO_BIN_EXE_keyraft")).await
-}
-
-/// A newly started server that generates its realms' keys itself.
-async fn fresh_keyraft() -> Result<Keyraft> {
-    Keyraft::start(env!("CARGO_BIN_EXE_keyraft")).await
-}
+use server::{fresh_keyraft, in_process, keyraft};

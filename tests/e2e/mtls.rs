@@ -10,7 +10,8 @@ type Signer = Issuer<'static, KeyPair>;
 /// The headers of a request, and whether they authenticate the client.
 type Case<'a> = (&'a [(&'a str, &'a str)], bool);
 
-fn issue(name: &str, issuer: Option<&Signer>) -> Result<(Certificate, Signer)> {
+/// Issues a certificate with this common name. All but that of `shop` are CAs.
+pub(crate) fn issue(name: &str, issuer: Option<&Signer>) -> Result<(Certificate, Signer)> {
     let (mut params, key) = (CertificateParams::default(), KeyPair::generate()?);
     params.distinguished_name.push(DnType::CommonName, name);
     if name != "shop" {

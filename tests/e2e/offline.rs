@@ -30,12 +30,12 @@ async fn code_exchange_fails_without_the_required_consent() -> Result<()> {
 
 #[tokio::test]
 async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
-    let keyraft = keyraft().await?;
+    let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("stale", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
     // Token times have a resolution of one second.
-    tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
+    keyraft.advance(std::time::Duration::from_millis(1_100)).await?;
 
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
 
@@ -76,9 +76,10 @@ async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
 
 #[tokio::test]
 async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm =
-        keyraft.realm("spent", json!({ "revokeRefreshToken": true, "offlineSessionIdleTimeout": 5 })).await?;
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft
+        .realm("spent", json!({ "revokeRefreshToken": true, "offlineSessionIdleTimeout": 50 }))
+        .await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
@@ -87,7 +88,7 @@ async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive
     assert_eq!(shop.refresh(spent.text("refresh_token")?).await?.status, 200);
 
     for _ in 0..14 {
-        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        keyraft.advance(std::time::Duration::from_secs(5)).await?;
         other = shop.refresh(other.text("refresh_token")?).await?;
     }
 

@@ -11,8 +11,7 @@ const VALUES: &str = "oidc-parameterized-scope-mapper";
 const USERS: &str = "oidc-parameterized-scope-user-property-mapper";
 
 async fn start() -> Result<Keyraft> {
-    let arguments = ["start-dev", "--features=parameterized-scopes"];
-    Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &arguments, &[]).await
+    crate::in_process(&["--features=parameterized-scopes"]).await
 }
 
 /// Creates a scope whose mapper writes the claim of the same name.

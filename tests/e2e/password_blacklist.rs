@@ -5,10 +5,7 @@ use http::Method;
 use keyraft_harness::{Agent, Keyraft};
 use serde_json::{Value, json};
 
-use crate::{
-    keyraft,
-    shop::{Reply, Shop, reply},
-};
+use crate::shop::{Reply, Shop, reply};
 
 const LISTED: (u16, &str) = (400, "invalidPasswordBlacklistedMessage");
 const UNAVAILABLE: (u16, &str) = (400, "invalidPasswordBlacklistUnavailableMessage");
@@ -20,8 +17,8 @@ async fn admin(keyraft: &Keyraft, method: Method, path: &str, body: Value) -> Re
 
 #[tokio::test]
 async fn password_blacklist_rejects_listed_passwords_and_follows_its_file() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let Some((_, data)) = keyraft.inside() else { return Ok(()) };
+    let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
+    let (_, data) = keyraft.inside().context("a server of this test's own")?;
     let file = data.join("password-blacklists/common.txt");
     std::fs::create_dir_all(data.join("password-blacklists"))?;
     std::fs::write(&file, b"\xef\xbb\xbfFirst\r\nbroken\xff\n\xc3\x84pfel\npadded \nlast")?;

@@ -1,7 +1,7 @@
 //! The `claims` and `resource` parameters, and the `amr` claim.
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Keyraft};
+use keyraft_harness::Agent;
 use serde_json::{Value, json};
 
 use crate::{
@@ -102,8 +102,7 @@ async fn amr_lists_the_completed_steps_until_their_maximum_age() -> Result<()> {
 #[tokio::test]
 async fn resource_restricts_the_audience_in_tokens_and_introspection() -> Result<()> {
     const URL: &str = "https://tools.example/mcp";
-    let arguments = ["start-dev", "--features=resource-indicators"];
-    let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &arguments, &[]).await?;
+    let keyraft = crate::in_process(&["--features=resource-indicators"]).await?;
     let realm = keyraft.realm("resource", json!({})).await?;
     let server = json!({ "attributes": { "resource_url": URL } });
     let tools = Shop::open_with(&realm, "tools", server.clone()).await?;

@@ -270,7 +270,7 @@ async fn a_production_start_with_safe_settings_serves_under_its_own_name_alone()
 
 /// Sends a signal to a process that the test has started.
 fn signal(process: &std::process::Child, name: &str) -> Result<()> {
-    let sent = Command::new("kill").args(["-s", name, &process.id().to_string()]).status()?;
+    let sent = Command::new("sh").args(["-c", &format!("kill -s {name} {}", process.id())]).status()?;
     ensure!(sent.success(), "kill -s {name}: {sent}");
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Step-up authentication with the flow from Keycloak's documentation: a password for level 1 and an OTP for level 2.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};
@@ -100,19 +100,16 @@ async fn new_login_reaches_the_requested_level() -> Result<()> {
 
 #[tokio::test]
 async fn expired_level_requires_authentication_again() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm = climbing(&keyraft, 2).await?;
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = climbing(&keyraft, 30).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
-    let (begun, level) = (Instant::now(), shop.authorize(&[("acr_values", "1")])?);
-    let mut page = agent.open(&level).await?;
-    while page.status == 0 {
-        ensure!(begun.elapsed() < Duration::from_secs(30), "the level never grows old: {}", page.url);
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        page = agent.open(&level).await?;
-    }
+    let level = shop.authorize(&[("acr_values", "1")])?;
+    assert_eq!(acr(&shop, &agent.open(&level).await?).await?, "1");
+    keyraft.advance(Duration::from_secs(31)).await?;
+    let page = agent.open(&level).await?;
 
     assert!(page.form()?.has("password"), "{}", page.body);
     // A request without a level reuses the session and gets level 0.

@@ -178,9 +178,7 @@ impl Child {
 
     /// The last lines of what the program has written.
     pub fn log(&self) -> String {
-        let text = self.whole_log();
-        let lines: Vec<&str> = text.lines().collect();
-        lines[lines.len().saturating_sub(30)..].join("\n")
+        tail(&self.whole_log())
     }
 
     /// The folder that goes away with the program.
@@ -223,6 +221,12 @@ impl Child {
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
         }
     }
+}
+
+/// Returns the last lines of a log.
+pub(crate) fn tail(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    lines[lines.len().saturating_sub(30)..].join("\n")
 }
 
 /// Ports below the ephemeral ranges of Linux, macOS and Windows, and below the node ports of Kubernetes.

@@ -42,6 +42,7 @@ impl MitKdc {
     /// As [`MitKdc::start`].
     pub async fn if_full() -> Result<Option<Self>> {
         if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
+            skip("slow; `cargo xtask test --full` runs it");
             return Ok(None);
         }
         if ["krb5kdc", "kadmin.local", "kinit", "curl"].into_iter().any(|name| find_program(name).is_none()) {

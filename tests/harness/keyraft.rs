@@ -1,45 +1,58 @@
 //! The server under test, and its administrator.
 
+use std::fmt::Debug;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex as Lock, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use http::Method;
 use reqwest::{Client, Response, redirect};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use uuid::Uuid;
 
-use crate::child::{Child, free_port};
+use crate::child::{Child, free_port, tail};
 use crate::database::Database;
 use crate::realm::Realm;
-use crate::{pool, realm_keys};
+use crate::{pool, realm_keys, skip};
 
 /// Name and password of the first administrator.
 const ADMINISTRATOR: &str = "admin";
 /// An administrator's token lives a minute; it is replaced before that.
 const TOKEN_AGE: Duration = Duration::from_secs(30);
 
-/// A running server: the real binary with a database of its own, or the one that `KEYRAFT_TEST_URL` names.
+/// A server in the test's process. The suite implements this, so that the harness does not depend on the server's crates.
+pub trait InProcess: Debug + Send + Sync {
+    /// Returns its HTTP port on 127.0.0.1.
+    fn port(&self) -> u16;
+    /// Returns its whole log.
+    fn log(&self) -> String;
+    /// Moves its clock forward.
+    fn advance_clock(&self, by: Duration) -> Pin<Box<dyn Future<Output = Result<()>> + Send + '_>>;
+}
+
+/// A running server: one in this process, the binary, or the one that `KEYRAFT_TEST_URL` names.
 #[derive(Debug)]
 pub struct Keyraft {
     base: String,
     http: Client,
     token: Mutex<Option<(String, Instant)>>,
     process: Option<Lock<Process>>,
+    in_process: Option<Box<dyn InProcess>>,
     public: Option<String>,
     administrator: String,
     password: String,
     /// Whether others use it too.
     is_shared: bool,
-    /// Present if the server came from [`Keyraft::reuse`].
+    /// Present if the server came from [`Keyraft::reuse`] or [`Keyraft::in_process`].
     lease: Option<Lease>,
 }
 
-/// One test's use of a pooled server.
+/// One test's use of a server whose realms get pregenerated keys.
 #[derive(Debug, Default)]
 struct Lease {
     /// The number of realms that the test has created.
@@ -88,6 +101,33 @@ impl Keyraft {
         Ok(server)
     }
 
+    /// Takes a server of this process whose administrator is `admin` with the password `admin`. [`Keyraft::realm`]
+    /// supplies pregenerated RSA keys.
+    ///
+    /// # Errors
+    /// There is no HTTP client.
+    pub fn in_process(running: impl InProcess + 'static) -> Result<Self> {
+        let mut server =
+            Self::at(&format!("http://localhost:{}", running.port()), ADMINISTRATOR, ADMINISTRATOR)?;
+        server.in_process = Some(Box::new(running));
+        (server.lease, server.is_shared) = (Some(Lease::default()), false);
+        Ok(server)
+    }
+
+    /// Lets time pass on the server: at once in this process, and by waiting on an external one.
+    ///
+    /// # Errors
+    /// The server is the binary.
+    pub async fn advance(&self, by: Duration) -> Result<()> {
+        ensure!(self.process.is_none(), "only a server in the test's process has a clock to advance");
+        match &self.in_process {
+            Some(server) => server.advance_clock(by).await?,
+            None => tokio::time::sleep(by).await,
+        }
+        *self.token.lock().await = None;
+        Ok(())
+    }
+
     async fn take_over(process: Process, url: &str) -> Result<Self> {
         let mut server = Self::at(url, ADMINISTRATOR, ADMINISTRATOR)?;
         (server.process, server.is_shared) = (Some(Lock::new(process)), false);
@@ -122,6 +162,7 @@ impl Keyraft {
             administrator: administrator.to_owned(),
             password: password.to_owned(),
             is_shared: true,
+            in_process: None,
             lease: None,
         })
     }
@@ -190,6 +231,7 @@ impl Keyraft {
             password: set("KC_BOOTSTRAP_ADMIN_PASSWORD").unwrap_or(ADMINISTRATOR).to_owned(),
             public: public.map(|url| format!("{}{path}", url.trim_end_matches('/'))),
             is_shared: false,
+            in_process: None,
             lease: None,
         };
         server.wait().await?;
@@ -228,7 +270,7 @@ impl Keyraft {
         Some(self.process.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Returns the process id and data folder; `None` for an external server.
+    /// Returns the process id and data folder; `None` unless this test has the binary.
     pub fn inside(&self) -> Option<(u32, PathBuf)> {
         let process = self.process()?;
         Some((process.child.id(), process.child.path().join("data")))
@@ -241,7 +283,20 @@ impl Keyraft {
 
     /// Whether the server is Keyraft, with Keyraft's page texts, rather than an external server.
     pub fn is_own(&self) -> bool {
-        self.process.is_some() || std::env::var_os("KEYRAFT_TEST_OWN").is_some()
+        self.is_started_here() || std::env::var_os("KEYRAFT_TEST_OWN").is_some()
+    }
+
+    /// Reports the calling test as skipped, and returns `true`, unless the server [is Keyraft](Keyraft::is_own).
+    pub fn skip_unless_own(&self) -> bool {
+        if !self.is_own() {
+            skip("the server is not Keyraft");
+        }
+        !self.is_own()
+    }
+
+    /// Whether this value started the server, so that it has only the test's realms.
+    pub fn is_started_here(&self) -> bool {
+        self.process.is_some() || self.in_process.is_some()
     }
 
     /// Returns the server's URL, without a trailing slash.
@@ -256,12 +311,15 @@ impl Keyraft {
 
     /// Returns the whole log; empty for an external server.
     pub fn whole_log(&self) -> String {
-        self.process().map(|process| process.child.whole_log()).unwrap_or_default()
+        match &self.in_process {
+            Some(server) => server.log(),
+            None => self.process().map(|process| process.child.whole_log()).unwrap_or_default(),
+        }
     }
 
     /// Returns the end of the log; empty for an external server.
     pub fn log(&self) -> String {
-        self.process().map(|process| process.child.log()).unwrap_or_default()
+        tail(&self.whole_log())
     }
 
     /// Makes an empty realm whose name begins with `name`.
@@ -281,9 +339,10 @@ impl Keyraft {
 
     /// Returns a handle for a realm that another program will create.
     pub fn realm_to_be(&self, name: &str) -> Realm<'_> {
-        let name = match self.process {
-            Some(_) => name.to_owned(),
-            None => format!("{name}-{}", &Uuid::new_v4().simple().to_string()[..8]),
+        let name = if self.is_started_here() {
+            name.to_owned()
+        } else {
+            format!("{name}-{}", &Uuid::new_v4().simple().to_string()[..8])
         };
         Realm::new(self, name)
     }

@@ -2,9 +2,9 @@
 
 use std::io::Write as _;
 
-/// Reports that a test did not run because `why`; the test then returns.
+/// Reports that the calling test did not run because `why`; the test then returns.
 ///
-/// `cargo xtask test` counts the lines that begin with `SKIPPED:`.
+/// `cargo xtask test` reads the lines that begin with `SKIPPED:`. The test's name is that of its thread.
 pub fn skip(why: &str) {
     let name = std::thread::current().name().unwrap_or("test").to_owned();
     say(&format!("SKIPPED: {name}: {why}"));
@@ -12,6 +12,6 @@ pub fn skip(why: &str) {
 
 /// Writes a line past the test runner's capture.
 pub(crate) fn say(line: &str) {
-    // A closed standard error cannot be reported.
-    let _ = writeln!(std::io::stderr(), "{line}");
+    // One write, so that no child process splits the line. A closed standard error cannot be reported.
+    let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
 }

@@ -36,6 +36,14 @@ pub fn find_program(name: &str) -> Option<PathBuf> {
     found.or_else(|| Some(Path::new("/usr/sbin").join(name)).filter(|file| file.is_file()))
 }
 
+/// Reports the calling test as skipped, and returns `true`, if one of these programs or absolute paths is missing.
+pub fn skip_without(programs: &[&str]) -> bool {
+    let missing = programs.iter().find(|name| {
+        if name.starts_with('/') { !Path::new(name).exists() } else { find_program(name).is_none() }
+    });
+    missing.inspect(|name| crate::skip(&format!("{name} is not installed"))).is_some()
+}
+
 /// One of PostgreSQL's programs, from the `PATH` or from where Debian installs them.
 pub(crate) fn postgres_program(name: &str) -> Result<PathBuf> {
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();

@@ -3,6 +3,7 @@
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use keyraft_model::{DurationMs, ErasedArc};
 use postcard::ser_flavors::Size;
 use tokio::runtime::Handle;
 
@@ -10,7 +11,7 @@ use crate::{
     Error, View,
     backing::Backing,
     command::{Command, Outcome, SessionStep, SignIn},
-    engine::Engine,
+    engine::{Engine, housekeeping},
     handle,
     members::Members,
     net::NetworkSettings,
@@ -131,8 +132,8 @@ pub struct MapUsage {
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<Shared>,
-    engine: Arc<Engine>,
-    persist: Option<Arc<Persist>>,
+    engine: ErasedArc<Engine>,
+    persist: Option<ErasedArc<Persist>>,
 }
 
 impl fmt::Debug for Cluster {
@@ -162,11 +163,11 @@ impl Cluster {
                 Some(backing) => {
                     engine.serve_database_check(Arc::clone(&backing));
                     let started = Persist::start(engine.proposer(), &shared, &backing, is_alone).await;
-                    Some(Arc::new(started?))
+                    Some(ErasedArc::new(started?))
                 }
                 None => None,
             };
-            Ok(Self { shared, engine: Arc::new(engine), persist })
+            Ok(Self { shared, engine: ErasedArc::new(engine), persist })
         })
     }
 
@@ -251,6 +252,21 @@ impl Cluster {
     /// Transfers leadership if this node is the leader, and waits at most 2 s for the new leader.
     pub fn step_down(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.engine.step_down())
+    }
+
+    /// Moves the time of a single node forward, and removes what has expired by then. Only tests call this; no setting or
+    /// request leads here.
+    ///
+    /// # Errors
+    /// As [`Self::write`].
+    pub fn advance_clock(&self, by: Duration) -> BoxFuture<'_, Result<(), Error>> {
+        self.shared.time.advance(by);
+        Box::pin(housekeeping::expire(self.engine.proposer()))
+    }
+
+    /// Returns the sum of all calls of [`Self::advance_clock`].
+    pub fn clock_advance(&self) -> DurationMs {
+        self.shared.time.advanced()
     }
 
     /// Returns the size of each map on this node.

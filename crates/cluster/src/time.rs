@@ -8,11 +8,14 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        atomic::{AtomicI64, Ordering},
+    },
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use keyraft_model::UnixMs;
+use keyraft_model::{DurationMs, UnixMs};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::test_hooks;
@@ -24,6 +27,8 @@ pub(crate) struct LeaderTime<C = System> {
     inner: Mutex<Inner>,
     /// The peers' clocks, if there are peers.
     peers: OnceLock<Arc<PeerClocks>>,
+    /// The microseconds by which a test has advanced the time.
+    advanced: AtomicI64,
 }
 
 /// The wall clocks of peers, as reported in handshakes and status heartbeats.
@@ -125,7 +130,8 @@ impl<C: Clocks> LeaderTime<C> {
     /// As [`LeaderTime::new`], on other clocks.
     pub(crate) fn with(clocks: C, clock: UnixMs) -> Self {
         let inner = Inner { now: 0, read_at: 0, unslewed: 0, is_heard: false };
-        let time = Self { clocks, inner: Mutex::new(inner), peers: OnceLock::new() };
+        let time =
+            Self { clocks, inner: Mutex::new(inner), peers: OnceLock::new(), advanced: AtomicI64::new(0) };
         time.set(time.clocks.wall_us().max(micros_of(clock)), false);
         time
     }
@@ -136,6 +142,22 @@ impl<C: Clocks> LeaderTime<C> {
 
     fn set(&self, now: i64, is_heard: bool) {
         *self.lock() = Inner { now, read_at: self.clocks.boot_us(), unslewed: 0, is_heard };
+    }
+
+    fn wall_us(&self) -> i64 {
+        self.clocks.wall_us().saturating_add(self.advanced.load(Ordering::Relaxed))
+    }
+
+    /// Moves the time forward, and with it the wall clock towards which it is slewed.
+    pub(crate) fn advance(&self, by: Duration) {
+        let mut inner = self.lock();
+        inner.now = inner.now.saturating_add(micros(by));
+        self.advanced.fetch_add(micros(by), Ordering::Relaxed);
+    }
+
+    /// Returns the sum of all calls of [`LeaderTime::advance`].
+    pub(crate) fn advanced(&self) -> DurationMs {
+        DurationMs(self.advanced.load(Ordering::Relaxed) / 1_000)
     }
 
     /// Takes these peers' clocks into account.
@@ -153,7 +175,7 @@ impl<C: Clocks> LeaderTime<C> {
     /// # Errors
     /// [`ClockOff`] if this node must not be leader. The time then follows its peers.
     pub(crate) fn take_over(&self, clock: UnixMs, begin: LeadershipStart) -> Result<(), ClockOff> {
-        let (wall, peers) = (self.clocks.wall_us(), self.peers());
+        let (wall, peers) = (self.wall_us(), self.peers());
         let is_off = check(wall, &peers);
         let heard = self.now();
         let goes_on = matches!(begin, LeadershipStart::AfterFailover) && self.lock().is_heard;
@@ -187,9 +209,9 @@ impl<C: Clocks> LeaderTime<C> {
         inner.read_at = read_at;
         let unslewed = inner.unslewed.saturating_add(elapsed);
         inner.unslewed = unslewed % SLEW;
-        inner.now = slewed(inner.now.saturating_add(elapsed), unslewed, self.clocks.wall_us());
+        inner.now = slewed(inner.now.saturating_add(elapsed), unslewed, self.wall_us());
         if !inner.is_heard && self.peers.get().is_some() {
-            let agreed = agreed(self.clocks.wall_us(), &self.peers());
+            let agreed = agreed(self.wall_us(), &self.peers());
             if inner.now.saturating_sub(agreed).abs() > MAX_SKEW {
                 inner.now = agreed;
             }

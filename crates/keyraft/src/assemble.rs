@@ -32,7 +32,7 @@ use keyraft_crypto::{
     seal::{DataKeys, MasterKeys},
 };
 use keyraft_login::{Login, protocol::Protocols};
-use keyraft_model::{Realm, UnixMs};
+use keyraft_model::{DurationMs, Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_saml::SamlProtocol;
 use keyraft_store::{Db, Error as StoreError};
@@ -345,12 +345,21 @@ impl RealmSource for Realms {
     async fn informed(&self) -> bool {
         self.0.cluster.wait_until_current().await
     }
+
+    fn clock_advance(&self) -> DurationMs {
+        self.0.cluster.clock_advance()
+    }
 }
 
 impl App {
     /// Returns the router for all user-facing routes, including `config.http.relative_path` and the layers of `web`.
     pub(crate) fn router(&self) -> Router {
         self.router.clone()
+    }
+
+    /// Returns the session cluster.
+    pub(crate) fn cluster(&self) -> Cluster {
+        self.core.cluster.clone()
     }
 
     /// Returns the source of the health checks.

@@ -479,12 +479,11 @@ pub(crate) fn print_error(text: &str) {
 }
 
 /// Returns the sources of a `start` command line, without the environment.
-#[cfg(test)]
 pub(crate) fn sources_of(line: &[&str]) -> Result<Sources, clap::Error> {
     let cli = Cli::try_parse_from(keycloak::rewrite(line.iter().map(Into::into).collect()))?;
     let Command::Start(Start { settings: Settings { flags, keycloak_arguments, file }, .. }) = cli.command
     else {
-        panic!("another command")
+        return Err(clap::Error::new(clap::error::ErrorKind::InvalidSubcommand));
     };
     Ok(Sources { flags, keycloak_arguments, file, environment: Vec::new() })
 }

@@ -7,6 +7,8 @@ mod process;
 mod text;
 mod traces;
 
+use std::panic::PanicHookInfo;
+
 use keyraft_cluster::NOISY_LOG_TARGETS;
 use keyraft_core::services::supervised_tasks::SupervisedTasks;
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
@@ -14,9 +16,9 @@ use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
     Layer as _,
     filter::{Targets, filter_fn},
-    fmt,
+    fmt::{self, writer::BoxMakeWriter},
     layer::SubscriberExt as _,
-    util::SubscriberInitExt as _,
+    util::{SubscriberInitExt as _, TryInitError},
 };
 
 pub(crate) use self::{http_metrics::HttpMetrics, http_spans::with_server_spans, traces::Traces};
@@ -30,16 +32,26 @@ const SECONDS: [f64; 12] = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0
 /// Spans for export go to `traces` and never appear in log lines. Without `traces` they are disabled at their call
 /// sites. Called once, before the first line is due; a second call changes nothing.
 pub(crate) fn start_logging(log: &Log, traces: Option<&Traces>) {
+    let colours = std::io::IsTerminal::is_terminal(&std::io::stderr());
+    if subscribe(log, traces, BoxMakeWriter::new(std::io::stderr), colours).is_ok() {
+        std::panic::set_hook(Box::new(log_panic));
+    }
+}
+
+/// Installs the subscriber of this process, which writes log lines to `writer`.
+///
+/// # Errors
+/// Fails if one is already installed.
+pub(crate) fn subscribe(
+    log: &Log,
+    traces: Option<&Traces>,
+    writer: BoxMakeWriter,
+    colours: bool,
+) -> Result<(), TryInitError> {
+    let lines = fmt::layer().with_writer(writer);
     let lines = match log.format {
-        LogFormat::Text => {
-            let colours = std::io::IsTerminal::is_terminal(&std::io::stderr());
-            fmt::layer()
-                .with_ansi(false)
-                .event_format(text::Text { colours })
-                .with_writer(std::io::stderr)
-                .boxed()
-        }
-        LogFormat::Json => fmt::layer().json().flatten_event(true).with_writer(std::io::stderr).boxed(),
+        LogFormat::Text => lines.with_ansi(false).event_format(text::Text { colours }).boxed(),
+        LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
     let (targets, is_exporting) = (filter(&log.level), traces.is_some());
     let levels = targets.iter().map(|(_, level)| level).chain(is_exporting.then_some(LevelFilter::INFO));
@@ -53,20 +65,20 @@ pub(crate) fn start_logging(log: &Log, traces: Option<&Traces>) {
     });
     let enabled = enabled.with_max_level_hint(most);
     let registry = tracing_subscriber::registry();
-    let started = match traces {
+    match traces {
         Some(traces) => {
             let lines = lines.with_filter(filter_fn(|site| !traces::is_exported(site)));
             registry.with(lines).with(traces.layer()).with(enabled).try_init()
         }
         None => registry.with(lines).with(enabled).try_init(),
-    };
-    if started.is_ok() {
-        std::panic::set_hook(Box::new(|panic| {
-            let place = panic.location().map(ToString::to_string).unwrap_or_default();
-            // The message may contain request data; the formatter escapes it.
-            tracing::error!(place, "panic: {}", panic.payload_as_str().unwrap_or("without a message"));
-        }));
     }
+}
+
+/// Writes a panic to the log.
+pub(crate) fn log_panic(panic: &PanicHookInfo<'_>) {
+    let place = panic.location().map(ToString::to_string).unwrap_or_default();
+    // The message may contain request data; the formatter escapes it.
+    tracing::error!(place, "panic: {}", panic.payload_as_str().unwrap_or("without a message"));
 }
 
 /// Builds the log filter. Noisy library targets get a higher threshold, unless `log.level` names them or one of their

@@ -21,7 +21,7 @@ use axum::response::{IntoResponse, Response};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use keyraft_model::Realm;
+use keyraft_model::{DurationMs, Realm};
 use percent_encoding::percent_decode_str;
 use quick_cache::sync::Cache;
 use tokio::time::timeout;
@@ -31,6 +31,7 @@ use tower_http::request_id::SetRequestIdLayer;
 use tower_http::trace::TraceLayer;
 use tracing::Span;
 
+use crate::extract::OriginInfo;
 use crate::failure::{HERE, Here};
 use crate::headers::{BodyKind, BrowserHeaders};
 use crate::hostname::Hostname;
@@ -50,6 +51,11 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     /// Returns the same once this node has applied the known commits, which takes only a moment while contact is
     /// recent.
     fn informed(&self) -> impl Future<Output = bool> + Send;
+
+    /// Returns the time by which a test has advanced this node's clock.
+    fn clock_advance(&self) -> DurationMs {
+        DurationMs(0)
+    }
 }
 
 /// A request extension that marks a TLS connection.
@@ -234,10 +240,13 @@ impl<R: RealmSource> Kit<R> {
         let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
         let peer = peer.unwrap_or_else(|| SocketAddr::from(([0, 0, 0, 0], 0)));
         let tls = request.extensions().get::<Encrypted>().is_some();
+        let advanced = |origin: OriginInfo| {
+            RequestOrigin::from(OriginInfo { at: origin.at.plus(self.realms.clock_advance()), ..origin })
+        };
         if let Some(endpoint) = endpoint {
             let read = self.hostname.proxy_check(endpoint, (request.uri(), request.headers()), peer, tls);
             let (origin, check) = read.map_err(|_| Box::new(failure::bad_host()))?;
-            request.extensions_mut().insert(origin);
+            request.extensions_mut().insert(advanced(origin));
             request.extensions_mut().insert(check);
             request.extensions_mut().insert(id);
             return Ok(request);
@@ -247,7 +256,7 @@ impl<R: RealmSource> Kit<R> {
         let of_handshake = request.extensions_mut().remove();
         origin.client_certificate =
             self.hostname.client_certificate(request.headers(), peer.ip(), of_handshake);
-        request.extensions_mut().insert(RequestOrigin::from(origin));
+        request.extensions_mut().insert(advanced(origin));
         request.extensions_mut().insert(id);
         Ok(request)
     }

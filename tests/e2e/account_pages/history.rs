@@ -1,8 +1,8 @@
 //! The activity page and the download of a user's data.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
 use serde_json::{Value, json};
 
@@ -97,11 +97,8 @@ async fn download_has_no_secrets_and_needs_a_recent_login_of_the_user() -> Resul
     assert_page(&visitor.submit(&page, &[]).await?, 200, &["\"profile\""], &["\"groups\"", "\"consents\""]);
 
     realm.change(json!({ "accessCodeLifespanUserAction": 1 })).await?;
-    let begun = Instant::now();
-    while visitor.open("/data").await?.link("prompt=login").is_err() {
-        ensure!(begun.elapsed() < Duration::from_secs(20), "the login never becomes too old");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    keyraft.advance(Duration::from_secs(2)).await?;
+    visitor.open("/data").await?.link("prompt=login")?;
     let login = visitor.submit(&page, &[]).await?;
     realm.change(json!({ "accessCodeLifespanUserAction": 300 })).await?;
     let page = visitor.submit(&login, &[("username", "alice"), ("password", &alice.password)]).await?;

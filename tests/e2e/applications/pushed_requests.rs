@@ -37,14 +37,14 @@ async fn a_pushed_request_survives_a_prefetch_and_yields_one_code() -> Result<()
 
 #[tokio::test]
 async fn a_login_may_outlast_the_request_uri_that_began_it() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let realm = keyraft.realm("pushed", json!({ "attributes": { "parRequestUriLifespan": "3" } })).await?;
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft.realm("pushed", json!({ "attributes": { "parRequestUriLifespan": "30" } })).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
     let request = push(&shop).await?;
     let page = agent.open(&request).await?;
 
-    tokio::time::sleep(std::time::Duration::from_millis(3_500)).await;
+    keyraft.advance(std::time::Duration::from_secs(31)).await?;
 
     assert_eq!(agent.open(&request).await?.status, 400);
     let back = agent.sign_in(page.url.as_str(), &alice).await?;

@@ -88,7 +88,7 @@ fn settings() -> Value {
 #[tokio::test]
 async fn resource_server_import_round_trips_and_is_evaluated() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak imports neither the script nor a permission on a user's resource
     }
     let realm = keyraft.realm("round-trip", entities()).await?;
@@ -125,7 +125,7 @@ async fn resource_server_import_round_trips_and_is_evaluated() -> Result<()> {
 #[tokio::test]
 async fn invalid_authorization_input_is_refused_and_changes_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak answers 500, or saves a policy that grants more than it says
     }
     let realm = keyraft.realm("refusals", entities()).await?;

@@ -102,8 +102,7 @@ async fn admin_permissions_v2_answer_as_keycloak() -> Result<()> {
 
 #[tokio::test]
 async fn admin_permissions_v1_answer_as_keycloak() -> Result<()> {
-    let arguments = ["start-dev", "--features=admin-fine-grained-authz:v1"];
-    let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &arguments, &[]).await?;
+    let keyraft = crate::in_process(&["--features=admin-fine-grained-authz:v1"]).await?;
     replay(&keyraft, "v1", include_str!("../../authorization/admin_matrix/v1.jsonl")).await?;
     super::admin_lifecycle::version_1_permissions_follow_their_entities(&keyraft).await
 }

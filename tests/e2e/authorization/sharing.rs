@@ -86,7 +86,7 @@ fn assert_has(page: &Answer, status: u16, text: &str) {
 #[tokio::test]
 async fn account_pages_share_approve_and_revoke_without_script() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let photos = Photos::open(&keyraft, "uma-pages").await?;

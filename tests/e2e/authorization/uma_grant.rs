@@ -252,7 +252,7 @@ async fn refused_ticket_submits_one_request_to_the_owner() -> Result<()> {
 #[tokio::test]
 async fn rpt_widens_neither_the_roles_nor_the_lifetime_nor_the_binding_of_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = realm(&keyraft, "uma-limits").await?;

@@ -25,7 +25,7 @@ async fn aliases(broker: &Broker<'_>, tokens: &Reply, query: &str) -> Result<Val
 #[tokio::test]
 async fn security_page_links_and_unlinks_an_account() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("link-page", json!({ "eventsEnabled": true })).await?;

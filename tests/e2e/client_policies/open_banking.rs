@@ -26,7 +26,7 @@ async fn intent_service(Json(question): Json<Value>) -> Json<Value> {
 #[tokio::test]
 async fn client_policy_intent_checker_asks_its_service_before_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = keyraft.realm("policy-intent", json!({})).await?;
@@ -72,7 +72,7 @@ async fn acr(shop: &Shop<'_>, back: &Answer) -> Result<Value> {
 #[tokio::test]
 async fn client_policy_flow_level_is_reached_only_through_that_flow() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let steps = ["auth-cookie", "auth-username-password-form"].map(|id| step(id, "ALTERNATIVE"));

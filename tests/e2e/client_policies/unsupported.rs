@@ -16,7 +16,7 @@ fn assert_names(outcome: &str, name: &str) {
 #[tokio::test]
 async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = keyraft.realm("policy-unbuilt", json!({})).await?;
@@ -38,7 +38,7 @@ async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act
 #[tokio::test]
 async fn client_policies_that_cannot_be_read_refuse_until_they_are_replaced() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = keyraft.realm("policy-unreadable", json!({})).await?;

@@ -12,9 +12,9 @@ pub(crate) struct Console {
     pub(crate) base: String,
 }
 
-/// A page of the console.
+/// A page of the console, and its parsed body.
 #[derive(Clone, Debug)]
-pub(crate) struct Screen(pub(crate) Answer);
+pub(crate) struct Screen(pub(crate) Answer, Html);
 
 impl Console {
     /// Signs in to a realm's own console as a new user `root` with `realm-admin`.
@@ -98,7 +98,8 @@ fn text_of(element: ElementRef<'_>) -> String {
 
 impl Screen {
     pub(crate) fn new(answer: Answer) -> Result<Self> {
-        let screen = Self(answer);
+        let page = Html::parse_document(&answer.body);
+        let screen = Self(answer, page);
         let is_page = screen.0.body.starts_with("<!doctype html>");
         ensure!(!is_page || !screen.has("x-markup"), "a name became markup at {}", screen.0.url);
         Ok(screen)
@@ -125,13 +126,12 @@ impl Screen {
 
     /// The text of each element that matches.
     pub(crate) fn texts(&self, css: &str) -> Vec<String> {
-        Html::parse_document(&self.0.body).select(&selector(css)).map(text_of).collect()
+        self.1.select(&selector(css)).map(text_of).collect()
     }
 
     /// An attribute of each element that matches.
     pub(crate) fn attributes(&self, css: &str, name: &str) -> Vec<String> {
-        let page = Html::parse_document(&self.0.body);
-        page.select(&selector(css)).filter_map(|element| element.attr(name).map(str::to_owned)).collect()
+        self.1.select(&selector(css)).filter_map(|element| element.attr(name).map(str::to_owned)).collect()
     }
 
     pub(crate) fn has(&self, css: &str) -> bool {
@@ -140,17 +140,15 @@ impl Screen {
 
     /// The URL of the link in the main column with this text or accessible name.
     pub(crate) fn href(&self, text: &str) -> Result<String> {
-        let page = Html::parse_document(&self.0.body);
         let is_it = |link: &ElementRef<'_>| link.attr("aria-label") == Some(text) || text_of(*link) == text;
-        let href = page.select(&selector("main a")).find(is_it).and_then(|link| link.attr("href"));
+        let href = self.1.select(&selector("main a")).find(is_it).and_then(|link| link.attr("href"));
         Ok(self.0.url.join(href.with_context(|| format!("no link {text}: {}", self.text()))?)?.into())
     }
 
     /// The page's form as a browser would submit it.
     pub(crate) fn form(&self) -> Result<Form> {
-        let page = Html::parse_document(&self.0.body);
         let form =
-            page.select(&selector("#form")).next().with_context(|| format!("no form: {}", self.text()))?;
+            self.1.select(&selector("#form")).next().with_context(|| format!("no form: {}", self.text()))?;
         let mut fields = Vec::new();
         for control in form.select(&selector(":is(input, select, textarea)[name]:not([disabled])")) {
             let value = match (control.value().name(), control.attr("type")) {

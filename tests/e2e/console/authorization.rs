@@ -218,8 +218,7 @@ async fn admin_permission_is_created_and_explained() -> Result<()> {
 
 #[tokio::test]
 async fn version_1_has_a_permissions_tab_that_leads_to_each_permission() -> Result<()> {
-    let arguments = ["start-dev", "--features=admin-fine-grained-authz:v1,token-exchange"];
-    let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &arguments, &[]).await?;
+    let keyraft = crate::in_process(&["--features=admin-fine-grained-authz:v1,token-exchange"]).await?;
     let provider =
         json!({"alias": "partner", "providerId": "github", "config": {"clientId": "a", "clientSecret": "b"}});
     let realm = keyraft.realm("console-v1", json!({"identityProviders": [provider]})).await?;

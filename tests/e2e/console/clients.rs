@@ -80,6 +80,9 @@ fn run_example(setup: &Screen) -> Result<Value> {
 
 #[tokio::test]
 async fn assistant_creates_each_kind_with_safe_settings_and_working_examples() -> Result<()> {
+    if keyraft_harness::skip_without(&["curl"]) {
+        return Ok(());
+    }
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-clients-new", json!({})).await?;
     let mut console = Console::of(&realm).await?;
@@ -140,6 +143,9 @@ async fn assistant_creates_each_kind_with_safe_settings_and_working_examples() -
 
 #[tokio::test]
 async fn each_form_changes_only_its_fields_and_shows_no_secret() -> Result<()> {
+    if keyraft_harness::skip_without(&["curl"]) {
+        return Ok(());
+    }
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-clients-edit", json!({})).await?;
     let mut console = Console::of(&realm).await?;

@@ -72,14 +72,6 @@ fn csrf_token(screen: &Screen) -> String {
 
 #[tokio::test]
 async fn each_admin_role_sees_and_does_only_what_it_may() -> Result<()> {
-    // Permissions do not depend on the database, and the run on SQLite has checked them.
-    let is_second_run = std::env::var("KEYRAFT_TEST_DB").is_ok_and(|database| database == "pg");
-    if is_second_run && std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
-        keyraft_harness::skip(
-            "every console role on PostgreSQL too: slow; `cargo xtask test --full` runs it",
-        );
-        return Ok(());
-    }
     let keyraft = keyraft().await?;
     let realm = furnished_realm(&keyraft).await?;
     let mut wrong = Vec::new();

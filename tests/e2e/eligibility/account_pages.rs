@@ -10,7 +10,7 @@ use crate::keyraft;
 #[tokio::test]
 async fn account_pages_hide_admin_only_attributes_and_close_with_their_client() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let user = json!({ "firstName": "Visible", "lastName": "Classified" });

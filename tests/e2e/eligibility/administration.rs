@@ -14,7 +14,7 @@ fn credentials(password: &str) -> Value {
 #[tokio::test]
 async fn escalation_by_taking_access_from_a_more_privileged_user_is_refused() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let all = json!({ "realm-management": ["realm-admin"] });

@@ -61,7 +61,7 @@ fn is_refusal(page: &Answer) -> bool {
 #[tokio::test]
 async fn client_access_follows_effective_roles_and_groups_at_the_token_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = staffed(&keyraft, "access-grants", &[]).await?;
@@ -114,7 +114,7 @@ async fn client_access_follows_effective_roles_and_groups_at_the_token_endpoint(
 #[tokio::test]
 async fn client_access_is_checked_for_the_requester_and_the_audience_of_an_exchange() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = staffed(&keyraft, "access-exchange", &[]).await?;
@@ -148,7 +148,7 @@ async fn client_access_is_checked_for_the_requester_and_the_audience_of_an_excha
 #[tokio::test]
 async fn client_access_refuses_in_the_browser_and_offers_another_user() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let impersonator = json!({ "clientRoles": { "realm-management": ["impersonation"] } });

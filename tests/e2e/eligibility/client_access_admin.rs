@@ -22,7 +22,7 @@ async fn listed(shop: &Shop<'_>, list: &str) -> Result<Value> {
 #[tokio::test]
 async fn client_access_follows_renames_and_guards_the_names_it_lists() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let manager = json!({ "clientRoles": { "realm-management": ["manage-users"] } });
@@ -79,7 +79,7 @@ async fn client_access_follows_renames_and_guards_the_names_it_lists() -> Result
 #[tokio::test]
 async fn client_access_is_validated_kept_from_registrants_and_portable() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let realm = staffed(&keyraft, "access-writes", &[]).await?;

@@ -14,7 +14,7 @@ use crate::{
 #[tokio::test]
 async fn consent_that_is_narrowed_or_withdrawn_invalidates_access_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let (realm, alice) =

@@ -18,7 +18,7 @@ const NEW_PASSWORD: [(&str, &str); 2] = [("password-new", "a new one"), ("passwo
 #[tokio::test]
 async fn eligibility_federated_users_get_no_password_by_email_until_they_are_unlinked() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let users = [
@@ -63,7 +63,7 @@ async fn eligibility_federated_users_get_no_password_by_email_until_they_are_unl
 #[tokio::test]
 async fn eligibility_federated_users_change_nothing_that_a_read_only_provider_owns() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(());
     }
     let users = [

@@ -57,7 +57,7 @@ async fn upload(realm: &Realm<'_>, client: &str, how: &str, token: &str, keys: &
 #[tokio::test]
 async fn less_privileged_caller_cannot_upload_a_client_key() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak allows every caller with `manage-clients`
     }
     let scene = Scene::set(&keyraft).await?;

@@ -29,7 +29,7 @@ async fn delegate<'a>(scene: &'a Scene<'a>) -> Result<Policies<'a>> {
 #[tokio::test]
 async fn grants_give_neither_admin_roles_nor_the_grants_of_others() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak allows some of these
     }
     let scene = Scene::set(&keyraft).await?;

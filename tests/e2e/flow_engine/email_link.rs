@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Mailbox, skip};
+use keyraft_harness::{Agent, Mailbox};
 use serde_json::json;
 
 use super::{
@@ -72,11 +72,7 @@ async fn email_link_is_void_after_its_use_a_resend_or_a_change_of_the_user() -> 
 
 #[tokio::test]
 async fn email_code_and_link_expire() -> Result<()> {
-    if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
-        skip("slow; `cargo xtask test --full` runs it");
-        return Ok(());
-    }
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let (keyraft, mailbox) = (crate::in_process(&[]).await?, Mailbox::start().await?);
     let tree = "R user, R keyraft-email-code(keyraft.email.lifespan=30), R keyraft-email-link(keyraft.email.lifespan=30)";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -87,7 +83,7 @@ async fn email_code_and_link_expire() -> Result<()> {
     let (mut at_code, page) = begin(&shop, "alice").await?;
     let code = mailbox.get(2).await?.code()?;
 
-    tokio::time::sleep(Duration::from_secs(31)).await;
+    keyraft.advance(Duration::from_secs(31)).await?;
 
     assert_page(&at_link.open(&link).await?, 200, VOID);
     assert_page(&submit(&mut at_code, &page, &[("code", &code)]).await?, 200, "no longer valid");

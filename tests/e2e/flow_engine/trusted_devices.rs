@@ -61,7 +61,7 @@ async fn held(realm: &Realm<'_>, person: &Person, kind: &str) -> Result<Vec<(Str
 #[tokio::test]
 async fn trusted_device_skips_the_second_factor_of_its_users_only() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak has no trusted devices
     }
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;
@@ -95,7 +95,7 @@ async fn trusted_device_skips_the_second_factor_of_its_users_only() -> Result<()
 #[tokio::test]
 async fn trusted_device_ends_with_its_credential_the_password_or_a_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak has no trusted devices
     }
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;

@@ -24,7 +24,7 @@ async fn deletion(realm: &Realm<'_>, person: &Person, kind: &str) -> Result<Opti
 #[tokio::test]
 async fn delete_credential_removes_only_an_own_removable_credential() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak refuses a password only after the confirmation
     }
     let realm = keyraft.realm("removal", json!({ "eventsEnabled": true })).await?;
@@ -61,7 +61,7 @@ async fn delete_credential_removes_only_an_own_removable_credential() -> Result<
 #[tokio::test]
 async fn delete_credential_requires_the_level_that_the_credential_guards() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak checks only the flow of the requesting client
     }
     let realm = climbing(&keyraft, 600).await?;
@@ -89,7 +89,7 @@ async fn delete_credential_requires_the_level_that_the_credential_guards() -> Re
 #[tokio::test]
 async fn delete_account_requires_the_action_the_role_and_a_fresh_login() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak accepts a session of the same second
     }
     let realm = keyraft.realm("farewell", json!({ "eventsEnabled": true })).await?;

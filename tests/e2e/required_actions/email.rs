@@ -53,7 +53,7 @@ async fn update_email_validates_and_changes_the_address_and_username() -> Result
 #[tokio::test]
 async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's link needs no confirmation and does not continue the login
     }
     let texts = json!({ "en": {
@@ -95,7 +95,7 @@ async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
 #[tokio::test]
 async fn update_email_link_is_void_after_a_cancellation_or_another_change() -> Result<()> {
     let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's users cannot cancel a pending change
     }
     let settings = json!({ "smtpServer": mailbox.settings(), "verifyEmail": true });

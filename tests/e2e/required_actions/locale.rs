@@ -19,7 +19,7 @@ fn is_in(page: &Answer, language: &str) -> bool {
 #[tokio::test]
 async fn chosen_language_becomes_the_locale_and_applies_once_authenticated() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's markup differs
     }
     let settings = json!({

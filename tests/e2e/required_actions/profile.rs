@@ -15,7 +15,7 @@ use crate::{
 #[tokio::test]
 async fn profile_form_follows_annotations_and_keeps_several_values() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's markup differs
     }
     let realm = keyraft.realm("annotated", json!({ "eventsEnabled": true })).await?;

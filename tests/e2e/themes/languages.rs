@@ -16,7 +16,7 @@ use crate::{
 #[tokio::test]
 async fn menu_of_many_languages_continues_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
-    if !keyraft.is_own() {
+    if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's markup differs
     }
     let settings = json!({

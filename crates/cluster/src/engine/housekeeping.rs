@@ -44,13 +44,18 @@ async fn tick(proposer: Arc<Proposer>, bound: u64) {
         if proposer.leads() && proposer.shared.read().bound != bound {
             drop(proposer.propose(Body::Bound(bound)).await);
         }
-        while is_due(&proposer) {
-            if let Err(error) = proposer.propose(Body::Tick).await {
-                tracing::debug!(%error, "failed to apply a tick");
-                break;
-            }
+        if let Err(error) = expire(&proposer).await {
+            tracing::debug!(%error, "failed to apply a tick");
         }
     }
+}
+
+/// Proposes ticks until nothing is due.
+pub(crate) async fn expire(proposer: &Arc<Proposer>) -> Result<(), Error> {
+    while is_due(proposer) {
+        proposer.propose(Body::Tick).await?;
+    }
+    Ok(())
 }
 
 fn is_due(proposer: &Proposer) -> bool {

@@ -234,3 +234,14 @@ fn old_entry_does_not_affect_the_current_time() {
 
     assert_eq!(time.now(), NOON);
 }
+
+#[test]
+fn advanced_time_is_not_slewed_back() {
+    let clocks = Fake::at_noon();
+    let time = LeaderTime::with(clocks.clone(), UnixMs(0));
+
+    time.advance(Duration::from_hours(1));
+    clocks.pass(HOUR);
+
+    assert_eq!((time.now(), time.advanced()), (after(2 * HOUR), DurationMs(HOUR)));
+}

@@ -16,4 +16,7 @@ mod revisions;
 mod rows;
 mod saml_providers;
 mod settings;
+#[path = "../../../../tests/harness/skip.rs"]
+#[expect(unreachable_pub, reason = "the end-to-end harness exports this module")]
+mod skip;
 mod support;

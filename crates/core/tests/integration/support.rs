@@ -55,16 +55,17 @@ impl TestDatabase {
     /// Returns a SQLite file, and a PostgreSQL server if it is installed.
     pub(crate) fn each(folder: &Folder) -> Vec<Self> {
         let mut databases = vec![Self::File(folder.join("k.db"))];
-        match Postgres::start(folder.join("pg")) {
-            Some(server) => databases.push(Self::Server(server)),
-            None => eprintln!("skipped on PostgreSQL: its programs are not installed"),
-        }
+        databases.extend(Postgres::start(folder.join("pg")).map(Self::Server));
         databases
     }
 
-    /// Returns a PostgreSQL server if it is installed.
+    /// Returns a PostgreSQL server; without one, reports the test as skipped.
     pub(crate) fn server(folder: &Folder) -> Option<Self> {
-        Self::each(folder).into_iter().find(|database| matches!(database, Self::Server(_)))
+        let server = Postgres::start(folder.join("pg"));
+        if server.is_none() {
+            crate::skip::skip("PostgreSQL is not installed");
+        }
+        server.map(Self::Server)
     }
 
     pub(crate) fn name(&self) -> &'static str {

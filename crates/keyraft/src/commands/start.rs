@@ -4,8 +4,6 @@
 //! cluster, accept requests. Shutdown runs in reverse, so that no request reaches a closed component and no
 //! acknowledged write is lost.
 
-mod listeners;
-
 use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
@@ -18,7 +16,6 @@ use tokio::{
 };
 use tower::layer::layer_fn;
 
-use self::listeners::Listeners;
 use crate::{
     assemble::{self, App},
     cli::{Start, print_line},
@@ -27,6 +24,7 @@ use crate::{
     dev::{self, AdminPassword},
     health::Published,
     listener::Listener,
+    listeners::Listeners,
     management,
     readiness::Readiness,
     shutdown::{Signals, Stop, on_signal},

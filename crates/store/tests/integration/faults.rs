@@ -37,10 +37,7 @@ struct Fixture {
 impl Fixture {
     /// Returns `None` without PostgreSQL.
     async fn open() -> Option<Self> {
-        let Some(direct) = support::postgres().await else {
-            eprintln!("SKIPPED: faults: PostgreSQL's programs are not installed");
-            return None;
-        };
+        let direct = support::postgres().await?;
         let realm = Realm { id: "r".into(), name: "r".into(), ..Realm::default() };
         direct.db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
         let (upstream, user, name) = parse_url(&direct.url);

@@ -14,6 +14,9 @@ mod resource_servers;
 mod rows;
 mod server;
 mod sessions;
+#[path = "../../../../tests/harness/skip.rs"]
+#[expect(unreachable_pub, reason = "the end-to-end harness exports this module")]
+mod skip;
 mod statements;
 mod support;
 mod webhook_messages;

@@ -56,9 +56,8 @@ impl Drop for TestDb {
 /// Returns one database of every kind that is available on this machine.
 pub(crate) async fn each() -> Vec<TestDb> {
     let mut all = vec![sqlite().await];
-    match postgres().await {
-        Some(fresh) => all.push(fresh),
-        None => eprintln!("skipped on PostgreSQL: its programs are not installed"),
+    if postgres_url().is_some() {
+        all.extend(postgres().await);
     }
     if let Ok(url) = std::env::var("KEYRAFT_TEST_CRDB_URL") {
         all.push(open(create_database(&url, "").await, None).await);
@@ -86,15 +85,21 @@ pub(crate) async fn postgres() -> Option<TestDb> {
     Some(open(empty_postgres(ENGLISH).await?, None).await)
 }
 
-/// Creates an unmigrated database there and returns its URL.
+/// Creates an unmigrated database there and returns its URL. Without PostgreSQL, reports the test as skipped.
 pub(crate) async fn empty_postgres(options: &str) -> Option<String> {
-    static SERVER: OnceLock<Option<Server>> = OnceLock::new();
-    if let Ok(url) = std::env::var("KEYRAFT_TEST_PG_URL") {
-        return Some(create_database(&url, options).await);
-    }
-    let server = SERVER.get_or_init(Server::start).as_ref()?;
-    let url = format!("postgres://keyraft@localhost/postgres?host={}", server.folder);
+    let Some(url) = postgres_url() else {
+        crate::skip::skip("PostgreSQL is not installed");
+        return None;
+    };
     Some(create_database(&url, options).await)
+}
+
+fn postgres_url() -> Option<String> {
+    static SERVER: OnceLock<Option<Server>> = OnceLock::new();
+    std::env::var("KEYRAFT_TEST_PG_URL").ok().or_else(|| {
+        let server = SERVER.get_or_init(Server::start).as_ref()?;
+        Some(format!("postgres://keyraft@localhost/postgres?host={}", server.folder))
+    })
 }
 
 /// Creates a database on a server whose URL ends in a database and parameters, and returns its URL.

@@ -10,7 +10,7 @@ use http::{HeaderMap, Uri, header};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
 
 use super::{Hostname, OriginError, ProxyHeaders, host_of, is_host, scheme, without_default_port};
-use crate::RequestOrigin;
+use crate::extract::OriginInfo;
 
 /// The characters that browsers leave in a URL, although RFC 3986 does not allow them there.
 const NOT_IN_URLS: &AsciiSet = &CONTROLS
@@ -56,7 +56,7 @@ pub struct ProxyCheck {
     pub client_id: String,
     /// Whether the proxy reads only the status, and asks again for the response to a refused request.
     pub is_status_only: bool,
-    /// Whether the request's [`RequestOrigin`] names this server. Otherwise browsers cannot be sent to it.
+    /// Whether the request's [`OriginInfo`] names this server. Otherwise browsers cannot be sent to it.
     pub knows_own_url: bool,
     /// The request to the application.
     pub original: Result<OriginalRequest, UnusableCheck>,
@@ -134,7 +134,7 @@ impl Hostname {
         (uri, headers): (&Uri, &HeaderMap),
         peer: SocketAddr,
         tls: bool,
-    ) -> Result<(RequestOrigin, ProxyCheck), OriginError> {
+    ) -> Result<(OriginInfo, ProxyCheck), OriginError> {
         let mut own = HeaderMap::new();
         for name in [header::HOST, header::HeaderName::from_static("x-forwarded-for")] {
             for line in headers.get_all(&name) {
@@ -163,6 +163,6 @@ impl Hostname {
             knows_own_url,
             original,
         };
-        Ok((RequestOrigin::from(origin), check))
+        Ok((origin, check))
     }
 }

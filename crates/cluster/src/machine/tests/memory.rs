@@ -22,13 +22,11 @@ const CHILD: &str = "KEYRAFT_MEMORY_CHILD";
 const PROMISED: u64 = 600;
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "it reads /proc")]
 fn a_session_with_two_clients_takes_600_bytes_and_is_accounted_for() {
-    if !cfg!(target_os = "linux") {
-        return;
-    }
     let name = "machine::tests::memory::measured_alone";
     let child = std::process::Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", name, "--nocapture", "--test-threads=1"])
+        .args(["--exact", name, "--ignored", "--nocapture", "--test-threads=1"])
         .env(CHILD, "1")
         .output()
         .unwrap();
@@ -62,6 +60,7 @@ fn saved_slot_is_not_copied_on_write() {
 
 /// Does nothing unless the test above runs it in a child process, where nothing else allocates.
 #[test]
+#[ignore = "run by the tests of this file as a process of its own"]
 fn measured_alone() {
     if std::env::var_os(CHILD).is_none() {
         return;

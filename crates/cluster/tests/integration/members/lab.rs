@@ -126,11 +126,9 @@ impl Lab {
     /// Creates `count` nodes without starting them.
     pub fn new(count: usize) -> Self {
         // Log the nodes' output if `RUST_LOG` is set. The first test in the process installs the subscriber.
-        drop(
-            tracing_subscriber::fmt()
-                .with_env_filter(tracing_subscriber::EnvFilter::from_default_env())
-                .try_init(),
-        );
+        if std::env::var_os("RUST_LOG").is_some() {
+            drop(tracing_subscriber::fmt::try_init());
+        }
         let folder = std::env::temp_dir().join(format!("keyraft-members-{:032x}", rand::random::<u128>()));
         let ports = free_ports(count + 2);
         let node = |index: usize| Node {

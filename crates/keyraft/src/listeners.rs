@@ -9,20 +9,20 @@ use crate::{
 };
 
 /// The bound sockets.
-pub(super) struct Listeners {
+pub(crate) struct Listeners {
     /// The main ports, each with its scheme.
-    pub(super) main: Vec<(Listener, &'static str)>,
+    pub(crate) main: Vec<(Listener, &'static str)>,
     /// The management port with its scheme.
-    pub(super) management: Option<(Listener, &'static str)>,
+    pub(crate) management: Option<(Listener, &'static str)>,
     /// A loopback port for `keyraft health`, where the management port does not serve health over plain HTTP.
-    pub(super) health: Option<Listener>,
+    pub(crate) health: Option<Listener>,
     /// The certificates to reload, each with the name of its task.
-    pub(super) certificates: Vec<(&'static str, Arc<Certificate>)>,
+    pub(crate) certificates: Vec<(&'static str, Arc<Certificate>)>,
 }
 
 impl Listeners {
     /// Reads the certificates and binds every socket, so that a port in use is noticed before the database is migrated.
-    pub(super) async fn bind(config: &Config) -> anyhow::Result<Self> {
+    pub(crate) async fn bind(config: &Config) -> anyhow::Result<Self> {
         let mut certificates = Vec::new();
         let mut acceptor = |name, tls: Option<Tls<'_>>, clients: Option<Verifier>| -> anyhow::Result<_> {
             let (certificate, acceptor) = tls.map(|tls| Certificate::open(tls, clients)).transpose()?.unzip();

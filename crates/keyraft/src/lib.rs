@@ -1,0 +1,37 @@
+//! The Keyraft server: command line, configuration, assembly, startup and shutdown.
+//!
+//! Every command reads the same configuration (`config`). `start` and `start-dev` assemble the server (`assemble`) and
+//! serve it on listeners (`listener`, `management`). Only `assemble` depends on every crate.
+
+mod assemble;
+mod cli;
+mod commands;
+mod config;
+mod control;
+mod dev;
+mod features;
+mod health;
+pub mod in_process;
+mod listener;
+mod listeners;
+mod management;
+mod readiness;
+mod sessions;
+mod shutdown;
+mod telemetry;
+mod tls;
+
+use std::process::ExitCode;
+
+/// Runs the command that the arguments of this process name.
+pub fn run() -> ExitCode {
+    match commands::run(cli::parse()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            // Exit with 2 for invalid settings, as for an invalid command line, and with 1 for everything else.
+            let code = if error.is::<config::Problems>() { 2 } else { 1 };
+            cli::print_error(&format!("keyraft: {error:#}"));
+            ExitCode::from(code)
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Sign-in with a certificate from a proxy. `tests/clients/x509.rs` has real handshakes, CRLs and OCSP.
+
+use anyhow::Result;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use keyraft_harness::Child;
+use rcgen::Certificate;
+use serde_json::json;
+
+use crate::{
+    flow_engine::realm_with,
+    in_process,
+    mtls::issue,
+    shop::{SECRET, Shop, claims, reply},
+};
+
+#[tokio::test]
+async fn x509_direct_grant_signs_in_the_subject_of_a_trusted_certificate_only() -> Result<()> {
+    let ((root, by_root), folder) = (issue("root", None)?, Child::folder("x509")?);
+    std::fs::write(folder.join("ca.pem"), root.pem())?;
+    let trust = format!("--truststore-paths={}", folder.join("ca.pem").display());
+    let keyraft = in_process(&[&trust, "--spi-x509cert-lookup-provider=rfc9440"]).await?;
+    std::fs::remove_dir_all(folder)?;
+    let flow =
+        "R direct-grant-auth-x509-username(x509-cert-auth.mapping-source-selection=Subject's_Common_Name)";
+    let realm = realm_with(&keyraft, &[("directGrantFlow", flow)], json!({})).await?;
+    let (till, user) = (Shop::open(&realm, "till").await?, realm.person("shop").await?);
+    let grant = async |certificate: Certificate| {
+        let request = keyraft.http().post(realm.endpoint("token")).basic_auth(&till.client_id, Some(SECRET));
+        let request = request.header("client-cert", format!(":{}:", STANDARD.encode(certificate.der())));
+        reply(request.form(&[("grant_type", "password")])).await
+    };
+
+    let trusted = grant(issue("shop", Some(&by_root))?.0).await?;
+    let self_signed = grant(issue("shop", None)?.0).await?;
+
+    assert_eq!(claims(trusted.text("access_token")?)?["sub"], user.id);
+    assert_eq!(self_signed.refusal(), (401, "invalid_request"));
+    Ok(())
+}
