@@ -1,6 +1,6 @@
 //! The cluster suite: three real processes over one PostgreSQL database, under faults.
 //!
-//! Each test covers scenarios of `rows.toml` and prints those that it ran. Without PostgreSQL the tests report that
+//! Each test covers scenarios of `rows.toml` and prints them with `--nocapture`. Without PostgreSQL the tests report that
 //! they were skipped.
 
 #![expect(

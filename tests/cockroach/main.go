@@ -1,5 +1,5 @@
 // Parses statements with CockroachDB's own grammar. Reads JSON lines {"name": …, "text": …} from its input, says
-// which of them CockroachDB would not understand, and ends with "N passed, N failed, 0 skipped".
+// which of them CockroachDB would not understand, and ends with their counts.
 package main
 
 import (
@@ -30,7 +30,7 @@ func main() {
 			passed++
 		}
 	}
-	fmt.Printf("%d passed, %d failed, 0 skipped\n", passed, failed)
+	fmt.Printf("REPORT: %d statements parsed, %d rejected\n", passed, failed)
 	if failed > 0 || passed == 0 {
 		os.Exit(1)
 	}

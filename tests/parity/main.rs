@@ -31,7 +31,7 @@ mod tokens;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use keyraft_harness::{Mailbox, folder as suites};
 use serde_json::Value;
 
@@ -86,7 +86,7 @@ fn run() -> Result<bool> {
     let ports = server.as_ref().map(Server::ports).unwrap_or_default();
     let mut replay = Replay::new(Origin::new(&base)?.of_nodes(&ports), management, listener.port)?;
     replay.vars.insert("smtp_port".into(), mailbox.port().to_string());
-    let directory = if is_saml_only() { None } else { Some(runtime.block_on(directory::start())?) };
+    let directory = if is_saml_only() { None } else { runtime.block_on(directory::start())? };
     replay.vars.extend(directory.iter().map(|directory| ("ldap_url".into(), directory.url().to_owned())));
     if server.is_none() {
         clear(&mut replay)?;
@@ -114,7 +114,7 @@ fn run() -> Result<bool> {
     }
     let areas = wanted();
     // The lists describe this tree's binary, so another server cannot show them to be stale.
-    if areas.is_empty() && only.is_empty() && server.is_some() {
+    if areas.is_empty() && only.is_empty() && server.is_some() && directory.is_some() {
         report.stale = lists.stale();
     }
     report.items.retain(|item| areas.is_empty() || areas.contains(&item.subject.area));
@@ -168,6 +168,13 @@ fn exchanges(
     for line in requests.lines() {
         let exchange: Value = serde_json::from_str(line)?;
         let subject = subject(&exchange);
+        if directory::AREAS.contains(&subject.area.as_str()) && !replay.vars.contains_key("ldap_url") {
+            ensure!(
+                std::env::var_os("KEYRAFT_PARITY_RECORD").is_none(),
+                "recording LDAP exchanges needs slapd"
+            );
+            continue;
+        }
         let reduce = steps.of(subject.n).find_map(|s| s.reduce.as_deref());
         let set = !sorted(&subject.request) || steps.of(subject.n).any(|s| s.set);
         let ordered =
@@ -245,11 +252,12 @@ fn publish(report: &Report, lists: &Lists) -> Result<()> {
     say(&report.table());
     say(&report.failures(limit));
     say(&format!("whole report: {}", path.display()));
-    let passed = report.items.len() - report.count(Verdict::Failed) - report.count(Verdict::Pending);
     say(&format!(
-        "parity: {passed} passed, {} failed, {} skipped",
-        report.count(Verdict::Failed) + report.stale.len(),
+        "REPORT: {} recorded responses compared; unexplained differences: {}, not built: {}, stale rules: {}",
+        report.items.len() - report.count(Verdict::Unreplayable),
+        report.count(Verdict::Failed),
         report.count(Verdict::Pending),
+        report.stale.len(),
     ));
     Ok(())
 }

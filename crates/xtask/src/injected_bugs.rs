@@ -23,7 +23,7 @@ struct Bug {
 const COMMANDS: &[&str] =
     &["--lib", "--", "machine::origins", "machine::tests::commands", "engine::sim::invariants_hold"];
 
-const BUGS: [Bug; COUNT as usize] = [
+const BUGS: [Bug; 6] = [
     Bug {
         name: "ack-before-fsync",
         description: "entries count as synced before they are",
@@ -57,9 +57,6 @@ const SEEDS: &str = "40";
 /// The maximum number of seeds to find a bug; the run stops at the first that does. Elections are random, and a disk
 /// that acknowledges too early must lose power at the right moment.
 const MAX_SEEDS: &str = "600";
-
-/// The number of bugs that [`run`] injects.
-pub(crate) const COUNT: u32 = 6;
 
 /// Injects each bug, and fails if one goes unnoticed.
 pub(crate) fn run() -> Result<()> {

@@ -86,7 +86,7 @@ fn is_test(path: &str) -> bool {
 }
 
 fn python(files: &[&str], sources: &[&str]) -> Result<()> {
-    needs::python().map_err(Error::msg)?;
+    needs::PYTHON.ensure_installed().map_err(Error::msg)?;
     let (venv, requirements) = (target().join("lint-tools"), root().join(CONFIG).join("requirements.txt"));
     install_once(&requirements, &venv, || {
         command::run(tool("python3").args(["-m", "venv", "--clear"]).arg(&venv))?;
@@ -102,7 +102,7 @@ fn python(files: &[&str], sources: &[&str]) -> Result<()> {
 }
 
 fn javascript(files: &[&str], sources: &[&str]) -> Result<()> {
-    needs::node().map_err(Error::msg)?;
+    needs::NODE.ensure_installed().map_err(Error::msg)?;
     let config = root().join(CONFIG);
     // Beside the configuration, which imports from it.
     let modules = config.join("node_modules");
@@ -123,12 +123,12 @@ fn javascript(files: &[&str], sources: &[&str]) -> Result<()> {
 }
 
 fn shell(files: &[&str]) -> Result<()> {
-    needs::shellcheck().map_err(Error::msg)?;
+    needs::SHELLCHECK.ensure_installed().map_err(Error::msg)?;
     command::run(tool("shellcheck").args(files))
 }
 
 fn go(files: &[&str]) -> Result<()> {
-    needs::go().map_err(Error::msg)?;
+    needs::GO.ensure_installed().map_err(Error::msg)?;
     let unformatted = command::output(tool("gofmt").arg("-l").args(files))?;
     ensure!(unformatted.is_empty(), "not formatted by gofmt:\n{unformatted}");
     let mut packages: Vec<PathBuf> =

@@ -8,27 +8,21 @@ mod bench;
 mod command;
 mod dependency_rules;
 mod dist;
-mod failures;
 mod fix;
 mod injected_bugs;
-mod limit;
 mod lint;
 mod needs;
 mod parity;
 mod postgres;
 mod sbom;
-mod scenarios;
 mod screenshots;
 mod settings_reference;
 mod soak;
-mod suites;
-mod tally;
+mod test;
 
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-
-use crate::suites::Suite;
 
 /// Development tasks for Keyraft.
 #[derive(Parser)]
@@ -39,14 +33,8 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run the named test suites, or all quick ones.
-    Test {
-        /// Suites to run.
-        suites: Vec<Suite>,
-        /// Also run the slow suites: injected bugs and Kubernetes.
-        #[arg(long, conflicts_with = "suites")]
-        full: bool,
-    },
+    /// Run the quick tests, another tier, or the named suites.
+    Test(test::Options),
     /// Run the long variants of the tests, or check that they find injected bugs.
     Soak(soak::Soak),
     /// Lint and type-check the Python, JavaScript, shell and Go files.
@@ -80,7 +68,7 @@ enum Task {
 
 fn main() -> ExitCode {
     let done = match Cli::parse().task {
-        Task::Test { suites, full } => suites::run(&suites, full),
+        Task::Test(options) => test::run(&options),
         Task::Soak(soak) => soak::run(&soak),
         Task::Lint => lint::run(),
         Task::Fix => fix::run(),
@@ -110,6 +98,8 @@ mod tests {
         "test unit e2e cluster parity browser clients cockroach helm",
         "test bugs",
         "test --full",
+        "test --ci --resume --install",
+        "test --full --part e2e-pg,parity-cluster",
         "soak --minutes 1 --seed 7 --only simulation,walks,starts,rows,faults",
         "soak --plant",
         "lint",

@@ -1,9 +1,10 @@
 //! Finds or installs the programs that the test suites and linters need.
 //!
-//! When running as root on Debian, missing packages are installed and reported. Elsewhere, the command that installs
-//! them is printed at the end.
+//! Packages can be installed only on Debian and as root. `cargo xtask test` does so only with `--install`; the tasks that
+//! can do nothing without a program install it themselves.
 
 use std::{
+    collections::BTreeSet,
     fs::OpenOptions,
     io::Write as _,
     os::unix::fs::OpenOptionsExt as _,
@@ -15,28 +16,28 @@ use std::{
 use crate::command::{self, print_line};
 
 /// Programs that tests run, and the Debian packages that provide them.
-struct Prerequisite {
+pub(crate) struct Prerequisite {
     description: &'static str,
     packages: &'static [&'static str],
     is_installed: fn() -> bool,
 }
 
-const POSTGRES: Prerequisite = Prerequisite {
+pub(crate) static POSTGRES: Prerequisite = Prerequisite {
     description: "PostgreSQL's initdb",
     packages: &["postgresql"],
     is_installed: || postgres_binaries().is_some(),
 };
-const PGBOUNCER: Prerequisite = Prerequisite {
+pub(crate) static PGBOUNCER: Prerequisite = Prerequisite {
     description: "pgbouncer",
     packages: &["pgbouncer"],
     is_installed: || program("pgbouncer") || Path::new("/usr/sbin/pgbouncer").exists(),
 };
-const OPENLDAP: Prerequisite = Prerequisite {
+pub(crate) static OPENLDAP: Prerequisite = Prerequisite {
     description: "OpenLDAP's slapd and ldapmodify",
     packages: &["slapd", "ldap-utils"],
     is_installed: || program("ldapmodify") && Path::new("/usr/sbin/slapd").exists(),
 };
-const DIRECTORY_SERVERS: Prerequisite = Prerequisite {
+pub(crate) static DIRECTORY_SERVERS: Prerequisite = Prerequisite {
     description: "Samba and 389 DS",
     packages: &[
         "samba",
@@ -53,29 +54,29 @@ const DIRECTORY_SERVERS: Prerequisite = Prerequisite {
             .all(|path| Path::new(path).exists())
     },
 };
-const CHROMIUM: Prerequisite = Prerequisite {
+pub(crate) static CHROMIUM: Prerequisite = Prerequisite {
     description: "chromium and chromedriver",
     packages: &["chromium", "chromium-driver"],
     is_installed: || program("chromedriver") && (program("chromium") || program("google-chrome")),
 };
-const NODE: Prerequisite = Prerequisite {
+pub(crate) static NODE: Prerequisite = Prerequisite {
     description: "node and npm",
     packages: &["nodejs", "npm"],
     is_installed: || program("node") && program("npm"),
 };
-const APACHE: Prerequisite = Prerequisite {
+pub(crate) static APACHE: Prerequisite = Prerequisite {
     description: "Apache's mod_auth_openidc",
     packages: &["apache2", "libapache2-mod-auth-openidc"],
     is_installed: || Path::new("/usr/lib/apache2/modules/mod_auth_openidc.so").exists(),
 };
-const NGINX: Prerequisite = Prerequisite {
+pub(crate) static NGINX: Prerequisite = Prerequisite {
     description: "nginx",
     packages: &["nginx-light"],
     is_installed: || program("nginx") || Path::new("/usr/sbin/nginx").exists(),
 };
-const XMLSEC: Prerequisite =
+pub(crate) static XMLSEC: Prerequisite =
     Prerequisite { description: "xmlsec1", packages: &["xmlsec1"], is_installed: || program("xmlsec1") };
-const SAML_SERVERS: Prerequisite = Prerequisite {
+pub(crate) static SAML_SERVERS: Prerequisite = Prerequisite {
     description: "mod_auth_mellon, Shibboleth SP and SimpleSAMLphp",
     packages: &[
         "apache2",
@@ -95,7 +96,7 @@ const SAML_SERVERS: Prerequisite = Prerequisite {
             && program("php")
     },
 };
-const PYTHON: Prerequisite = Prerequisite {
+pub(crate) static PYTHON: Prerequisite = Prerequisite {
     description: "python3 with venv",
     packages: &["python3", "python3-venv"],
     is_installed: || {
@@ -103,20 +104,33 @@ const PYTHON: Prerequisite = Prerequisite {
         command.args(["-c", "import ensurepip"]).output().is_ok_and(|output| output.status.success())
     },
 };
-const JAVA: Prerequisite = Prerequisite {
+pub(crate) static JAVA: Prerequisite = Prerequisite {
     description: "java and mvn",
     packages: &["default-jre-headless", "maven"],
     is_installed: || program("java") && program("mvn"),
 };
-const KERBEROS: Prerequisite = Prerequisite {
+pub(crate) static KERBEROS: Prerequisite = Prerequisite {
     description: "MIT Kerberos and curl",
     packages: &["krb5-kdc", "krb5-admin-server", "krb5-user", "curl"],
     is_installed: || program("kinit") && program("curl") && Path::new("/usr/sbin/kadmin.local").exists(),
 };
-const SHELLCHECK: Prerequisite = Prerequisite {
+pub(crate) static SHELLCHECK: Prerequisite = Prerequisite {
     description: "shellcheck",
     packages: &["shellcheck"],
     is_installed: || program("shellcheck"),
+};
+pub(crate) static CURL: Prerequisite =
+    Prerequisite { description: "curl", packages: &["curl"], is_installed: || program("curl") };
+/// Debian's own Go is too old before Debian 13.
+pub(crate) static GO: Prerequisite = Prerequisite {
+    description: "Go 1.23 or newer (https://go.dev/dl)",
+    packages: &[],
+    is_installed: || program("go"),
+};
+pub(crate) static PROXIES: Prerequisite = Prerequisite {
+    description: "micromamba, which fetches Traefik and Caddy",
+    packages: &[],
+    is_installed: || program("micromamba") || (program("traefik") && program("caddy")),
 };
 
 /// Returns the folder with PostgreSQL's server programs.
@@ -125,7 +139,8 @@ pub(crate) fn postgres() -> Result<PathBuf, String> {
     postgres_binaries().ok_or_else(|| POSTGRES.missing())
 }
 
-fn postgres_binaries() -> Option<PathBuf> {
+/// Returns the same without installing anything.
+pub(crate) fn postgres_binaries() -> Option<PathBuf> {
     let debian = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let mut folders: Vec<PathBuf> = debian.map(|version| version.path().join("bin")).collect();
     folders.sort();
@@ -134,109 +149,30 @@ fn postgres_binaries() -> Option<PathBuf> {
     folders.into_iter().find(|folder| folder.join("initdb").exists() && folder.join("postgres").exists())
 }
 
-/// Ensures that the connection pooler is installed.
-pub(crate) fn pgbouncer() -> Result<(), String> {
-    PGBOUNCER.ensure_installed()
-}
-
-/// Ensures that an LDAP server and its clients are installed.
-pub(crate) fn openldap() -> Result<(), String> {
-    OPENLDAP.ensure_installed()
-}
-
-/// Ensures that the directory servers of the slow tests are installed.
-pub(crate) fn directory_servers() -> Result<(), String> {
-    DIRECTORY_SERVERS.ensure_installed()
-}
-
-/// Ensures that a browser and its driver are installed.
-pub(crate) fn chromium() -> Result<(), String> {
-    CHROMIUM.ensure_installed()
-}
-
-/// Ensures that Node and its package manager are installed. The tests fetch their own packages.
-pub(crate) fn node() -> Result<(), String> {
-    NODE.ensure_installed()
-}
-
-/// Ensures that Debian's Apache and its OpenID Connect module are installed.
-pub(crate) fn apache() -> Result<(), String> {
-    APACHE.ensure_installed()
-}
-
-/// Ensures that nginx is installed.
-pub(crate) fn nginx() -> Result<(), String> {
-    NGINX.ensure_installed()
-}
-
-/// Checks for Traefik and Caddy, or for `micromamba`, with which the tests fetch them from conda-forge.
-pub(crate) fn proxies() -> Result<(), String> {
-    if program("micromamba") || (program("traefik") && program("caddy")) {
-        return Ok(());
-    }
-    Err("traefik and caddy are missing, and so is micromamba, which would fetch them".to_owned())
-}
-
-/// Ensures that the command-line tool for XML signature and encryption is installed.
-pub(crate) fn xmlsec() -> Result<(), String> {
-    XMLSEC.ensure_installed()
-}
-
-/// Ensures that the SAML service providers and identity providers of the slow tests are installed.
-pub(crate) fn saml_servers() -> Result<(), String> {
-    SAML_SERVERS.ensure_installed()
-}
-
-/// Ensures that Python with `venv` is installed. The tests fetch their own packages.
-pub(crate) fn python() -> Result<(), String> {
-    PYTHON.ensure_installed()
-}
-
-/// Ensures that Java and Maven are installed. The tests fetch their own tools.
-pub(crate) fn java() -> Result<(), String> {
-    JAVA.ensure_installed()
-}
-
-/// Ensures that a KDC and its clients are installed.
-pub(crate) fn kerberos() -> Result<(), String> {
-    KERBEROS.ensure_installed()
-}
-
-/// Ensures that the linter for shell scripts is installed.
-pub(crate) fn shellcheck() -> Result<(), String> {
-    SHELLCHECK.ensure_installed()
-}
-
-/// Checks for the Go toolchain. Debian's own is too old before Debian 13, so it is not installed from there.
-pub(crate) fn go() -> Result<(), String> {
-    if program("go") { Ok(()) } else { Err("Go 1.23 or newer is missing (https://go.dev/dl)".to_owned()) }
-}
-
 /// Whether this is a CI run, in which a missing prerequisite fails its suite.
 pub(crate) fn is_ci() -> bool {
     std::env::var_os("CI").is_some()
 }
 
-/// Returns the command that installs the missing prerequisites.
-pub(crate) fn remedy() -> Option<String> {
-    let missing = [POSTGRES, PGBOUNCER, OPENLDAP, CHROMIUM, NODE, APACHE, NGINX, PYTHON, XMLSEC]
-        .into_iter()
-        .filter(|prerequisite| !(prerequisite.is_installed)());
-    let packages: Vec<&str> = missing.flat_map(|prerequisite| prerequisite.packages).copied().collect();
-    (!packages.is_empty()).then(|| format!("apt-get install --no-install-recommends {}", packages.join(" ")))
-}
-
 impl Prerequisite {
-    /// Installs the prerequisite if it is missing and installing is allowed.
-    fn ensure_installed(&self) -> Result<(), String> {
-        if !(self.is_installed)() {
-            install(self);
-        }
+    /// Fails with the way to get the prerequisite if it is missing.
+    pub(crate) fn check(&self) -> Result<(), String> {
         if (self.is_installed)() { Ok(()) } else { Err(self.missing()) }
     }
 
+    /// Like [`Prerequisite::check`], but first installs it where that is possible.
+    pub(crate) fn ensure_installed(&self) -> Result<(), String> {
+        install([self]);
+        self.check()
+    }
+
     fn missing(&self) -> String {
-        format!("{} is missing (on Debian: {})", self.description, self.packages.join(" "))
+        match self.packages {
+            [] => format!("missing {}", self.description),
+            packages => {
+                format!("missing {} (on Debian: apt-get install {})", self.description, packages.join(" "))
+            }
+        }
     }
 }
 
@@ -248,16 +184,17 @@ fn path() -> Vec<PathBuf> {
     std::env::var_os("PATH").map(|path| std::env::split_paths(&path).collect()).unwrap_or_default()
 }
 
-fn install(prerequisite: &Prerequisite) {
+/// Installs the prerequisites that are missing, where that is possible.
+pub(crate) fn install<'a>(prerequisites: impl IntoIterator<Item = &'a Prerequisite>) {
     static UPDATE: Once = Once::new();
-    if !program("apt-get") || !is_root() {
+    let missing = prerequisites.into_iter().filter(|prerequisite| !(prerequisite.is_installed)());
+    let packages: BTreeSet<&str> = missing.flat_map(|prerequisite| prerequisite.packages).copied().collect();
+    if packages.is_empty() {
         return;
     }
-    print_line(&format!(
-        "{} is missing; installing {}",
-        prerequisite.description,
-        prerequisite.packages.join(" ")
-    ));
+    if !program("apt-get") || !is_root() {
+        return print_line("installing packages needs apt-get and root");
+    }
     let apt = |arguments: &[&str]| {
         let mut command = Command::new("apt-get");
         command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive");
@@ -266,7 +203,7 @@ fn install(prerequisite: &Prerequisite) {
     };
     UPDATE.call_once(|| apt(&["update", "-q"]));
     let mut arguments = vec!["install", "-q", "-y", "--no-install-recommends"];
-    arguments.extend(prerequisite.packages);
+    arguments.extend(packages);
     without_starting_services(|| apt(&arguments));
 }
 

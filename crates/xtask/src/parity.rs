@@ -11,7 +11,7 @@ use clap::Subcommand;
 
 use crate::{
     command::{self, print_line, root},
-    suites::{Outcome, Server, Suite},
+    postgres::Server,
 };
 
 /// The subcommands of `parity`.
@@ -52,9 +52,7 @@ pub(crate) fn run(verb: &Parity) -> Result<()> {
     match verb {
         Parity::Run { url, areas, only, nodes } => {
             if let Some(nodes) = nodes {
-                let mut outcome = Outcome::of(Suite::Parity);
-                let server = Server::find(&mut outcome, "the nodes")?;
-                let server = server.context("several nodes need PostgreSQL")?;
+                let server = Server::require().context("several nodes need PostgreSQL")?;
                 suite.env("KEYRAFT_PARITY_NODES", nodes.to_string()).env("KEYRAFT_TEST_PG_URL", server.url());
                 return command::run(&mut suite);
             }

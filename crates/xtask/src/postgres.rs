@@ -16,7 +16,42 @@ use crate::{
     needs,
 };
 
-/// The server, which is stopped on drop.
+/// A PostgreSQL for tests: the one that `KEYRAFT_TEST_PG_URL` names, or a temporary one.
+pub(crate) enum Server {
+    Named(String),
+    Own(Postgres),
+}
+
+impl Server {
+    /// Returns the named server, if there is one.
+    pub(crate) fn named() -> Option<Self> {
+        std::env::var("KEYRAFT_TEST_PG_URL").ok().map(Self::Named)
+    }
+
+    /// Finds or starts a server; `None` if PostgreSQL is not installed.
+    pub(crate) fn find() -> Result<Option<Self>> {
+        let start = || needs::postgres_binaries().map(|binaries| Postgres::start(&binaries).map(Self::Own));
+        Self::named().map(Ok).or_else(start).transpose()
+    }
+
+    /// Like [`Server::find`], for a task that cannot do without a server.
+    pub(crate) fn require() -> Result<Self> {
+        match Self::named() {
+            Some(server) => Ok(server),
+            None => Postgres::start(&needs::postgres().map_err(anyhow::Error::msg)?).map(Self::Own),
+        }
+    }
+
+    /// Returns the connection URL.
+    pub(crate) fn url(&self) -> String {
+        match self {
+            Self::Named(url) => url.clone(),
+            Self::Own(postgres) => postgres.url(),
+        }
+    }
+}
+
+/// A temporary server, which is stopped on drop.
 pub(crate) struct Postgres {
     server: Child,
     folder: PathBuf,
@@ -72,7 +107,7 @@ impl Postgres {
         while began.elapsed() < Duration::from_secs(30) {
             let log = std::fs::read_to_string(self.folder.join("log")).unwrap_or_default();
             if log.contains("ready to accept connections") {
-                print_line(&format!("PostgreSQL for the store's tests: {}", self.url()));
+                print_line(&format!("started PostgreSQL: {}", self.url()));
                 return Ok(self);
             }
             if self.server.try_wait()?.is_some() {

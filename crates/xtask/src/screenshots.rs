@@ -11,7 +11,7 @@ use crate::{
 
 /// Builds the server and takes the screenshots in Chromium.
 pub(crate) fn run() -> Result<()> {
-    needs::chromium().map_err(Error::msg)?;
+    needs::CHROMIUM.ensure_installed().map_err(Error::msg)?;
     command::run(&mut cargo(["build", "--workspace", "--bin", "keyraft", "--example", "screenshots"]))?;
     let built = target().join("debug");
     let mut program = Command::new(built.join("examples/screenshots"));

@@ -11,8 +11,8 @@ use clap::{Args, ValueEnum};
 
 use crate::{
     command::{print_line, shown, test},
-    injected_bugs, needs,
-    postgres::Postgres,
+    injected_bugs,
+    postgres::Server,
 };
 
 /// Options of `soak`.
@@ -122,11 +122,6 @@ fn succeeds(command: &mut Command) -> Result<bool> {
 }
 
 fn over_postgres(run: impl Fn(&str) -> Result<bool>) -> Result<bool> {
-    if let Ok(url) = std::env::var("KEYRAFT_TEST_PG_URL") {
-        return run(&url);
-    }
-    match needs::postgres() {
-        Ok(binaries) => run(&Postgres::start(&binaries)?.url()),
-        Err(why) => bail!("processes need PostgreSQL: {why}"),
-    }
+    let server = Server::require()?;
+    run(&server.url())
 }

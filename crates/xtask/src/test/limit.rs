@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-/// The time limit of one command, including a clean build.
+/// The time limit of one command.
 const LIMIT: Duration = Duration::from_mins(40);
 
 /// A watchdog that runs until it is notified that its command has ended.
@@ -36,9 +36,7 @@ impl Watchdog {
     pub(crate) fn done(self) -> Option<String> {
         drop(self.ended);
         let late = self.watcher.join().unwrap_or_default();
-        late.then(|| {
-            format!("FAILED: killed after {} minutes; see which test ran last", LIMIT.as_secs() / 60)
-        })
+        late.then(|| format!("killed after {} minutes", LIMIT.as_secs() / 60))
     }
 }
 

@@ -24,22 +24,8 @@ struct Row {
     tests: Vec<(String, String)>,
 }
 
-/// Returns the test that a line of test output reports as run.
-pub(crate) fn test_of(line: &str) -> Option<&str> {
-    let (name, verdict) = line.strip_prefix("test ")?.split_once(" ... ")?;
-    let name = name.rsplit("::").next().unwrap_or(name);
-    (!verdict.starts_with("ignored") && !name.contains(' ')).then_some(name)
-}
-
-/// Adds `more` to the counts.
-pub(crate) fn add(ran: &mut RunCounts, more: &RunCounts) {
-    for (test, times) in more {
-        *ran.entry(test.clone()).or_default() += times;
-    }
-}
-
-/// Prints how often each scenario was covered, and returns those that were not. Prints nothing if none was covered.
-pub(crate) fn report(ran: &RunCounts) -> Result<Vec<String>> {
+/// Prints how many scenarios were covered, with `each` also how often, and returns those that were not.
+pub(crate) fn report(ran: &RunCounts, each: bool) -> Result<Vec<String>> {
     let mut missing = Vec::new();
     let mut lines = Vec::new();
     for Row { scenario, tests } in read()? {
@@ -52,7 +38,7 @@ pub(crate) fn report(ran: &RunCounts) -> Result<Vec<String>> {
     if missing.len() < lines.len() {
         let shown = lines.len() - missing.len();
         print_line(&format!("\n== cluster failure scenarios: {shown} of {} covered", lines.len()));
-        for line in &lines {
+        for line in lines.iter().filter(|_| each) {
             print_line(line);
         }
     }
@@ -141,14 +127,5 @@ mod tests {
                 );
             }
         }
-    }
-
-    #[test]
-    fn test_names_are_parsed_from_output_lines() {
-        assert_eq!(test_of("test wires::a_way ... ROW: leader cut off: 9 s"), Some("a_way"));
-        assert_eq!(test_of("test a_way ... ok"), Some("a_way"));
-        assert_eq!(test_of("test survival::child ... ignored, run by others"), None);
-        assert_eq!(test_of("test a has been running for over 60 seconds"), None);
-        assert_eq!(test_of("running 3 tests"), None);
     }
 }

@@ -1,0 +1,80 @@
+//! Builds the test programs with Cargo and lists their tests.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use anyhow::Result;
+use serde_json::Value;
+
+use super::suites::{Part, Suite};
+use crate::command::{self, print_line, shown};
+
+/// A compiled test program.
+#[derive(Debug)]
+pub(super) struct Program {
+    executable: PathBuf,
+    /// The folder of its package.
+    package: PathBuf,
+    /// The name of its test target; `None` for the tests inside a library or binary.
+    target: Option<String>,
+}
+
+impl Program {
+    /// Builds the programs of all parts with one command, so that Cargo keeps every core busy.
+    pub(super) fn build<'a>(parts: impl Iterator<Item = &'a Part>) -> Result<Vec<Self>> {
+        let mut selection = BTreeSet::new();
+        for part in parts {
+            selection.extend(part.targets().iter().map(|target| format!("--test={target}")));
+            if part.suite == Suite::Unit {
+                selection.extend(["--lib", "--bins"].map(str::to_owned));
+            }
+        }
+        if selection.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut cargo = command::test(["--no-run"]);
+        print_line(&format!("$ {}", shown(cargo.args(selection))));
+        let messages =
+            command::output(cargo.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()))?;
+        let mut programs: Vec<Self> = messages.lines().filter_map(Self::of_message).collect();
+        programs.sort_by_key(Self::prefix);
+        Ok(programs)
+    }
+
+    fn of_message(line: &str) -> Option<Self> {
+        let message =
+            serde_json::from_str::<Value>(line).ok().filter(|message| message["profile"]["test"] == true)?;
+        let target = &message["target"];
+        Some(Self {
+            executable: message["executable"].as_str()?.into(),
+            package: Path::new(message["manifest_path"].as_str()?).parent()?.to_owned(),
+            target: target["name"].as_str().filter(|_| target["kind"][0] == "test").map(str::to_owned),
+        })
+    }
+
+    pub(super) fn belongs_to(&self, part: &Part) -> bool {
+        self.target.as_deref().map_or(part.suite == Suite::Unit, |target| part.targets().contains(&target))
+    }
+
+    /// Returns the prefix that tells its tests from those of other crates: `store::` or `store::integration::`.
+    pub(super) fn prefix(&self) -> String {
+        let package = self.package.file_name().unwrap_or_default().to_string_lossy();
+        self.target.as_ref().map_or_else(|| format!("{package}::"), |target| format!("{package}::{target}::"))
+    }
+
+    /// Returns the command that runs it as Cargo would.
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(&self.executable);
+        command.current_dir(&self.package).env("CARGO_MANIFEST_DIR", &self.package);
+        command
+    }
+
+    /// Returns the names of its tests.
+    pub(super) fn list(&self) -> Result<Vec<String>> {
+        let list = command::output(self.command().args(["--list", "--format=terse"]))?;
+        Ok(list.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
+    }
+}

@@ -1,0 +1,156 @@
+//! Reads `tests/tiers.toml`, which assigns every test to a tier.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+
+use super::suites::{PARTS, Part};
+use crate::command::root;
+
+const FILE: &str = "tests/tiers.toml";
+
+/// A selection of tests. Each tier includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Tier {
+    Quick,
+    Ci,
+    Full,
+}
+
+impl Tier {
+    /// Returns the reason that a lower tier gives for leaving this one's tests out.
+    pub(super) fn reason(self) -> &'static str {
+        match self {
+            Self::Quick => "run by `cargo xtask test`",
+            Self::Ci => "run by `cargo xtask test --ci`",
+            Self::Full => "run by `cargo xtask test --full`",
+        }
+    }
+}
+
+/// The tiers of one part's tests. Each list holds prefixes of test names.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Table {
+    default: Tier,
+    #[serde(default)]
+    quick: Vec<String>,
+    #[serde(default)]
+    ci: Vec<String>,
+    #[serde(default)]
+    full: Vec<String>,
+    /// Whether the first test of each module is quick, among those that no prefix matches.
+    #[serde(default)]
+    first_of_each_module: bool,
+    /// The tests that saturate the machine or assert on timing. They run one at a time.
+    #[serde(default)]
+    exclusive: Vec<String>,
+}
+
+impl Table {
+    fn prefixes(&self) -> impl Iterator<Item = (&String, Tier)> {
+        let lists = [(&self.quick, Tier::Quick), (&self.ci, Tier::Ci), (&self.full, Tier::Full)];
+        lists.into_iter().flat_map(|(list, tier)| list.iter().map(move |prefix| (prefix, tier)))
+    }
+
+    /// Returns the first tier that has any test.
+    pub(super) fn lowest(&self) -> Tier {
+        let unlisted = if self.first_of_each_module { Tier::Quick } else { self.default };
+        self.prefixes().map(|(_, tier)| tier).fold(unlisted, Ord::min)
+    }
+
+    pub(super) fn is_exclusive(&self, test: &str) -> bool {
+        self.exclusive.iter().any(|prefix| test.starts_with(prefix))
+    }
+
+    /// Returns the tier of each test: that of its longest prefix, or else the default.
+    ///
+    /// Fails if a prefix matches no test, so that a renamed test does not change its tier unnoticed.
+    pub(super) fn assign<'a>(&self, tests: &[&'a str]) -> Result<BTreeMap<&'a str, Tier>> {
+        for prefix in self.prefixes().map(|(prefix, _)| prefix).chain(&self.exclusive) {
+            ensure!(tests.iter().any(|test| test.starts_with(prefix)), "{FILE}: {prefix} matches no test");
+        }
+        let (mut tiers, mut modules) = (BTreeMap::new(), BTreeSet::new());
+        for &test in tests {
+            let matching = self.prefixes().filter(|(prefix, _)| test.starts_with(*prefix));
+            let module = test.rsplit_once("::").map(|(module, _)| module);
+            let tier = match matching.max_by_key(|(prefix, _)| prefix.len()) {
+                Some((_, tier)) => tier,
+                None if self.first_of_each_module && modules.insert(module) => Tier::Quick,
+                None => self.default,
+            };
+            tiers.insert(test, tier);
+        }
+        Ok(tiers)
+    }
+}
+
+/// The table of each part.
+pub(super) struct Tiers(BTreeMap<String, Table>);
+
+impl Tiers {
+    pub(super) fn read() -> Result<Self> {
+        Self::parse(&std::fs::read_to_string(root().join(FILE)).context(FILE)?).context(FILE)
+    }
+
+    fn parse(text: &str) -> Result<Self> {
+        let tables: BTreeMap<String, Table> = toml::from_str(text)?;
+        for name in tables.keys() {
+            ensure!(PARTS.iter().any(|part| part.table() == name), "no part reads the table [{name}]");
+        }
+        for part in &PARTS {
+            ensure!(tables.contains_key(part.table()), "the table [{}] is missing", part.table());
+        }
+        Ok(Self(tables))
+    }
+
+    pub(super) fn of(&self, part: &Part) -> &Table {
+        &self.0[part.table()]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn table() -> Table {
+        toml::from_str("default = 'full'\nquick = ['saml::sso::']\nci = ['saml::']").unwrap()
+    }
+
+    #[test]
+    fn longest_prefix_decides_the_tier() {
+        let tests = ["saml::sso::a", "saml::logout::a", "console::saml::a"];
+
+        let tiers = table().assign(&tests).unwrap();
+
+        assert_eq!(tests.map(|test| tiers[test]), [Tier::Quick, Tier::Ci, Tier::Full]);
+        assert_eq!(table().lowest(), Tier::Quick);
+    }
+
+    #[test]
+    fn first_unlisted_test_of_each_module_is_quick() {
+        let table: Table =
+            toml::from_str("default = 'ci'\nfirst_of_each_module = true\nci = ['m::a']").unwrap();
+
+        let tiers = table.assign(&["m::a", "m::b", "m::c", "m::n::a"]).unwrap();
+
+        assert_eq!(tiers.into_values().collect::<Vec<_>>(), [Tier::Ci, Tier::Quick, Tier::Ci, Tier::Quick]);
+    }
+
+    #[test]
+    fn prefix_without_a_test_is_an_error() {
+        assert!(table().assign(&["saml::sso::a"]).is_ok());
+        let error = table().assign(&["saml::login::a"]).unwrap_err();
+        assert_eq!(error.to_string(), "tests/tiers.toml: saml::sso:: matches no test");
+    }
+
+    #[test]
+    fn tables_must_match_the_parts() {
+        let error = |text| Tiers::parse(text).err().unwrap().to_string();
+
+        assert_eq!(error("[units]\ndefault = 'ci'"), "no part reads the table [units]");
+        assert_eq!(error(""), "the table [unit] is missing");
+    }
+}
