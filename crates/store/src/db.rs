@@ -4,7 +4,7 @@ use std::{
     fmt,
     path::{Path, PathBuf},
     pin::Pin,
-    sync::{Arc, OnceLock},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -90,7 +90,7 @@ pub(crate) enum Pools {
 /// The future that a commit hook returns. The writer awaits it.
 pub type AfterCommit = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-type Hook = Box<dyn Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync>;
+type Hook = Arc<dyn Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync>;
 
 struct Inner {
     pools: Pools,
@@ -98,7 +98,7 @@ struct Inner {
     sealer: Arc<dyn Sealer>,
     breaker: Breaker,
     last_outage: LastOutage,
-    on_commit: OnceLock<Hook>,
+    on_commit: Mutex<Option<Hook>>,
 }
 
 /// The database. Cheap to clone.
@@ -170,7 +170,11 @@ impl Db {
     /// Registers a hook that receives the changes of each committed transaction. The writer awaits the returned future.
     /// Only the first registration takes effect.
     pub fn on_commit(&self, hook: impl Fn(Self, Vec<Change>) -> AfterCommit + Send + Sync + 'static) {
-        let _ = self.0.on_commit.set(Box::new(hook));
+        self.hook().get_or_insert_with(|| Arc::new(hook));
+    }
+
+    fn hook(&self) -> MutexGuard<'_, Option<Hook>> {
+        self.0.on_commit.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Checks the database by reading a table by key. A database without tables passes too.
@@ -218,10 +222,13 @@ impl Db {
                 writer.close().await;
             }
         }
+        // The hook may own a handle to this database, and then neither would ever be freed.
+        self.hook().take();
     }
 
     pub(crate) async fn committed(&self, changes: Vec<Change>) {
-        if let Some(hook) = self.0.on_commit.get()
+        let hook = self.hook().clone();
+        if let Some(hook) = hook
             && !changes.is_empty()
         {
             hook(self.clone(), changes).await;

@@ -486,3 +486,15 @@ async fn nul_character_is_rejected_on_every_database() {
         assert!(matches!(found, Err(Error::Invalid(_))));
     }
 }
+
+#[tokio::test]
+async fn closing_the_database_frees_its_commit_hook() {
+    let (fresh, owned) = (crate::support::sqlite().await, std::sync::Arc::new(()));
+    let watched = std::sync::Arc::downgrade(&owned);
+    fresh.db.on_commit(move |_, _| unreachable!("nothing is written: {owned:?}"));
+    assert_eq!(watched.strong_count(), 1);
+
+    fresh.db.close().await;
+
+    assert_eq!(watched.strong_count(), 0);
+}
