@@ -30,7 +30,7 @@ use axum::response::Response;
 use axum::routing::{MethodRouter, any, get, post};
 use http::{Method, StatusCode, Uri, header};
 use keyraft_oidc::Oidc;
-use keyraft_web::{Form, accept, page};
+use keyraft_web::{Form, accept, handler::boxed, page};
 
 use authenticate::PageRequest;
 pub(crate) use authenticate::change_password_url;
@@ -45,16 +45,17 @@ const DISABLED_MESSAGE: &str = "account management not enabled";
 
 /// Returns the routes below `/realms/{realm}/account`: pages for browsers, and the REST API for JSON requests.
 pub fn router(oidc: Oidc) -> Router {
-    let show = |place| get(move |oidc: State<Oidc>, request| dispatch::serve(oidc, request, place, None));
+    let show =
+        |place| get(boxed(move |oidc: State<Oidc>, request| dispatch::serve(oidc, request, place, None)));
     let submit = |place| -> MethodRouter<Oidc> {
-        post(move |oidc: State<Oidc>, request, Form(form): Form| {
+        post(boxed(move |oidc: State<Oidc>, request, Form(form): Form| {
             dispatch::serve(oidc, request, place, Some(form))
-        })
+        }))
     };
     let both = |place| submit(place).merge(show(place));
     Router::new()
-        .route("/realms/{realm}/account", any(serve_root))
-        .route("/realms/{realm}/account/", any(serve_root))
+        .route("/realms/{realm}/account", any(boxed(serve_root)))
+        .route("/realms/{realm}/account/", any(boxed(serve_root)))
         .route("/realms/{realm}/account/profile", both(Place::Profile))
         .route("/realms/{realm}/account/security", both(Place::Security))
         .route("/realms/{realm}/account/devices", both(Place::Devices))
@@ -62,7 +63,7 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/account/share", submit(Place::Resources))
         .route("/realms/{realm}/account/activity", show(Place::Activity))
         .route("/realms/{realm}/account/data", both(Place::Data))
-        .route("/realms/{realm}/account/{*rest}", any(serve_below))
+        .route("/realms/{realm}/account/{*rest}", any(boxed(serve_below)))
         .with_state(oidc)
 }
 

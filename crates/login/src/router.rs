@@ -7,7 +7,7 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use keyraft_web::{failure, page::NO_STORE};
+use keyraft_web::{failure, handler::boxed, page::NO_STORE};
 
 use crate::{
     action_link,
@@ -24,19 +24,19 @@ use crate::{
 /// Returns the routes below `/realms/{realm}/login-actions`, and those of a brokered login.
 pub fn router(login: Login) -> Router {
     let routes: [(&str, MethodRouter<Login>); _] = [
-        ("authenticate", get(authenticate::show).post(authenticate::submit)),
-        ("first-broker-login", get(authenticate::show).post(authenticate::submit)),
-        ("post-broker-login", get(authenticate::show).post(authenticate::submit)),
-        ("required-action", get(required_action::show).post(required_action::submit)),
-        ("consent", post(consent::submit)),
-        (organization::choice::ENDPOINT, post(organization::choice::submit)),
-        ("restart", get(restart)),
-        ("switch-user", post(switch_user::submit)),
-        ("reset-credentials", get(reset_credentials::show).post(reset_credentials::submit)),
-        ("registration", get(registration::show).post(registration::submit)),
-        ("action-token", get(action_link::follow)),
-        (email_link::ENDPOINT, get(email_link::follow)),
-        (logout::steps::ENDPOINT, get(logout::steps::after_frames)),
+        ("authenticate", get(boxed(authenticate::show)).post(boxed(authenticate::submit))),
+        ("first-broker-login", get(boxed(authenticate::show)).post(boxed(authenticate::submit))),
+        ("post-broker-login", get(boxed(authenticate::show)).post(boxed(authenticate::submit))),
+        ("required-action", get(boxed(required_action::show)).post(boxed(required_action::submit))),
+        ("consent", post(boxed(consent::submit))),
+        (organization::choice::ENDPOINT, post(boxed(organization::choice::submit))),
+        ("restart", get(boxed(restart))),
+        ("switch-user", post(boxed(switch_user::submit))),
+        ("reset-credentials", get(boxed(reset_credentials::show)).post(boxed(reset_credentials::submit))),
+        ("registration", get(boxed(registration::show)).post(boxed(registration::submit))),
+        ("action-token", get(boxed(action_link::follow))),
+        (email_link::ENDPOINT, get(boxed(email_link::follow))),
+        (logout::steps::ENDPOINT, get(boxed(logout::steps::after_frames))),
     ];
     let router = routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         router.route(&format!("/realms/{{realm}}/login-actions/{path}"), methods.options(allowed))
@@ -44,15 +44,15 @@ pub fn router(login: Login) -> Router {
     let router = router
         .route(
             "/realms/{realm}/broker/{alias}/login",
-            get(broker::request::start).post(broker::request::start),
+            get(boxed(broker::request::start)).post(boxed(broker::request::start)),
         )
         .route(
             "/realms/{realm}/broker/{alias}/endpoint",
-            get(broker::callback::get).post(broker::callback::post),
+            get(boxed(broker::callback::get)).post(boxed(broker::callback::post)),
         )
         .route(
             "/realms/{realm}/broker/{alias}/endpoint/clients/{url_name}",
-            get(broker::saml::get_for_client).post(broker::saml::post_for_client),
+            get(boxed(broker::saml::get_for_client)).post(boxed(broker::saml::post_for_client)),
         );
     router.method_not_allowed_fallback(wrong_method).with_state(login)
 }

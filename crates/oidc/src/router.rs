@@ -2,6 +2,7 @@
 
 use axum::Router;
 use axum::routing::{any, get, options, post};
+use keyraft_web::handler::boxed;
 
 use crate::cors::{self, allow, preflight};
 use crate::realm_request::RealmRequest;
@@ -16,39 +17,39 @@ const READ_ONLY: &str = "HEAD, GET, OPTIONS";
 pub fn router(oidc: Oidc) -> Router {
     protocol()
         .merge(uma::protection::router())
-        .route("/realms/{realm}", public(get(realm_info::realm), cors::GET))
-        .route("/realms/{realm}/", public(get(realm_info::realm), cors::GET))
+        .route("/realms/{realm}", public(get(boxed(realm_info::realm)), cors::GET))
+        .route("/realms/{realm}/", public(get(boxed(realm_info::realm)), cors::GET))
         .route(
             "/realms/{realm}/.well-known/openid-configuration",
-            public(get(discovery::document), cors::READ),
+            public(get(boxed(discovery::document)), cors::READ),
         )
         .route(
             "/realms/{realm}/.well-known/oauth-authorization-server",
-            public(get(discovery::document), cors::READ),
+            public(get(boxed(discovery::document)), cors::READ),
         )
         .route(
             "/realms/{realm}/.well-known/openid-configuration/",
-            public(get(discovery::document), cors::READ),
+            public(get(boxed(discovery::document)), cors::READ),
         )
         .route(
             "/realms/{realm}/.well-known/uma2-configuration",
-            public(get(uma::discovery::document), cors::READ),
+            public(get(boxed(uma::discovery::document)), cors::READ),
         )
-        .route("/.well-known/{provider}/realms/{realm}", public(get(discovery::root), cors::READ))
-        .route("/realms/{realm}/device", get(device::page::get).post(device::page::post))
-        .route("/realms/{realm}/device/", get(device::page::get).post(device::page::post))
-        .route("/realms/{realm}/device/status", get(device::page::status))
-        .route("/realms/{realm}/clients/{client_id}/redirect", get(client_home::redirect))
-        .route("/realms/{realm}/clients/{client_id}/redirect/", get(client_home::redirect))
+        .route("/.well-known/{provider}/realms/{realm}", public(get(boxed(discovery::root)), cors::READ))
+        .route("/realms/{realm}/device", get(boxed(device::page::get)).post(boxed(device::page::post)))
+        .route("/realms/{realm}/device/", get(boxed(device::page::get)).post(boxed(device::page::post)))
+        .route("/realms/{realm}/device/status", get(boxed(device::page::status)))
+        .route("/realms/{realm}/clients/{client_id}/redirect", get(boxed(client_home::redirect)))
+        .route("/realms/{realm}/clients/{client_id}/redirect/", get(boxed(client_home::redirect)))
         .route(
             "/realms/{realm}/broker/{alias}/token",
-            public(get(broker::token::get).post(broker::token::post), cors::GET),
+            public(get(boxed(broker::token::get)).post(boxed(broker::token::post)), cors::GET),
         )
-        .route("/realms/{realm}/broker/{alias}/link", get(broker::link::get))
-        .route("/realms/{realm}/broker/{alias}/endpoint/logout_response", get(logout::logout_response))
-        .route("/realms/{realm}/forward-auth/{*rest}", any(forward_auth::check))
-        .route("/realms/{realm}/forward-auth-error", get(forward_auth::error_page::get))
-        .route("/realms/{realm}/{*rest}", any(unbuilt::unknown))
+        .route("/realms/{realm}/broker/{alias}/link", get(boxed(broker::link::get)))
+        .route("/realms/{realm}/broker/{alias}/endpoint/logout_response", get(boxed(logout::logout_response)))
+        .route("/realms/{realm}/forward-auth/{*rest}", any(boxed(forward_auth::check)))
+        .route("/realms/{realm}/forward-auth-error", get(boxed(forward_auth::error_page::get)))
+        .route("/realms/{realm}/{*rest}", any(boxed(unbuilt::unknown)))
         .method_not_allowed_fallback(unbuilt::wrong_method)
         .with_state(oidc)
 }
@@ -58,26 +59,32 @@ pub fn router(oidc: Oidc) -> Router {
 fn protocol() -> Router<Oidc> {
     let read = || fixed(READ_ONLY);
     let routes = [
-        ("/auth", get(authorize::get).post(authorize::post).merge(fixed("HEAD, POST, GET, OPTIONS"))),
-        ("/auth/device", public(post(device::authorization::post).get(device::page::get), cors::POST)),
-        ("/registrations", get(authorize::registrations).post(authorize::post_registration)),
-        ("/forgot-credentials", get(authorize::forgot_credentials).post(authorize::post_reset)),
-        ("/oauth/oob", get(authorize::out_of_band::get).post(authorize::out_of_band::post)),
-        ("/token", public(post(token::token), cors::POST)),
-        ("/token/introspect", post(introspection::introspect).merge(fixed("HEAD, POST, OPTIONS"))),
-        ("/userinfo", public(get(userinfo::get).post(userinfo::post), cors::GET)),
-        ("/revoke", public(post(revocation::revoke), cors::POST)),
-        ("/logout", public(get(logout::get).post(logout::post), cors::GET)),
-        ("/logout/logout-confirm", get(logout::confirm_directly).post(logout::confirm)),
-        ("/logout/backchannel-logout", post(logout::from_upstream)),
-        ("/ext/par/request", post(par::push).merge(fixed("HEAD, POST, OPTIONS"))),
-        ("/ext/ciba/auth", post(ciba::authentication::post).merge(fixed("HEAD, POST, OPTIONS"))),
-        ("/ext/ciba/auth/callback", post(ciba::callback::post).merge(fixed("HEAD, POST, OPTIONS"))),
-        ("/certs", public(get(jwks::certs), cors::READ)),
-        ("/login-status-iframe.html", get(session_iframe::iframe).merge(read())),
-        ("/login-status-iframe.html/init", get(session_iframe::init).merge(read())),
-        ("/3p-cookies/step1.html", get(session_iframe::step_1).merge(read())),
-        ("/3p-cookies/step2.html", get(session_iframe::step_2).merge(read())),
+        (
+            "/auth",
+            get(boxed(authorize::get)).post(boxed(authorize::post)).merge(fixed("HEAD, POST, GET, OPTIONS")),
+        ),
+        (
+            "/auth/device",
+            public(post(boxed(device::authorization::post)).get(boxed(device::page::get)), cors::POST),
+        ),
+        ("/registrations", get(boxed(authorize::registrations)).post(boxed(authorize::post_registration))),
+        ("/forgot-credentials", get(boxed(authorize::forgot_credentials)).post(boxed(authorize::post_reset))),
+        ("/oauth/oob", get(boxed(authorize::out_of_band::get)).post(boxed(authorize::out_of_band::post))),
+        ("/token", public(post(boxed(token::token)), cors::POST)),
+        ("/token/introspect", post(boxed(introspection::introspect)).merge(fixed("HEAD, POST, OPTIONS"))),
+        ("/userinfo", public(get(boxed(userinfo::get)).post(boxed(userinfo::post)), cors::GET)),
+        ("/revoke", public(post(boxed(revocation::revoke)), cors::POST)),
+        ("/logout", public(get(boxed(logout::get)).post(boxed(logout::post)), cors::GET)),
+        ("/logout/logout-confirm", get(boxed(logout::confirm_directly)).post(boxed(logout::confirm))),
+        ("/logout/backchannel-logout", post(boxed(logout::from_upstream))),
+        ("/ext/par/request", post(boxed(par::push)).merge(fixed("HEAD, POST, OPTIONS"))),
+        ("/ext/ciba/auth", post(boxed(ciba::authentication::post)).merge(fixed("HEAD, POST, OPTIONS"))),
+        ("/ext/ciba/auth/callback", post(boxed(ciba::callback::post)).merge(fixed("HEAD, POST, OPTIONS"))),
+        ("/certs", public(get(boxed(jwks::certs)), cors::READ)),
+        ("/login-status-iframe.html", get(boxed(session_iframe::iframe)).merge(read())),
+        ("/login-status-iframe.html/init", get(boxed(session_iframe::init)).merge(read())),
+        ("/3p-cookies/step1.html", get(boxed(session_iframe::step_1)).merge(read())),
+        ("/3p-cookies/step2.html", get(boxed(session_iframe::step_2)).merge(read())),
     ];
     routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         let path = format!("/realms/{{realm}}/protocol/openid-connect{path}");

@@ -8,25 +8,25 @@ use axum::{
 use http::{Method, header};
 use keyraft_core::Core;
 use keyraft_login::{Login, realm_request::RealmRequest};
-use keyraft_web::failure;
+use keyraft_web::{failure, handler::boxed};
 
 use crate::{Saml, artifacts, broker_descriptor, browser, descriptor};
 
 /// Returns the routes of the identity provider. `login` must know [`crate::SamlProtocol`].
 pub fn router(core: Core, login: Login) -> Router {
     let routes: [(&str, MethodRouter<Saml>); _] = [
-        ("", get(browser::get).post(browser::post)),
-        ("/descriptor", get(descriptor::get)),
-        ("/clients/{url_name}", get(browser::initiate)),
-        ("/resolve", post(artifacts::resolve::post)),
+        ("", get(boxed(browser::get)).post(boxed(browser::post))),
+        ("/descriptor", get(boxed(descriptor::get))),
+        ("/clients/{url_name}", get(boxed(browser::initiate))),
+        ("/resolve", post(boxed(artifacts::resolve::post))),
     ];
     let router = routes.into_iter().fold(Router::new(), |router, (path, methods)| {
         let path = format!("/realms/{{realm}}/protocol/saml{path}");
         // Keycloak also accepts a trailing slash.
         router.route(&format!("{path}/"), methods.clone()).route(&path, methods)
     });
-    let router =
-        router.route("/realms/{realm}/broker/{alias}/endpoint/descriptor", get(broker_descriptor::get));
+    let router = router
+        .route("/realms/{realm}/broker/{alias}/endpoint/descriptor", get(boxed(broker_descriptor::get)));
     router.method_not_allowed_fallback(other_method).with_state(Saml { core, login })
 }
 

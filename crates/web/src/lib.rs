@@ -15,6 +15,7 @@ pub mod device;
 pub mod extract;
 pub mod failure;
 pub mod guard;
+pub mod handler;
 pub mod headers;
 pub mod hostname;
 pub mod layers;

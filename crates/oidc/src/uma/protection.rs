@@ -21,6 +21,7 @@ use http::{StatusCode, header, request::Parts};
 use keyraft_authz::PolicySet;
 use keyraft_core::Error;
 use keyraft_model::UserId;
+use keyraft_web::handler::boxed;
 use keyraft_wire::oauth::ErrorBody;
 use serde::de::DeserializeOwned;
 
@@ -41,19 +42,27 @@ const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// Returns the routes. Keycloak also accepts a trailing slash.
 pub(crate) fn router() -> Router<Oidc> {
     let routes: Vec<(&str, MethodRouter<Oidc>)> = vec![
-        ("/resource_set", get(resource_set::list).post(resource_set::create)),
+        ("/resource_set", get(boxed(resource_set::list)).post(boxed(resource_set::create))),
         (
             "/resource_set/{id}",
-            get(resource_set::read).put(resource_set::update).delete(resource_set::delete),
+            get(boxed(resource_set::read))
+                .put(boxed(resource_set::update))
+                .delete(boxed(resource_set::delete)),
         ),
-        ("/permission", post(super::ticket::create)),
-        ("/permission/ticket", get(tickets::list).post(tickets::create).put(tickets::update)),
-        ("/permission/ticket/count", get(tickets::count)),
-        ("/permission/ticket/{id}", delete(tickets::delete)),
-        ("/uma-policy", get(policies::list)),
+        ("/permission", post(boxed(super::ticket::create))),
+        (
+            "/permission/ticket",
+            get(boxed(tickets::list)).post(boxed(tickets::create)).put(boxed(tickets::update)),
+        ),
+        ("/permission/ticket/count", get(boxed(tickets::count))),
+        ("/permission/ticket/{id}", delete(boxed(tickets::delete))),
+        ("/uma-policy", get(boxed(policies::list))),
         (
             "/uma-policy/{id}",
-            get(policies::read).post(policies::create).put(policies::update).delete(policies::delete),
+            get(boxed(policies::read))
+                .post(boxed(policies::create))
+                .put(boxed(policies::update))
+                .delete(boxed(policies::delete)),
         ),
     ];
     routes.into_iter().fold(Router::new(), |router, (path, methods)| {
