@@ -122,7 +122,7 @@ impl Postgres {
 impl Drop for Postgres {
     fn drop(&mut self) {
         // SIGINT is its fast shutdown; SIGKILL would leave its shared memory behind.
-        let _ = Command::new("kill").args(["-INT", &self.server.id().to_string()]).status();
+        let _ = Command::new("sh").args(["-c", &format!("kill -INT {}", self.server.id())]).status();
         let _ = self.server.wait();
         let _ = std::fs::remove_dir_all(&self.folder);
     }

@@ -162,14 +162,14 @@ impl<'a> Runner<'a> {
     /// Returns the command of a program, with the variables that select its database and the size of its tests.
     fn command(&self, program: &Program, part: &Part, tier: Tier) -> Command {
         let mut command = program.command();
-        command
-            .env_remove("KEYRAFT_TEST_DB")
-            .envs(part.database.map(|database| ("KEYRAFT_TEST_DB", database)));
-        // Without the URL, the e2e tests that always use PostgreSQL leave themselves to `e2e-pg`.
-        let postgres = self.postgres.as_ref().filter(|_| uses_postgres(part));
-        command
-            .env_remove("KEYRAFT_TEST_PG_URL")
-            .envs(postgres.map(|server| ("KEYRAFT_TEST_PG_URL", server.url())));
+        if part.suite == Suite::E2e {
+            // On SQLite, the tests that always use PostgreSQL then leave themselves to `e2e-pg`.
+            command.env_remove("KEYRAFT_TEST_DB").env_remove("KEYRAFT_TEST_PG_URL");
+        }
+        command.envs(part.database.map(|database| ("KEYRAFT_TEST_DB", database)));
+        if let Some(server) = self.postgres.as_ref().filter(|_| uses_postgres(part)) {
+            command.env("KEYRAFT_TEST_PG_URL", server.url());
+        }
         if self.full && !part.is_e2e_repeat() {
             command.env("KEYRAFT_TEST_FULL", "1");
         }

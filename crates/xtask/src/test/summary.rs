@@ -73,12 +73,19 @@ fn reports(results: &Results) -> Vec<String> {
     lines
 }
 
-fn left_out(results: &Results) -> Vec<String> {
+fn left_out(all: &Results) -> Vec<String> {
     let mut lines = Vec::new();
-    for (part, results) in results.parts() {
+    for (part, results) in all.parts() {
+        // A test that needs a database server skips itself on SQLite.
+        let ran_on_server = |test| {
+            part.database.is_none()
+                && all.parts().any(|(other, there)| other.suite == part.suite && there.has_passed(test))
+        };
         let mut by_reason = BTreeMap::<_, Vec<_>>::new();
         for (test, result) in &results.tests {
-            if let Verdict::Skipped(why) = &result.verdict {
+            if let Verdict::Skipped(why) = &result.verdict
+                && !ran_on_server(test)
+            {
                 by_reason.entry(why).or_default().push(test);
             }
         }
