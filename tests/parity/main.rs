@@ -253,8 +253,8 @@ fn publish(report: &Report, lists: &Lists) -> Result<()> {
     say(&report.failures(limit));
     say(&format!("whole report: {}", path.display()));
     say(&format!(
-        "REPORT: {} recorded responses compared; unexplained differences: {}, not built: {}, stale rules: {}",
-        report.items.len() - report.count(Verdict::Unreplayable),
+        "REPORT: {} recorded responses; unexplained differences: {}, not built: {}, stale rules: {}",
+        report.items.len(),
         report.count(Verdict::Failed),
         report.count(Verdict::Pending),
         report.stale.len(),
