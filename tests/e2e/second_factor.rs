@@ -12,7 +12,7 @@ use crate::{
     console::{administrator, agent::Console},
     eligibility::{admin, password_grant, put},
     flow_engine::{assert_page, has_code, realm_with, sign_in, submit},
-    in_process,
+    in_process, legacy_exchange,
     shop::{Shop, parameter},
 };
 
@@ -183,6 +183,18 @@ async fn one_otp_does_not_count_twice() -> Result<()> {
     let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_otp("alice").await?);
     blog.code(&mut agent, &alice).await?;
     let page = agent.open(&bank.authorize(&[])?).await?;
+    assert!(asks(&page, "password"), "the OTP alone enrols no further factor: {}", page.body);
+    assert!(!has_code(&submit(&mut agent, &page, &[("password", "wrong")]).await?));
+    assert!(has_code(&submit(&mut agent, &page, &[("password", &alice.password)]).await?));
+
+    let (mut agent, bob) = (Agent::new(&keyraft), realm.person_with_otp("bob").await?);
+    let path = format!("/users/{}/credentials", bob.id);
+    let held = keyraft.read(&realm.path(&path)).await?;
+    let password = held.as_array().into_iter().flatten().find(|held| held["type"] == "password");
+    let password = password.and_then(|held| held["id"].as_str()).context("no password")?;
+    admin(&realm, Method::DELETE, &format!("{path}/{password}"), Value::Null).await?;
+    blog.code(&mut agent, &bob).await?;
+    let page = agent.open(&bank.authorize(&[])?).await?;
     assert_eq!(parameter(&page.url, "execution")?, "webauthn-register");
     Ok(())
 }
@@ -265,6 +277,25 @@ async fn a_consoles_requirement_holds_at_its_api() -> Result<()> {
             .await?;
         assert_eq!(status().await?, 403, "{console}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_admin_consoles_requirement_holds_for_impersonation_by_exchange() -> Result<()> {
+    let keyraft = in_process(&["--features=token-exchange,admin-fine-grained-authz:v1"]).await?;
+    let realm = keyraft.realm("exchange", json!({})).await?;
+    let (shop, helen) =
+        (Shop::open(&realm, "shop").await?, administrator(&realm, "helen", &["impersonation"]).await?);
+    realm.person("bob").await?;
+    let tokens = password_grant(&shop, &helen, "openid").await?;
+    let form = [("subject_token", tokens.text("access_token")?), ("requested_subject", "bob")];
+    assert_eq!(legacy_exchange::exchange(&shop, &form).await?.status, 200);
+
+    let found = keyraft.read(&realm.path("/clients?clientId=security-admin-console")).await?;
+    put(&realm, &format!("/clients/{}", found[0]["id"].as_str().context("no client")?), of_everybody())
+        .await?;
+
+    assert_eq!(legacy_exchange::exchange(&shop, &form).await?.status, 403);
     Ok(())
 }
 

@@ -1,10 +1,10 @@
 //! A password alone changes no factor that a flow asks for, and evades no flow that a client policy selects.
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Mailbox, saml::ServiceProvider};
+use keyraft_harness::{Agent, Mailbox, code_now, saml::ServiceProvider};
 use serde_json::json;
 
-use super::{PASSWORD_ONLY, after_password, asks};
+use super::{PASSWORD_ONLY, after_password, asks, of_everybody};
 use crate::{
     client_policies::enforce,
     device,
@@ -70,5 +70,49 @@ async fn an_enforced_flow_guards_its_factor_and_applies_to_devices_and_saml() ->
         json!([{ "condition": "client-roles", "configuration": { "roles": ["strong"] } }]);
     crate::eligibility::put(&realm, path, policies).await?;
     assert!(asks(&after_password(&app, &alice, &[("kc_action", "CONFIGURE_TOTP")]).await?.1, "otp"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn one_possession_sets_no_password_that_would_be_its_second_factor() -> Result<()> {
+    let mailbox = Mailbox::start().await?;
+    // Alice has an OTP and a password. The login asks for the first that it has not seen.
+    for (step, field, next) in [("keyraft-email-code", "code", "otp"), ("otp", "otp", "password")] {
+        let keyraft = in_process(&[]).await?;
+        let flow = format!("R user, R {step}");
+        let realm =
+            realm_with(&keyraft, &[("browserFlow", &flow)], json!({ "smtpServer": mailbox.settings() }))
+                .await?;
+        Shop::open_with(&realm, "bank", of_everybody()).await?;
+        let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person_with_otp("alice").await?);
+        let (mut agent, page) = after_password(&blog, &alice, &[("kc_action", "UPDATE_PASSWORD")]).await?;
+        let otp = code_now(&alice.otp_secret);
+        let first = if field == "otp" { otp.clone() } else { mailbox.get(0).await?.code()? };
+
+        let page = submit(&mut agent, &page, &[(field, &first)]).await?;
+
+        assert!(asks(&page, next) && !asks(&page, "password-new"), "{step}: {}", page.body);
+        let page = submit(&mut agent, &page, &[("otp", &otp), ("password", &alice.password)]).await?;
+        assert!(asks(&page, "password-new"), "{step}: {}", page.body);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_account_pages_run_their_own_flow_after_a_login_to_another_client() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let levels = "A cookie, A { C { R loa1, R up }, C { R loa2, R otp } }";
+    let realm = realm_with(&keyraft, &[("browserFlow", levels)], json!({})).await?;
+    let found = keyraft.read(&realm.path("/clients?clientId=account-console")).await?;
+    let console = format!("/clients/{}", found[0]["id"].as_str().unwrap_or_default());
+    crate::eligibility::put(&realm, &console, json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
+    let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person_with_otp("alice").await?);
+    let (mut agent, _) = after_password(&blog, &alice, &[]).await?;
+
+    let page = agent.open(&format!("{}/account/devices", realm.issuer())).await?;
+
+    assert!(asks(&page, "otp"), "{}", page.body);
+    let page = submit(&mut agent, &page, &[("otp", &code_now(&alice.otp_secret))]).await?;
+    assert!(page.body.contains("<body class=\"account\""), "{}", page.body);
     Ok(())
 }

@@ -8,15 +8,16 @@ use axum::{
 };
 use http::{HeaderMap, StatusCode, request::Parts};
 use keyraft_core::{
-    Core, Error,
+    Core, Error, RealmView,
     auth::{
         admission::{self, Evidence, Refusal},
         eligibility::Ineligible,
     },
-    realm::authz,
+    realm::{authz, client_policies},
 };
 use keyraft_crypto::random;
 use keyraft_login::identity;
+use keyraft_model::{Client, client_attribute};
 use keyraft_web::{
     CookieJar, Fields, Query, RequestId, RequestOrigin,
     cookies::{self, Lifetime},
@@ -108,6 +109,10 @@ pub(super) async fn authenticate<'a>(
         Err(Refusal::SecondFactor) => return Err(sign_in()),
         Err(refusal) => return Err(refuse(StatusCode::FORBIDDEN, message_of(refusal))),
     };
+    // Prevents evading the client's level or flow with a login to a weaker client.
+    if has_own_login(&realm, &console.client) && !identity.session.clients.contains_key(&console.client.id) {
+        return Err(sign_in());
+    }
     let account = Account::new(core, realm.clone(), user.clone(), &request.origin)
         .with_roles(&client.client, authz::held_roles(&realm, &user));
     let t = with_frame(&realm, request, Some(&user), |frame| frame.t.clone());
@@ -122,6 +127,14 @@ pub(super) async fn authenticate<'a>(
         return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied")));
     }
     Ok(signed_in)
+}
+
+/// Whether a login to this client may ask for more than one to any other.
+fn has_own_login(realm: &RealmView, client: &Client) -> bool {
+    let is_set = |value: Option<&str>| value.is_some_and(|value| !value.is_empty());
+    is_set(client.attribute(client_attribute::MINIMUM_ACR_VALUE))
+        || is_set(client.authentication_flow_binding_overrides.get("browser").map(String::as_str))
+        || !client_policies::selected_flows(&realm.settings).is_empty()
 }
 
 /// Logs a failure and returns the page for it.

@@ -90,18 +90,18 @@ pub fn trusts_provider(realm: &Realm, alias: &str) -> bool {
     aliases.is_some_and(|aliases| aliases.split(SEPARATOR).any(|trusted| trusted == alias))
 }
 
-/// Whether these kinds of verified credentials are two factors: something that the user possesses, and anything else.
-///
-/// A mailbox is no such possession if it can also reset the password.
+/// Whether this kind of credential is something that the user possesses. A mailbox is not if it can reset the password.
+pub fn is_possession(realm: &Realm, kind: &str) -> bool {
+    CREDENTIALS.contains(&kind)
+        || kind == CERTIFICATE
+        || (kind == EMAIL_FACTOR && !realm.reset_password_allowed)
+}
+
+/// Whether these kinds of verified credentials are two factors: a possession, and anything else.
 pub fn are_two(realm: &Realm, verified: &[&str]) -> bool {
-    let is_possession = |kind: &str| {
-        CREDENTIALS.contains(&kind)
-            || kind == CERTIFICATE
-            || (kind == EMAIL_FACTOR && !realm.reset_password_allowed)
-    };
-    verified
-        .iter()
-        .any(|kind| is_possession(kind) && verified.iter().any(|other| !other.is_empty() && other != kind))
+    verified.iter().any(|kind| {
+        is_possession(realm, kind) && verified.iter().any(|other| !other.is_empty() && other != kind)
+    })
 }
 
 impl Core {

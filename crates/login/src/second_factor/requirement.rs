@@ -12,7 +12,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     FlowId,
-    credential_type::{OTP, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+    credential_type::{OTP, PASSWORD, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 
 use super::{GUARDED, guard, holds, needs_step_up_to_enrol, proofs_of};
@@ -26,11 +26,12 @@ use crate::{
 /// The id of this step. It belongs to no flow.
 const STEP: &str = "second-factor";
 /// The authenticator of each credential type, in the order of preference.
-const AUTHENTICATORS: [(&str, Authenticator); 4] = [
+const AUTHENTICATORS: [(&str, Authenticator); 5] = [
     (OTP, Authenticator::OtpForm),
     (WEBAUTHN, Authenticator::WebAuthn),
     (WEBAUTHN_PASSWORDLESS, Authenticator::WebAuthnPasswordless),
     (RECOVERY_CODES, Authenticator::RecoveryCodeForm),
+    (PASSWORD, Authenticator::PasswordForm),
 ];
 /// The actions that enrol a first factor, in the order of preference.
 const ENROLMENTS: [Action; 3] =
@@ -119,8 +120,7 @@ impl AuthContext {
             return Ok(false);
         }
         let proofs = [self.proofs(), proofs_of(self.continued().map(|identity| &*identity.session))].concat();
-        let has_possession = CREDENTIALS.iter().any(|kind| proofs.contains(kind));
-        if has_possession && self.has_second_factor() {
+        if CREDENTIALS.iter().any(|kind| proofs.contains(kind)) && self.has_second_factor() {
             return Ok(false);
         }
         for kind in self.requested_changes(user) {
@@ -130,15 +130,23 @@ impl AuthContext {
         }
         let due = user.user.required_actions.iter().chain(&self.auth_session.pending_actions);
         let mut actions = due.map(String::as_str).filter_map(Action::parse).chain(self.requested_action());
+        // A stolen possession and a new password would be two factors.
+        let rests_on_possession = self.rests_on_possession();
         let is_change = self.is_first_login()
             || !self.completion.enrolments.is_empty()
             || actions.any(|action| {
                 action.enrols().is_some()
-|| matches!(action, Action::DeleteCredential | Action::IdpLink | Action::UpdateEmail)
-// The possession and a new password would be two factors.
-|| (action == Action::UpdatePassword && has_possession)
+                    || matches!(action, Action::DeleteCredential | Action::IdpLink | Action::UpdateEmail)
+                    || (action == Action::UpdatePassword && rests_on_possession)
             });
         Ok(is_change && self.core().requires_second_factor_anywhere(&self.browser.realm, user).await?)
+    }
+
+    /// Whether a possession is all that this login has verified.
+    fn rests_on_possession(&self) -> bool {
+        let realm = &self.browser.realm;
+        !self.has_second_factor()
+            && self.factors().iter().any(|kind| second_factor::is_possession(realm, kind))
     }
 
     fn requested_action(&self) -> Option<Action> {
@@ -162,10 +170,12 @@ impl AuthContext {
         }
     }
 
-    /// Returns the prompt for the user's factors that this login has not used.
+    /// Returns the prompt for the user's factors that this login has not used. The password is one only after a possession.
     fn factor_prompt(&self) -> Option<Prompt> {
         let (origin, used) = (FlowId::from(STEP), self.factors());
-        let usable = AUTHENTICATORS.into_iter().filter(|(kind, _)| holds(self, kind) && !used.contains(kind));
+        let usable = AUTHENTICATORS.into_iter().filter(|(kind, _)| {
+            holds(self, kind) && !used.contains(kind) && (*kind != PASSWORD || self.rests_on_possession())
+        });
         let alternatives: Vec<_> = usable
             .map(|(kind, authenticator)| (FlowId::from(format!("{STEP}-{kind}")), authenticator))
             .collect();

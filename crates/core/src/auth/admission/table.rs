@@ -337,8 +337,10 @@ impl Path {
             | Self::Refresh
             | Self::AccessToken
             | Self::ForwardAuth
-            | Self::AdminConsole
-            | Self::AccountPages => Exempt("it was checked when the client session started"),
+            | Self::AdminConsole => Exempt("it was checked when the client session started"),
+            Self::AccountPages => {
+                Delegated("a client with a minimum level or a flow of its own needs a login to it")
+            }
         }
     }
 
