@@ -8,7 +8,7 @@ use keyraft_harness::{Agent, Keyraft, Realm};
 use serde_json::{Value, json};
 
 use crate::{
-    authorization::uma_grant::ask,
+    authorization::uma_grant::{self, ask},
     console::administrator,
     eligibility::{call, password_grant, put},
     exchange::{exchange, service},
@@ -21,7 +21,7 @@ use crate::{
 const WITH_REFRESH: (&str, &str) = ("requested_token_type", "urn:ietf:params:oauth:token-type:refresh_token");
 
 async fn keyraft() -> Result<Keyraft> {
-    crate::in_process(&["--features=resource-indicators,token-exchange"]).await
+    crate::in_process(&["--features=resource-indicators,token-exchange,admin-fine-grained-authz:v1"]).await
 }
 
 /// Creates a resource server that permits everything, and returns its path.
@@ -32,6 +32,19 @@ pub(crate) async fn resource_server(realm: &Realm<'_>, name: &str) -> Result<Str
 
 pub(crate) async fn rpt(realm: &Realm<'_>, token: &str, server: &str) -> Result<Reply> {
     ask(realm, &format!("bearer={token}&audience={server}")).await
+}
+
+/// Exchanges an access token for an ID token, and asks for an RPT with that.
+async fn rpt_by_id_token(app: &Shop<'_>, token: &str, server: &str) -> Result<Reply> {
+    let kind = ("requested_token_type", "urn:ietf:params:oauth:token-type:id_token");
+    let exchanged = exchange(app, token, &[kind]).await?;
+    let id_token = exchanged.text("access_token").unwrap_or_default();
+    app.token(&[("grant_type", uma_grant::GRANT), ("audience", server), ("claim_token", id_token)]).await
+}
+
+/// Returns the status with which the admin API answers these tokens.
+async fn lists_users(realm: &Realm<'_>, tokens: &Reply) -> Result<u16> {
+    Ok(call(realm, tokens.text("access_token")?, Method::GET, "/users/count", Value::Null).await?.status)
 }
 
 /// Returns everything that a client can derive from its tokens in one step.
@@ -45,6 +58,7 @@ async fn derived(app: &Shop<'_>, tokens: &Reply) -> Result<Vec<(&'static str, Re
         ("version 1 exchange", legacy_exchange::exchange(app, &[("subject_token", access)]).await?),
         ("UMA at api", rpt(app.realm, access, "api").await?),
         ("UMA at other", rpt(app.realm, access, "other").await?),
+        ("UMA by an ID token", rpt_by_id_token(app, access, "api").await?),
     ];
     assert!(all.iter().all(|(_, reply)| reply.status < 500), "{all:?}");
     all.retain(|(_, reply)| reply.status == 200);
@@ -76,17 +90,10 @@ async fn no_chain_of_derivations_gains_an_audience_a_scope_or_time() -> Result<(
         service(&realm, "app", &["api", "other"]).await?,
         administrator(&realm, "ada", &["view-users"]).await?,
     );
-    let lists_users = async |tokens: &Reply| {
-        anyhow::Ok(
-            call(&realm, tokens.text("access_token")?, Method::GET, "/users/count", Value::Null)
-                .await?
-                .status,
-        )
-    };
     let wide = password_grant(&app, &ada, "openid").await?;
     let for_admin_api =
         exchange(&app, wide.text("access_token")?, &[("audience", "realm-management")]).await?;
-    assert_eq!((lists_users(&wide).await?, lists_users(&for_admin_api).await?), (200, 200));
+    assert_eq!((lists_users(&realm, &wide).await?, lists_users(&realm, &for_admin_api).await?), (200, 200));
     let scopes: BTreeSet<_> = wide.text("scope")?.split(' ').collect();
 
     let login = [
@@ -101,7 +108,11 @@ async fn no_chain_of_derivations_gains_an_audience_a_scope_or_time() -> Result<(
     ] {
         for (chain, tokens) in chains(&app, first).await? {
             let access = claims(tokens.text("access_token")?)?;
-            assert_eq!((&access["aud"], lists_users(&tokens).await?), (&json!("api"), 403), "{chain}");
+            assert_eq!(
+                (&access["aud"], lists_users(&realm, &tokens).await?),
+                (&json!("api"), 403),
+                "{chain}"
+            );
             assert!(
                 access["scope"].as_str().is_some_and(|own| own.split(' ').all(|word| scopes.contains(word))),
                 "{chain}"
@@ -173,6 +184,58 @@ async fn a_refresh_admits_its_audience_again() -> Result<()> {
                 "token {at} after {change}"
             );
         }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_token_for_a_resource_server_has_only_its_roles_at_the_admin_api() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("servers", json!({})).await?;
+    let api = resource_server(&realm, "api").await?;
+    let spa = Shop::open_with(&realm, "spa", json!({ "publicClient": true })).await?;
+    legacy_exchange::permit(&realm, &format!("{api}/management/permissions"), "token-exchange", &spa).await?;
+    let own = password_grant(&spa, &administrator(&realm, "ada", &["view-users"]).await?, "openid").await?;
+    let own = own.text("access_token")?;
+
+    for (has_full_scope, status) in [(true, 200), (false, 403)] {
+        put(
+            &realm,
+            &api,
+            json!({ "authorizationServicesEnabled": true, "fullScopeAllowed": has_full_scope }),
+        )
+        .await?;
+        let rpt = rpt(&realm, own, "api").await?;
+        let exchanged =
+            legacy_exchange::exchange(&spa, &[("subject_token", own), ("audience", "api")]).await?;
+        assert_eq!([lists_users(&realm, &rpt).await?, lists_users(&realm, &exchanged).await?], [status; 2]);
+        let regained =
+            legacy_exchange::exchange(&spa, &[("subject_token", rpt.text("access_token")?)]).await?;
+        assert_eq!(regained.status, 403, "{regained:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_derivation_regains_the_scope_that_a_refresh_gave_up() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("scopes", json!({})).await?;
+    resource_server(&realm, "api").await?;
+    let app = service(&realm, "app", &[]).await?;
+    let wide = password_grant(&app, &realm.person("alice").await?, "openid phone address").await?;
+    let refresh = ("refresh_token", wide.text("refresh_token")?);
+    let mut narrow =
+        app.token(&[("grant_type", "refresh_token"), refresh, ("scope", "openid address")]).await?;
+    // The refresh token keeps the whole scope (RFC 6749 section 6).
+    narrow.body["refresh_token"].take();
+
+    let all = derived(&app, &narrow).await?;
+
+    assert!(all.len() >= 4, "{all:?}");
+    for (step, tokens) in all {
+        let has =
+            |word| anyhow::Ok(claims(tokens.text("access_token")?)?["scope"].to_string().contains(word));
+        assert_eq!((has("phone")?, has("address")?), (false, step.contains("exchange")), "{step}");
     }
     Ok(())
 }

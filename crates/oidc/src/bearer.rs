@@ -10,7 +10,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     auth::admission::SecondFactor,
-    realm::admin_roles::{MASTER, REALM_MANAGEMENT},
+    realm::admin_roles::{ADMIN, CREATE_REALM, MASTER, REALM_MANAGEMENT},
 };
 use keyraft_crypto::jose;
 use keyraft_web::RequestOrigin;
@@ -19,10 +19,11 @@ pub use crate::cors::preflight;
 use crate::{
     Oidc,
     dpop::{self, ProofError},
-    live::{self, Inactive},
+    live::{self, ActiveToken, Inactive},
     realm_request::RealmRequest,
     tokens::{
         Restrictions,
+        restrictions::is_made_without,
         verify::{Kind, Token},
         web_origins,
     },
@@ -50,12 +51,39 @@ pub struct Bearer {
 }
 
 impl Bearer {
+    /// Creates the caller behind a token that has been verified and admitted.
+    pub(crate) fn new(oidc: &Oidc, realm: Arc<RealmView>, token: Arc<Token>, live: ActiveToken) -> Self {
+        Self {
+            realm,
+            user: Arc::clone(&live.user),
+            second_factor: live.user.evidence().second_factor,
+            client: live.client,
+            session: live.session,
+            scopes: token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect(),
+            restrictions: Restrictions::stated_in(&oidc.core, &token),
+            token,
+        }
+    }
+
+    /// Whether the token may be used at the server's own API that has the roles of this client.
+    pub(crate) fn may_call(&self, client_id: &str) -> bool {
+        self.restrictions.allows(client_id)
+            && (!is_made_without(&self.token, client_id) || self.has_master_role())
+    }
+
+    /// Whether the token has one of the admin roles of `master` that belong to no client.
+    fn has_master_role(&self) -> bool {
+        let roles = self.token.claims.get("realm_access").and_then(|access| access.get("roles")?.as_array());
+        self.realm.name == MASTER
+            && roles.into_iter().flatten().any(|role| role == ADMIN || role == CREATE_REALM)
+    }
+
     /// Checks that the token may be used to administer a realm.
     ///
     /// # Errors
     /// [`Error::Denied`] if it was narrowed to other audiences; as [`Self::require_second_factor_of`] the admin console.
     pub async fn require_administration_of(&self, oidc: &Oidc, realm: &RealmView) -> Result<(), Error> {
-        if !self.restrictions.allows(&admin_audience(&self.realm, realm)) {
+        if !self.may_call(&admin_audience(&self.realm, realm)) {
             return Err(Error::Denied("the token was narrowed to another audience"));
         }
         self.require_second_factor_of(oidc, "security-admin-console").await
@@ -78,7 +106,7 @@ impl Bearer {
 }
 
 /// Returns the client of `home` that has the admin roles for `managed`.
-pub(crate) fn admin_audience(home: &RealmView, managed: &RealmView) -> String {
+fn admin_audience(home: &RealmView, managed: &RealmView) -> String {
     if home.name == MASTER { format!("{}-realm", managed.name) } else { REALM_MANAGEMENT.to_owned() }
 }
 
@@ -167,19 +195,7 @@ async fn authenticate(
             return Err(BearerError::ForeignOrigin);
         }
     }
-    let scopes = token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect();
-    let (user, restrictions) = (Arc::clone(&live.user), Restrictions::stated_in(&oidc.core, &token));
-    let second_factor = live.user.evidence().second_factor;
-    Ok(Bearer {
-        realm,
-        user,
-        client: live.client,
-        session: live.session,
-        scopes,
-        token,
-        restrictions,
-        second_factor,
-    })
+    Ok(Bearer::new(oidc, realm, token, live))
 }
 
 /// Logs the cause, which the response does not reveal.

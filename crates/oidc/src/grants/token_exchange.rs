@@ -39,6 +39,7 @@ use crate::{
     tokens::{
         GrantedScopes, Restrictions,
         issue::{Authorization, Exchange, Issued, TokenSet},
+        restrictions::lacks_optional_scope,
         verify::{self, Token},
     },
 };
@@ -233,8 +234,14 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let wanted = params.standard("scope");
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
     let scope = match (wanted, held) {
-        (None, Some(held)) if issued == Issued::RefreshToken => without_offline(&held.scope),
-        (None, Some(held)) => held.scope.clone(),
+        (None, Some(held)) => {
+            // A client's own token may have less than its session, by a refresh or a later login.
+            let is_own = live.client.client.id == client.client.id;
+            let is_lacking =
+                |word: &str| is_own && lacks_optional_scope(&req.realm, &client.client, &token, word);
+            let kept = held.scope.split(' ').filter(|word| !is_lacking(word)).collect::<Vec<_>>().join(" ");
+            if issued == Issued::RefreshToken { without_offline(&kept) } else { kept }
+        }
         (wanted, _) => GrantedScopes::request(&req.realm, client, wanted)?.all(),
     };
     check_consent(&cx, &live.user, &scope).await?;

@@ -432,7 +432,7 @@ impl<'a> TokenFactory<'a> {
         let key = Use::IdToken.key(self.realm, &self.client.client)?;
         let at_hash = access_token.map(|token| jose::half_hash(key.algorithm(), token));
         let hashes = Hashes { access_token: at_hash, ..Hashes::default() };
-        let mut claims = self.builder.id_token(random::uuid(), hashes, end);
+        let mut claims = self.builder.id_token(self.authorization.restrictions.id_token_id(), hashes, end);
         if self.authorization.target().is_some() {
             // Otherwise the requester could pass it off as the result of a login at the target.
             claims.azp = Some(self.requester.client.client_id.as_str().into());

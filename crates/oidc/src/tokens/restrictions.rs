@@ -7,7 +7,10 @@ use keyraft_core::{
 };
 use keyraft_crypto::random;
 use keyraft_model::{Client, UnixMs};
-use keyraft_wire::oidc::claims::{Claim, Claims};
+use keyraft_wire::{
+    oauth::scope,
+    oidc::claims::{Claim, Claims},
+};
 use serde_json::Value;
 
 use super::verify::Token;
@@ -21,7 +24,7 @@ use crate::{
 const SERVER: &str = "resource_server";
 /// The claim of a refresh token with [`Restrictions::level`].
 const LEVEL: &str = "max_level";
-/// The position of the version in a UUID, and the version that marks an access token with a requested audience. A claim
+/// The position of the version in a UUID, and the version that marks a token with a requested audience. A claim
 /// would make the token differ from Keycloak's; version 8 is for a vendor's own use (RFC 9562 section 5.8).
 const NARROWED: (std::ops::Range<usize>, &str) = (14..15, "8");
 
@@ -121,11 +124,12 @@ impl Restrictions {
 
     /// Returns the random part of an access token's `jti`.
     pub(super) fn token_id(&self) -> String {
-        let mut id = random::uuid();
-        if !self.audience.is_empty() {
-            id.replace_range(NARROWED.0, NARROWED.1);
-        }
-        id
+        uuid(!self.audience.is_empty())
+    }
+
+    /// Returns the `jti` of an ID token, which has no claim for a resource either.
+    pub(super) fn id_token_id(&self) -> String {
+        uuid(self.narrows_audience())
     }
 
     /// Applies them to an access token.
@@ -172,6 +176,36 @@ impl Restrictions {
     fn indicator(&self) -> Option<Resource<'_>> {
         self.resource.as_deref().map(Resource)
     }
+}
+
+fn uuid(is_narrowed: bool) -> String {
+    let mut id = random::uuid();
+    if is_narrowed {
+        id.replace_range(NARROWED.0, NARROWED.1);
+    }
+    id
+}
+
+/// Whether an ID token was issued with or for a narrowed access token. It does not state the audience that is left.
+pub(crate) fn is_narrowed_id_token(token: &Token) -> bool {
+    token.text("jti").and_then(|uuid| uuid.get(NARROWED.0)) == Some(NARROWED.1)
+}
+
+/// Whether a token was made for another party and names neither this client nor one of its roles.
+///
+/// The server's own APIs read the roles that `azp` could get. An RPT or an exchanged token may have been given those of
+/// a resource server instead, which must not gain the difference.
+pub(crate) fn is_made_without(token: &Token, client_id: &str) -> bool {
+    let is_named = token.texts("aud").contains(&client_id)
+        || token.claims.get("resource_access").is_some_and(|roles| roles.get(client_id).is_some());
+    !is_named && (token.is_rpt() || (token.is_from_token_exchange() && !token.is_lightweight()))
+}
+
+/// Whether this word of a scope names an optional scope of the client that its token would show, and does not.
+pub(crate) fn lacks_optional_scope(realm: &RealmView, client: &Client, token: &Token, word: &str) -> bool {
+    let mut optional = realm.scopes_of(&client.optional_client_scopes);
+    !scope::contains(token.text("scope").unwrap_or_default(), word)
+        && optional.any(|one| one.name == word && one.is_in_token_scope())
 }
 
 /// Whether an access token was narrowed to a requested audience.

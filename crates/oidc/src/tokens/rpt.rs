@@ -18,7 +18,7 @@ use serde::Serialize;
 use super::{
     AccessTokenType, GrantedScopes, RefreshClaims, RequestValues, Subject, TokenBuilder, TokenContext, Use,
     issue::{signing_realm, uses_refresh_tokens},
-    restrictions::{Restrictions, hides_refresh_binding},
+    restrictions::{Restrictions, hides_refresh_binding, lacks_optional_scope},
     sign,
     verify::Token,
 };
@@ -130,12 +130,9 @@ impl Rpt<'_> {
     /// The admin API reads `scope` as that of `azp`, so such a name would add the scope's roles.
     fn scopes<'r>(&'r self, realm: &'r RealmView) -> GrantedScopes<'r> {
         let scopes = GrantedScopes::of(realm, self.server, self.scope());
-        let (all, granted) = (scopes.all(), self.token.text("scope").unwrap_or_default());
-        let is_optional = |word: &str| {
-            let mut optional = realm.scopes_of(&self.party.client.client.optional_client_scopes);
-            optional.any(|one| one.name == word && one.is_in_token_scope())
-        };
-        let allowed = scope::words(&all).filter(|&word| scope::contains(granted, word) || !is_optional(word));
+        let (all, client) = (scopes.all(), &self.party.client.client);
+        let allowed =
+            scope::words(&all).filter(|word| !lacks_optional_scope(realm, client, self.token, word));
         let allowed: Vec<String> = allowed.map(str::to_owned).collect();
         scopes.restricted(&allowed)
     }
@@ -144,9 +141,8 @@ impl Rpt<'_> {
     fn refreshable(&self, realm: &RealmView) -> Option<(&UserSession, &ClientSession)> {
         let client = &self.party.client;
         // These have only a part of their client's roles and audiences, and a refresh would restore the rest.
-        let is_narrowed = self.restrictions.narrows_audience()
-            || self.token.is_exchanged()
-            || self.token.claims.contains_key("authorization");
+        let is_narrowed =
+            self.restrictions.narrows_audience() || self.token.is_exchanged() || self.token.is_rpt();
         let is_allowed = !is_narrowed
             && uses_refresh_tokens(client)
             && !hides_refresh_binding(realm, &client.client, self.token);

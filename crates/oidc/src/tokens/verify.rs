@@ -222,6 +222,16 @@ impl Token {
         matches!(self.text("jti").and_then(|jti| jti.get(4..7)), Some("te:" | "ag:"))
     }
 
+    /// Whether a token exchange issued it, or the token that it is an RPT of.
+    pub fn is_from_token_exchange(&self) -> bool {
+        self.text("jti").and_then(|jti| jti.get(4..7)) == Some("te:")
+    }
+
+    /// Whether it is an RPT.
+    pub fn is_rpt(&self) -> bool {
+        self.claims.contains_key("authorization")
+    }
+
     /// Whether the token is valid at this time. Only offline refresh tokens may lack `exp`.
     fn is_active(&self, now: UnixMs) -> bool {
         let has_begun = self.number("nbf").is_none_or(|nbf| nbf <= now.secs());

@@ -142,9 +142,10 @@ async fn check_target(
     }
 }
 
-/// Whether a public client presents another client's token. Anyone can act as a public client.
+/// Whether a public client presents another client's token, or an RPT, which its resource server holds too. Anyone can
+/// act as a public client.
 fn is_foreign_to_public(client: &Client, token: &Token) -> bool {
-    client.public_client && token.text("azp") != Some(&client.client_id)
+    client.public_client && (token.text("azp") != Some(&client.client_id) || token.is_rpt())
 }
 
 /// Returns the target's default scopes with the optional ones that are requested and that a subject token has too.

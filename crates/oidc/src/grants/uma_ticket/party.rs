@@ -25,6 +25,7 @@ use crate::{
     token::{TokenError, policies},
     tokens::{
         AccessTokenType, GrantedScopes, RequestValues, Subject, TokenBuilder,
+        restrictions::is_narrowed_id_token,
         verify::{Invalid, Kind, Token},
     },
     uma::permissions,
@@ -176,6 +177,11 @@ impl Party {
         }
         if party.token.text("typ") != Some("ID") {
             return Ok(party);
+        }
+        // Prevents regaining the audiences that a narrowed token gave up.
+        if is_narrowed_id_token(&party.token) {
+            let reason = "The ID token belongs to a narrowed access token; send that token instead";
+            return Err(Refusal::bad_request("invalid_claim_token", reason));
         }
         // An ID token has no roles or scopes. They are those that an access token of its client session would have.
         let session = party.live.session.as_deref();

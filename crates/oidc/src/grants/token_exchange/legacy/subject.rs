@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
+    Error,
     auth::admission::{Admitted, Evidence, Path},
     broker::{
         exchange,
@@ -17,13 +18,14 @@ use keyraft_model::{EventType, IdentityProvider, UserId, text};
 
 use super::Refusal;
 use crate::{
+    bearer::Bearer,
     events,
     grants::{
         GrantContext, GrantError,
         token_exchange::{ExchangeError, access_token, check_binding, check_subject_token},
     },
     live::ActiveToken,
-    tokens::{Restrictions, issue::Issued, verify::Token},
+    tokens::{issue::Issued, verify::Token},
 };
 
 const JWT: &str = "urn:ietf:params:oauth:token-type:jwt";
@@ -143,15 +145,20 @@ async fn impersonated(
     let user = core.current_user(realm, &id, Purpose::SignIn).await?;
     let user = user.filter(|user| user.user.service_account_client.is_none() && cx.is_eligible(user));
     let user = user.ok_or(Refusal::NotAllowed("requested_subject not found"))?;
-    let impersonator = presented.map(|Presented { token, live }| Principal {
-        realm: Arc::clone(realm),
-        user: Arc::clone(&live.user),
-        client: Arc::clone(&live.client),
-        scopes: token.text("scope").unwrap_or_default().split(' ').map(str::to_owned).collect(),
+    let bearer = presented.map(|Presented { token, live }| {
+        Bearer::new(cx.oidc, Arc::clone(realm), Arc::clone(token), live.clone())
     });
-    let api = crate::bearer::admin_audience(realm, realm);
-    if presented.is_none_or(|presented| Restrictions::stated_in(core, &presented.token).allows(&api))
-        && core.may_impersonate_by_exchange(realm, impersonator.as_ref(), cx.client, &user).await?
+    // Impersonation is an administrative operation, so the token must be one that the admin API accepts.
+    let is_accepted = match &bearer {
+        Some(bearer) => match bearer.require_administration_of(cx.oidc, realm).await {
+            Err(Error::Denied(_)) => false,
+            other => other.map(|()| true)?,
+        },
+        None => true,
+    };
+    let impersonator =
+        bearer.map(|Bearer { realm, user, client, scopes, .. }| Principal { realm, user, client, scopes });
+    if is_accepted && core.may_impersonate_by_exchange(realm, impersonator.as_ref(), cx.client, &user).await?
     {
         let evidence = presented.map(|impersonator| impersonator.live.user.evidence()).unwrap_or_default();
         return cx.admit(Path::ImpersonationExchange, &user.user.id, evidence).await;
