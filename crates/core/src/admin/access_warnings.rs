@@ -3,7 +3,7 @@
 use keyraft_model::{Client, ClientUuid, HasSettings as _, Realm, client_attribute, setting::broker_config};
 use keyraft_store::{Source, clients};
 
-use crate::{Error, auth::second_factor::Requirement};
+use crate::{Error, auth::second_factor::Requirement, features::Features};
 
 /// One such setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,9 +42,13 @@ impl AccessWarning {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn of_realm(on: &impl Source, realm: &Realm) -> Result<Vec<AccessWarning>, Error> {
+pub async fn of_realm(
+    on: &impl Source,
+    realm: &Realm,
+    features: Features,
+) -> Result<Vec<AccessWarning>, Error> {
     let clients = clients::containing(on, &realm.id, client_attribute::MINIMUM_ACR_VALUE).await?;
-    let clients = clients.into_iter().filter(|client| has_grant_below_level(realm, client));
+    let clients = clients.into_iter().filter(|client| has_grant_below_level(realm, client, features));
     let providers = realm
         .identity_providers()
         .filter(|provider| provider.is_enabled() && provider.setting(broker_config::DO_NOT_STORE_USERS));
@@ -54,8 +58,10 @@ pub async fn of_realm(on: &impl Source, realm: &Realm) -> Result<Vec<AccessWarni
         .collect())
 }
 
-fn has_grant_below_level(realm: &Realm, client: &Client) -> bool {
-    let has_grant = client.direct_access_grants_enabled
+fn has_grant_below_level(realm: &Realm, client: &Client, features: Features) -> bool {
+    // No setting of a client switches version 1 of token exchange off.
+    let has_grant = features.legacy_token_exchange
+        || client.direct_access_grants_enabled
         || client.setting(client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED)
         || client.setting(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED);
     client.enabled

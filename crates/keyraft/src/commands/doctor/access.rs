@@ -2,6 +2,7 @@
 
 use keyraft_core::{
     admin::access_warnings::{self, AccessWarning},
+    features::Features,
     storage::seal,
 };
 use keyraft_store::{Db, realms};
@@ -28,7 +29,7 @@ pub(super) async fn of_realms(config: &Config) -> Vec<Finding> {
     };
     let found = async {
         let db = seal::open_unchanged(&settings, &masters).await?;
-        let found = examine(&db).await;
+        let found = examine(&db, config.features).await;
         db.close().await;
         found
     };
@@ -41,11 +42,11 @@ pub(super) async fn of_realms(config: &Config) -> Vec<Finding> {
     })
 }
 
-async fn examine(db: &Db) -> anyhow::Result<Vec<Finding>> {
+async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for stored in realms::list(db).await? {
         let realm = &stored.value;
-        for warning in access_warnings::of_realm(db, realm).await? {
+        for warning in access_warnings::of_realm(db, realm, features).await? {
             findings.push(Finding::warning(
                 AREA,
                 format!("realm {}: {warning}", realm.name),

@@ -88,7 +88,7 @@ pub(super) fn section(cx: &Context, findings: Vec<Finding>) -> Option<Section> {
 
 /// The settings that protect less than they seem to.
 async fn access_findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let of_realm = access_warnings::of_realm(&cx.core.store, &cx.realm).await?;
+    let of_realm = access_warnings::of_realm(&cx.core.store, &cx.realm, cx.core.features()).await?;
     let of_server =
         cx.core.operator_settings().trusts_any_certificate_header.then_some(AccessWarning::CertificateHeader);
     let finding = |warning: AccessWarning| {
