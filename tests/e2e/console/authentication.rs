@@ -69,7 +69,10 @@ async fn flow_is_built_warned_about_bound_and_deleted() -> Result<()> {
     console.submit(&format!("{condition}/config"), &[("config/condUserRole", MARKUP)]).await?;
     let password = console.submit(&add, &[("provider", "auth-password-form")]).await?.last_segment();
     let editor = console.submit(&format!("{flow}/steps/{password}"), &[("requirement", "REQUIRED")]).await?;
+    assert!(warnings(&editor).contains(&format!("role {MARKUP}, which does not exist")), "{}", editor.text());
+    realm.create("/roles", json!({ "name": MARKUP })).await?;
     let editor = press(&mut console, &editor, "Up Password Form").await?.ok()?;
+    assert!(editor.text().contains("has only a password signs in with it"), "{}", editor.text());
     assert_eq!(warnings(&editor), "");
     assert_eq!(editor.attributes("tbody th", "data-depth"), ["1"]);
     let stored = steps(&realm, "own").await?;

@@ -10,8 +10,8 @@ use crate::{
 };
 
 /// The settings of `conditional-user-role` and `auth-conditional-otp-form` that name a role.
-const ROLE_KEYS: [&str; 3] =
-    ["condUserRole", flow_config::SKIP_OTP_ROLE.key, flow_config::FORCE_OTP_ROLE.key];
+pub const ROLE_KEYS: [&str; 3] =
+    [flow_config::COND_USER_ROLE.key, flow_config::SKIP_OTP_ROLE.key, flow_config::FORCE_OTP_ROLE.key];
 
 /// The roles that a realm's conditions name. They are resolved in advance, because the flow interpreter does no I/O.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,5 +1,7 @@
 //! Finds flows that admit nobody or anybody, by running the interpreter for sample users who answer correctly.
 
+use std::collections::BTreeSet;
+
 use keyraft_core::{
     RealmView, UserRecord,
     realm::flows::{
@@ -87,6 +89,23 @@ pub enum Warning {
     TrustSkipsWrongDevices,
     /// The client flow does not run `client-secret`, which also identifies public clients.
     RefusesPublicClients,
+}
+
+/// The end of a login whose user has only a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PasswordOnly {
+    /// The user is signed in.
+    Passes,
+    /// The user sets up a second factor.
+    Enrols,
+    /// The user is refused.
+    IsRefused,
+}
+
+/// Returns the ways in which the browser flow `alias` can end for a user who has only a password and no session.
+pub fn password_only(realm: &RealmView, alias: &str) -> BTreeSet<PasswordOnly> {
+    let tree = Tree::build(Flows::of(realm), alias);
+    tree.map(|tree| Trial::run(realm, &tree, Purpose::Browser).password_only).unwrap_or_default()
 }
 
 /// Returns the warnings of the flow `alias` if it is used for `purpose`, the most severe first.
@@ -258,6 +277,7 @@ struct Trial<'a> {
     /// For each path that passes, the things that it verified.
     passes: Vec<Vec<&'static str>>,
     failures: Vec<FlowFailure>,
+    password_only: BTreeSet<PasswordOnly>,
 }
 
 impl<'a> Trial<'a> {
@@ -283,6 +303,7 @@ impl<'a> Trial<'a> {
             lacks_trust_prompt,
             passes: vec![],
             failures: vec![],
+            password_only: BTreeSet::new(),
         };
         for combination in 0..1_usize << traits.len() {
             let (mut user, mut roles, mut scopes, mut level) = (UserRecord::default(), vec![], vec![], None);
@@ -319,6 +340,7 @@ impl<'a> Trial<'a> {
     /// Follows every choice that one user has.
     fn explore(&mut self, facts: &Facts<'_>) {
         let mut open = vec![Progress::default()];
+        let mut end = PasswordOnly::IsRefused;
         while let Some(mut progress) = open.pop() {
             if self.runs_left == 0 {
                 self.is_complete = false;
@@ -326,7 +348,9 @@ impl<'a> Trial<'a> {
             }
             self.runs_left -= 1;
             match interpreter::run(self.tree, &progress, facts) {
-                Ok(Step::Done(_)) => {
+                Ok(Step::Done(completion)) => {
+                    let enrols = !completion.enrolments.is_empty();
+                    end = end.min(if enrols { PasswordOnly::Enrols } else { PasswordOnly::Passes });
                     let verified = progress.passed.keys().filter_map(|id| self.verified_by(id)).collect();
                     self.passes.push(verified);
                 }
@@ -352,6 +376,7 @@ impl<'a> Trial<'a> {
                 Err(failure) => self.fail(failure),
             }
         }
+        self.password_only.extend((facts.credentials == [PASSWORD]).then_some(end));
     }
 
     fn fail(&mut self, failure: FlowFailure) {

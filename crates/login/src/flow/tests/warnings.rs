@@ -2,7 +2,10 @@
 
 use super::{
     FlowFailure as F, realm,
-    review::{Purpose, Warning, Warning as W, review},
+    review::{
+        PasswordOnly::{Enrols, IsRefused, Passes},
+        Purpose, Warning, Warning as W, password_only, review,
+    },
 };
 
 fn check(purpose: Purpose, cases: &[(&str, &[Warning])]) {
@@ -129,4 +132,16 @@ fn review_finds_misplaced_trusted_device_providers() {
         Purpose::ResetCredentials,
         &[("R choose, R mail, C { R !trusted, R otp }, R trust", &[W::TrustNeverOffered])],
     );
+}
+
+#[test]
+fn review_says_how_a_login_with_only_a_password_ends() {
+    for (tree, expected) in [
+        ("A cookie, A { R up, C { R configured, R otp } }", &[Passes][..]),
+        ("R up, R otp", &[Enrols]),
+        ("R up, R { A otp, A webauthn }", &[IsRefused]),
+        ("R up, C { R role, R otp }", &[Passes, Enrols]),
+    ] {
+        assert_eq!(Vec::from_iter(password_only(&realm(tree), "top")), expected, "{tree}");
+    }
 }

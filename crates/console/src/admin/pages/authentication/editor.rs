@@ -71,6 +71,7 @@ async fn show(cx: Context) -> Result<Page, Error> {
     Ok(page
         .with_all(review::of_flow(&cx.realm, flow).iter().map(Finding::notice))
         .with_all(flow.built_in.then(|| Paragraph::new(built_in)))
+        .with_all(review::second_factor_note(&cx, flow))
         .with(section))
 }
 

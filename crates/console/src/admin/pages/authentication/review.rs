@@ -1,11 +1,18 @@
 //! Puts the warnings of `keyraft_login::flow::review` into words.
 
-use keyraft_core::{RealmView, admin::flows::walk, realm::flows::providers};
+use std::collections::BTreeSet;
+
+use keyraft_core::{
+    RealmView,
+    admin::flows::walk,
+    auth::conditions::ROLE_KEYS,
+    realm::flows::providers::{self, Authenticator},
+};
 use keyraft_login::flow::{
     FlowFailure,
-    review::{Purpose, Warning, review},
+    review::{PasswordOnly, Purpose, Warning, password_only, review},
 };
-use keyraft_model::Flow;
+use keyraft_model::{Flow, Requirement};
 
 use super::bindings::BINDINGS;
 use crate::admin::prelude::*;
@@ -34,7 +41,59 @@ pub(super) fn findings(realm: &RealmView, alias: &str, purpose: Option<Purpose>)
         ),
         sentence: sentence(&warning, purpose),
     };
-    review(realm, alias, purpose).into_iter().map(finding).collect()
+    let unknown = unknown_roles(realm, alias).into_iter().map(|name| Finding {
+        is_severe: false,
+        sentence: format!(
+            "A step names the role {name}, which does not exist. Write a client role as client.role."
+        ),
+    });
+    review(realm, alias, purpose).into_iter().map(finding).chain(unknown).collect()
+}
+
+/// Returns the names in the enabled steps of a flow that can be no role, whichever client their prefix names.
+fn unknown_roles<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
+    let steps = realm.flow_by_alias(alias).map(|flow| walk(realm, flow)).unwrap_or_default();
+    let enabled = steps.iter().filter(|step| step.execution.requirement != Requirement::Disabled);
+    let configs = enabled.filter_map(|step| {
+        realm.configs.iter().find(|config| step.execution.config.as_ref() == Some(&config.id))
+    });
+    let names = configs.flat_map(|config| ROLE_KEYS.map(|key| config.config.get(key))).flatten();
+    let is_known = |name: &str| {
+        realm.roles.iter().any(|role| match name.strip_suffix(role.name.as_str()) {
+            Some(prefix) if role.client.is_some() => prefix.ends_with('.'),
+            prefix => prefix == Some(""),
+        })
+    };
+    names.map(String::as_str).filter(|name| !name.is_empty() && !is_known(name)).collect()
+}
+
+/// Says what a browser flow does with a user who has only a password, and what its Cookie step lets past.
+pub(super) fn second_factor_note(cx: &Context, flow: &Flow) -> Option<Paragraph> {
+    let realm = &*cx.realm;
+    let is_bound = flow.alias == realm.browser_flow;
+    if !is_bound && likely_purpose(realm, flow) != Some(Purpose::Browser) {
+        return None;
+    }
+    let ends = password_only(realm, &flow.alias).into_iter().map(|end| match end {
+        PasswordOnly::Passes => "signs in with it",
+        PasswordOnly::Enrols => "sets up a second factor",
+        PasswordOnly::IsRefused => "is refused",
+    });
+    let ends = Some(ends.collect::<Vec<_>>().join(" or ")).filter(|ends| !ends.is_empty())?;
+    let has_cookie = walk(realm, flow).iter().any(|step| {
+        step.execution.requirement == Requirement::Alternative
+            && step.execution.authenticator.as_deref() == Some(providers::id_of(Authenticator::Cookie))
+    });
+    let cookie = if has_cookie && !is_bound {
+        " Its Cookie step admits users who signed in by a weaker flow."
+    } else {
+        ""
+    };
+    Some(Paragraph::new(
+        Text::from(format!("In this flow, a user who has only a password {ends}.{cookie} "))
+            + cx.link("Require a second factor", "authentication/second-factor")
+            + " to enforce one whatever the flow.",
+    ))
 }
 
 /// Returns the findings for each binding of a flow or, if it is not bound, for its likely purpose.
