@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use crate::{
     brokering::{ALIAS, Broker},
     client_policies::enforce,
-    console::agent::Console,
-    eligibility::{admin, password_grant, put},
+    console::{administrator, agent::Console},
+    eligibility::{admin, call, password_grant, put},
     flow_engine::{realm_with, submit},
     in_process,
     second_factor::REQUIRED,
@@ -186,6 +186,129 @@ async fn a_client_can_be_deleted_with_the_role_that_only_its_own_flow_names() ->
 
     for (path, status) in [("/roles-by-id/staff", 400), ("/clients/hr", 204)] {
         assert_eq!(admin(&realm, Method::DELETE, path, Value::Null).await?.status, status, "{path}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_mappers_role_is_a_reference_whatever_its_group_type() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let settings = json!({
+        "clients": [{ "clientId": "desk" }],
+        "roles": { "client": { "desk": [
+            { "id": "chief", "name": "chief", "composites": { "client": { "realm-management": ["realm-admin"] } } },
+        ] } },
+        "identityProviders": [{ "alias": ALIAS, "providerId": "github" }],
+        "identityProviderMappers": [{
+            "name": "role", "identityProviderAlias": ALIAS, "identityProviderMapper": "oidc-hardcoded-role-idp-mapper",
+            "config": { "role": "desk.gone", "groupType": "ORGANIZATION" },
+        }],
+    });
+    let realm = keyraft.realm("group-type", settings).await?;
+    let mallory = administrator(&realm, "mallory", &["manage-clients"]).await?;
+    let tokens = password_grant(&Shop::open(&realm, "shop").await?, &mallory, "openid").await?;
+
+    for (name, status) in [("gone", 403), ("boss", 204)] {
+        let renamed = call(
+            &realm,
+            tokens.text("access_token")?,
+            Method::PUT,
+            "/roles-by-id/chief",
+            json!({ "name": name }),
+        )
+        .await?;
+        assert_eq!(renamed.status, status, "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_user_profile_follows_its_scopes_and_keeps_those_that_require_an_attribute() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("profile", json!({})).await?;
+    for name in ["kyc", "travel", "hobby"] {
+        realm
+            .create("/client-scopes", json!({ "id": name, "name": name, "protocol": "openid-connect" }))
+            .await?;
+    }
+    let mut profile = keyraft.read(&realm.path("/users/profile")).await?;
+    profile["attributes"].as_array_mut().expect("a list").extend([
+        json!({ "name": "passport", "required": { "scopes": ["kyc"] }, "selector": { "scopes": ["travel"] } }),
+        json!({ "name": "sport", "selector": { "scopes": ["hobby"] } }),
+    ]);
+    put(&realm, "/users/profile", profile).await?;
+
+    for (id, status) in [("kyc", 400), ("travel", 400), ("hobby", 204)] {
+        let path = format!("/client-scopes/{id}");
+        put(&realm, &path, json!({ "name": format!("{id}2") })).await?;
+        let profile = keyraft.read(&realm.path("/users/profile")).await?.to_string();
+        assert!(profile.contains(&format!(r#"["{id}2"]"#)), "{profile}");
+        assert_eq!(admin(&realm, Method::DELETE, &path, Value::Null).await?.status, status, "{id}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_client_scope_takes_a_rules_name_only_with_manage_realm() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let condition =
+        json!({ "condition": "client-scopes", "configuration": { "scopes": ["pay"], "type": "Optional" } });
+    let policies = json!([{ "name": "pay", "enabled": true, "conditions": [condition], "profiles": [] }]);
+    let realm = keyraft.realm("taken", json!({ "clientPolicies": { "policies": policies } })).await?;
+    let mallory = administrator(&realm, "mallory", &["manage-clients"]).await?;
+    let tokens = password_grant(&Shop::open(&realm, "shop").await?, &mallory, "openid").await?;
+    let scope = |name: &str| json!({ "name": name, "protocol": "openid-connect" });
+
+    for (name, status) in [("pay", 403), ("other", 201)] {
+        let created =
+            call(&realm, tokens.text("access_token")?, Method::POST, "/client-scopes", scope(name)).await?;
+        assert_eq!(created.status, status, "{name}");
+    }
+    realm.create("/client-scopes", scope("pay")).await.map(drop)
+}
+
+#[tokio::test]
+async fn a_partial_import_keeps_negative_policies_pointed_at_what_it_replaces() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let group = |children: Value| json!([{ "name": "outer", "path": "/outer", "subGroups": children }]);
+    let mut entities = json!({
+        "clients": [{ "clientId": "hr" }], "groups": group(json!([{ "name": "inner" }])), "users": [{ "username": "eve" }],
+        "roles": { "realm": [{ "name": "banned" }], "client": { "hr": [{ "name": "fired" }] } },
+    });
+    let realm = keyraft.realm("replaced", entities.clone()).await?;
+    let excluding = |kind: &str, key: &str, list: Value| json!({ "name": kind, "type": kind, "logic": "NEGATIVE", "config": { key: list.to_string() } });
+    let applied = json!(["role", "group", "user", "client"]).to_string();
+    let policies = json!([
+        excluding("role", "roles", json!([{ "id": "banned" }, { "id": "hr/fired" }])),
+        excluding("group", "groups", json!([{ "path": "/outer/inner" }])),
+        excluding("user", "users", json!(["eve"])),
+        excluding("client", "clients", json!(["hr"])),
+        { "name": "all", "type": "resource", "config": { "defaultResourceType": "file", "applyPolicies": applied } },
+    ]);
+    let settings =
+        json!({ "authorizationServicesEnabled": true, "authorizationSettings": { "policies": policies } });
+    let api = Shop::open_with(&realm, "api", settings).await?;
+    // An export names the targets of policies, and omits those that are gone.
+    let exported = realm.path(&format!("/clients/{}/authz/resource-server/settings", api.uuid));
+    let before = keyraft.read(&exported).await?;
+    assert!(
+        ["banned", "fired", "inner", "eve"].iter().all(|name| before.to_string().contains(name)),
+        "{before}"
+    );
+
+    entities["ifResourceExists"] = "OVERWRITE".into();
+    entities["roles"]["realm"][0]["id"] = "from-elsewhere".into();
+    for (import, status) in [
+        (entities, 200),
+        (json!({ "ifResourceExists": "OVERWRITE", "groups": group(json!([])) }), 400),
+        (json!({ "ifResourceExists": "OVERWRITE", "clients": [{ "clientId": "hr" }] }), 400),
+    ] {
+        assert_eq!(
+            admin(&realm, Method::POST, "/partialImport", import.clone()).await?.status,
+            status,
+            "{import}"
+        );
+        assert_eq!(keyraft.read(&exported).await?, before, "{import}");
     }
     Ok(())
 }

@@ -16,6 +16,7 @@ pub mod housekeeping;
 pub mod identity;
 pub mod operator;
 pub mod realm;
+mod references;
 pub mod representation;
 pub mod runtime;
 pub mod saml;

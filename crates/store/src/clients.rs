@@ -177,6 +177,16 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
+    let was_there = delete_for_replacement(tx, realm, id).await?;
+    cleanups::record(tx, realm, &Deleted::Client(id.clone())).await?;
+    Ok(was_there)
+}
+
+/// Like [`delete`], but the policies of other resource servers keep the id, for a client that takes it in this transaction.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
     for role in role_ids(tx, realm, id).await? {
         crate::roles::delete(tx, realm, &role).await?;
     }
@@ -185,7 +195,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
     }
     Rows::Consents.delete_all(tx, realm, id.as_str()).await?;
     crate::resource_servers::delete(tx, realm, id).await?;
-    cleanups::record(tx, realm, &Deleted::Client(id.clone())).await?;
     for sql in [DELETE_SCOPE_MAPPINGS, DELETE_USES] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }

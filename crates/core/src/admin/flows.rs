@@ -24,10 +24,7 @@ pub use tree::{Flows, NewFlow};
 pub(crate) use walk::endless;
 pub use walk::{Step, walk};
 
-use super::{
-    Administration,
-    references::{Names, Rename},
-};
+use super::Administration;
 use crate::{
     Error, RealmView,
     identity::{
@@ -35,6 +32,7 @@ use crate::{
         audit::{Audit, IdPosition},
     },
     realm::admin_roles::Permission,
+    references::{Names, Rename},
 };
 
 /// The characters that an alias may not contain, because it is used in URLs.

@@ -8,12 +8,7 @@ use keyraft_store::{Tx, dependents::Owner, groups, realms};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{
-    Administration,
-    account_control::changes_sign_in,
-    references::{Names, Rename},
-    roles::taken,
-};
+use super::{Administration, account_control::changes_sign_in, roles::taken};
 use crate::{
     Error, RealmView,
     directory::groups::maps_groups,
@@ -24,6 +19,7 @@ use crate::{
         memberships::may_join,
     },
     realm::{admin_roles::Permission, group_index::MAX_DEPTH, organization_index::of_group},
+    references::{Names, Rename},
     representation::{
         input::{Input, MultiAttributesInput},
         merge::{fits, invalid},
@@ -273,8 +269,7 @@ impl Administration<'_> {
         may_delete(realm, id, actor)?;
         check_move(realm, id, None, actor)?;
         self.require_control_of_subgroup(actor, realm, id, realm.tree_of(id).subtree(id)).await?;
-        self.require_deletable(actor, realm, &Names::of_group(&self.store, realm, group).await?, None)
-            .await?;
+        self.require_deletable(actor, realm, &Names::of_group(&self.store, realm, group).await?, &[]).await?;
         let mut audit = tree.audit(actor, realm, Operation::Delete, id);
         if tree == Tree::Realm {
             audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));

@@ -13,11 +13,7 @@ use keyraft_model::{Client, Conflict, EntityKind, GroupId, Operation, Realm, Res
 use keyraft_store::{Tx, clients, realms};
 use settings::changed;
 
-use super::{
-    Administration,
-    references::{Names, Rename},
-    roles::taken,
-};
+use super::{Administration, roles::taken};
 use crate::{
     Error, RealmView,
     identity::{
@@ -30,6 +26,7 @@ use crate::{
         branding,
         policies::password::PasswordPolicy,
     },
+    references::{Names, Rename},
     representation::merge::{fits, invalid},
     storage::images,
 };

@@ -10,10 +10,7 @@ use keyraft_store::{Tx, dependents::Owner, roles};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{
-    Administration,
-    references::{Names, Rename},
-};
+use super::Administration;
 use crate::{
     Error, RealmView,
     directory::groups::maps_roles,
@@ -23,6 +20,7 @@ use crate::{
         fine_grained::{Deleted, schema::EntityType},
     },
     realm::admin_roles::Permission,
+    references::{Names, Rename},
     representation::{
         input::{Input, List, MultiAttributesInput},
         merge::{fits, invalid},
@@ -252,7 +250,7 @@ impl Administration<'_> {
             return Err(Error::Denied("the role carries more authority than the caller has"));
         }
         Box::pin(self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id))).await?;
-        self.require_deletable(actor, realm, &Names::of_role(&self.store, realm, role).await?, None).await?;
+        self.require_deletable(actor, realm, &Names::of_role(&self.store, realm, role).await?, &[]).await?;
         let (of, id) = (&realm.id, &role.id);
         let was_there = self
             .delete_in_batches(audit, of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await)

@@ -191,3 +191,28 @@ async fn ldap_only_groups_are_written_to_the_directory() -> Result<()> {
     assert_eq!(lab.try_sync(&export).await?.status, 400);
     Ok(())
 }
+
+#[tokio::test]
+async fn ldap_sync_keeps_and_reports_a_missing_group_that_a_rule_depends_on() -> Result<()> {
+    let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
+    ldap.group("staff", &[])?;
+    let lab = Lab::new(&keyraft, &ldap, "sync-rules", json!({})).await?;
+    let outer = lab.realm.create("/groups", json!({"name": "outer"})).await?;
+    for name in ["guarded", "plain"] {
+        lab.realm.create(&format!("/groups/{outer}/children"), json!({"name": name})).await?;
+    }
+    let rule =
+        json!({crate::second_factor::REQUIRED: "listed", "keyraft.second-factor.groups": "/outer/guarded"});
+    lab.realm.change(json!({"attributes": rule})).await?;
+    let settings = json!({
+        "groups.dn": OpenLdap::GROUPS, "mode": "READ_ONLY", "drop.non.existing.groups.during.sync": "true",
+    });
+    let mapper = lab.mapper(MAPPER, settings).await?;
+
+    let result = lab.try_sync(&format!("mappers/{mapper}/sync?direction=fedToKeycloak")).await?;
+
+    assert_eq!((&result.body["removed"], &result.body["failed"]), (&json!(1), &json!(2)), "{}", result.body);
+    assert!(result.text("status")?.contains("2 groups kept"), "{}", result.body);
+    assert_eq!(lab.listed(&format!("/groups/{outer}/children"), "name").await?, ["guarded"]);
+    Ok(())
+}

@@ -30,6 +30,7 @@ fn path_of(cx: &Context, owner: &Owner) -> String {
     match owner {
         Owner::SecondFactor => "authentication/second-factor".to_owned(),
         Owner::FlowBinding => "authentication/bindings".to_owned(),
+        Owner::UserProfile => "settings/user-profile".to_owned(),
         Owner::FlowStep(id, _) => {
             let flow = cx
                 .realm

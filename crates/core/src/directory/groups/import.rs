@@ -17,9 +17,11 @@ use crate::{
     Core, Error, RealmView,
     directory::SyncResult,
     identity::{
+        actor::Actor,
         audit::Audit,
         fine_grained::{Deleted, schema::EntityType},
     },
+    references::Names,
 };
 
 /// The most groups or roles in one transaction.
@@ -84,25 +86,54 @@ impl Core {
         let nodes = tree::resolve(&listed, settings.ignores_missing).map_err(LdapError::from)?;
         let (ids, added) = self.store_groups(&realm.id, settings, &nodes).await?;
         let kept: HashSet<&GroupId> = ids.iter().collect();
-        let mut removed = 0;
         // A service account that may not read the groups also gets an empty result.
-        if settings.drops && !listed.is_empty() {
+        let (removed, failed) = if settings.drops && !listed.is_empty() {
             // `realm` was read before the search, so a group that a login has created since is not among these.
-            let dropped: Vec<&Group> =
+            let missing =
                 tree::below(&realm.groups, base).filter(|group| !kept.contains(&group.id)).collect();
-            removed = dropped.len();
-            for group in dropped {
-                let (of, id) = (&realm.id, &group.id);
-                self.delete_in_batches(&Audit::default(), of, Owner::Group(id), async |tx| {
-                    groups::delete(&tx, of, id).await
-                })
-                .await?;
-                self.remove_admin_permissions(&realm, &Deleted::of(EntityType::Groups, [id])).await?;
+            Box::pin(self.drop_groups(&realm, missing)).await?
+        } else {
+            (0, 0)
+        };
+        let updated = kept.len().saturating_sub(added);
+        let rest = (failed > 0).then(|| {
+            format!(", {failed} groups kept because an access rule depends on them! See server log for more details")
+        });
+        let rest = rest.unwrap_or_default();
+        let status =
+            format!("{added} imported groups, {updated} updated groups, {removed} removed groups{rest}");
+        Ok(SyncResult { failed: failed as u64, ..SyncResult::of_mapper([added, updated, removed], status) })
+    }
+
+    /// Deletes groups, except those that a restricting rule depends on. Returns the numbers of deleted and kept ones.
+    async fn drop_groups(&self, realm: &RealmView, missing: Vec<&Group>) -> Result<(usize, usize), Error> {
+        let (mut dropped, mut kept) = (Vec::new(), 0);
+        for group in missing {
+            let names = Names::of_group(&self.store, realm, group).await?;
+            match self.require_deletable(&Actor::system(), realm, &names, &[]).await {
+                Ok(()) => dropped.push(&group.id),
+                Err(Error::Invalid { rule, .. }) => {
+                    let group = realm.groups.path(&group.id);
+                    tracing::warn!(
+                        realm = realm.name,
+                        group,
+                        rule,
+                        "LDAP sync kept a group that the directory lacks"
+                    );
+                    kept += 1;
+                }
+                Err(error) => return Err(error),
             }
         }
-        let updated = kept.len().saturating_sub(added);
-        let status = format!("{added} imported groups, {updated} updated groups, {removed} removed groups");
-        Ok(SyncResult::of_mapper([added, updated, removed], status))
+        let (of, removed) = (&realm.id, dropped.len());
+        for id in dropped {
+            self.delete_in_batches(&Audit::default(), of, Owner::Group(id), async |tx| {
+                groups::delete(&tx, of, id).await
+            })
+            .await?;
+            self.remove_admin_permissions(realm, &Deleted::of(EntityType::Groups, [id])).await?;
+        }
+        Ok((removed, kept))
     }
 
     /// Returns the local group for each of a directory's groups, and creates those that are missing.

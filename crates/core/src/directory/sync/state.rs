@@ -50,7 +50,7 @@ pub struct SyncResult {
     pub updated: u64,
     /// The number of deleted groups. A sync deletes no user.
     pub removed: u64,
-    /// The number of entries that are invalid or conflict with another user.
+    /// The number of entries that are invalid or conflict with another user, or of groups that could not be deleted.
     pub failed: u64,
     /// The same in Keycloak's words.
     pub status: String,

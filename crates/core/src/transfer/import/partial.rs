@@ -5,6 +5,7 @@
 
 mod check;
 mod plan;
+mod rules;
 mod write;
 
 use keyraft_model::{
@@ -127,6 +128,8 @@ struct Plan {
     groups: Vec<Planned<keyraft_model::GroupId>>,
     users: Vec<Planned<UserId>>,
     skipped: Vec<ImportResult>,
+    /// The replaced clients that stay in the policies that name them.
+    kept_clients: Vec<ClientUuid>,
 }
 
 struct Planned<I> {
@@ -171,10 +174,11 @@ impl Transfer<'_> {
         let mut input = document.0.clone();
         json::strip_nulls(&mut input);
         let mut masks = masked::in_realm(&mut input, self.masked_secrets());
-        let plan = self.plan(view, &input, if_exists, &client_id_of).await?;
+        let mut plan = self.plan(view, &input, if_exists, &client_id_of).await?;
         // Whatever is skipped keeps the secret that it has.
         masks.retain(|line| !plan.skipped.iter().any(|skipped| skipped.owns(line)));
         self.may_replace(view, &plan, actor).await?;
+        Box::pin(self.keep_rules(actor, view, &mut plan)).await?;
         let mut built = write::build(view, &plan, &client_id_of, now)?;
         self.check_grants(view, &built, &client_id_of, actor).await?;
         let policy = view.password_policy.as_deref();

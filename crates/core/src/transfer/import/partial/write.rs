@@ -133,7 +133,11 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
         role_rows::delete(tx, of, id).await?;
     }
     for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
-        client_rows::delete(tx, of, id).await?;
+        if plan.kept_clients.contains(id) {
+            client_rows::delete_for_replacement(tx, of, id).await?;
+        } else {
+            client_rows::delete(tx, of, id).await?;
+        }
     }
     for role in &built.roles {
         role_rows::insert(tx, of, role).await?;

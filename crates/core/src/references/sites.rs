@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper, Realm,
-    setting::flow_config,
+    component::USER_PROFILE_PROVIDER, setting::flow_config,
 };
 use serde_json::Value;
 
@@ -10,10 +10,13 @@ use super::{
     Effect::{self, Admits, Describes, Grants, Restricts},
     Kind, Owner, Site,
 };
-use crate::auth::{
-    client_access::{AccessList, SEPARATOR},
-    second_factor::{self, Requirement},
-    x509,
+use crate::{
+    auth::{
+        client_access::{AccessList, SEPARATOR},
+        second_factor::{self, Requirement},
+        x509,
+    },
+    realm::user_profile,
 };
 
 /// Receives each name, and may replace it.
@@ -29,7 +32,6 @@ const FLOW_STEPS: [Row; 7] = [
     ("client_scope", Kind::ClientScope, Restricts),
     ("flow_to_check", Kind::Flow, Describes),
 ];
-const PROVIDER_MAPPERS: [Row; 2] = [("role", Kind::Role, Grants), ("group", Kind::Group, Grants)];
 const PROTOCOL_MAPPERS: [Row; 4] = [
     ("new.role.name", Kind::Role, Grants),
     ("role", Kind::Role, Grants),
@@ -81,13 +83,9 @@ impl Document for Realm {
         self.identity_provider_mappers_mut().edit(|mapper| {
             let owner = Owner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
             let of_organization = mapper.config("groupType") == Some("ORGANIZATION");
-            let rows: &[Row] = if of_organization {
-                &[("group", Kind::OrganizationGroup, Grants)]
-            } else {
-                &PROVIDER_MAPPERS
-            };
+            let group = if of_organization { Kind::OrganizationGroup } else { Kind::Group };
             if let Some(config) = &mut mapper.config {
-                in_config(&owner, rows, config, visit);
+                in_config(&owner, &[("role", Kind::Role, Grants), ("group", group, Grants)], config, visit);
             }
         });
         in_client_policies(self, visit);
@@ -106,6 +104,11 @@ impl Document for AuthenticatorConfig {
 
 impl Document for Component {
     fn visit(&mut self, visit: &mut Visit<'_>) {
+        if self.provider_type == USER_PROFILE_PROVIDER {
+            for text in self.config.get_mut(user_profile::CONFIG).into_iter().flatten() {
+                in_user_profile(text, visit);
+            }
+        }
         let Some((key, kind, effect)) = row_of(&self.provider_id) else { return };
         let name = self.name.clone().unwrap_or_default();
         let owner = &if kind == Kind::ClientScope {
@@ -177,6 +180,26 @@ fn in_list(site: Site<'_>, list: Option<&mut String>, visit: &mut Visit<'_>) {
         visit(site, name);
     }
     *list = names.join(SEPARATOR);
+}
+
+/// A profile that does not parse refuses every change of a user, and stays as it is.
+fn in_user_profile(text: &mut String, visit: &mut Visit<'_>) {
+    let Ok(stored) = serde_json::from_str::<Value>(text) else { return };
+    let mut profile = stored.clone();
+    for attribute in profile.get_mut("attributes").and_then(Value::as_array_mut).into_iter().flatten() {
+        // An attribute that is not selected is not required either.
+        let effect = if attribute["required"].is_object() { Restricts } else { Describes };
+        for place in ["/required/scopes", "/selector/scopes"] {
+            for scope in attribute.pointer_mut(place).and_then(Value::as_array_mut).into_iter().flatten() {
+                if let Value::String(name) = scope {
+                    visit(Site { owner: &Owner::UserProfile, kind: Kind::ClientScope, effect }, name);
+                }
+            }
+        }
+    }
+    if profile != stored {
+        *text = profile.to_string();
+    }
 }
 
 /// Policies that do not parse refuse every request, and stay as they are.

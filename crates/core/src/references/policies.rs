@@ -1,7 +1,10 @@
 //! Finds the authorization policies that name an entity by its id.
 
 use keyraft_authz::PolicySet;
-use keyraft_model::authorization::{Policy, Rule};
+use keyraft_model::{
+    ClientUuid, UserId,
+    authorization::{Policy, Rule},
+};
 
 use super::Effect;
 use crate::identity::fine_grained::applied_policies;
@@ -17,6 +20,25 @@ pub(super) fn naming<'a>(set: &'a PolicySet, ids: &[String]) -> Vec<(&'a Policy,
         (!named.is_empty()).then_some((policy, if restricts { Effect::Restricts } else { Effect::Admits }))
     };
     applied.into_iter().filter_map(with_effect).collect()
+}
+
+/// Returns the ids that the applied policies exclude, or require beside others.
+pub(super) fn restricting_ids(set: &PolicySet) -> Vec<&str> {
+    let mut ids = Vec::new();
+    for (policy, is_negated) in
+        applied_policies(set, set.policies().filter(|policy| policy.rule.is_permission()))
+    {
+        match &policy.rule {
+            Rule::User { users } if is_negated => ids.extend(users.iter().map(UserId::as_str)),
+            Rule::Client { clients } if is_negated => ids.extend(clients.iter().map(ClientUuid::as_str)),
+            rule => {
+                let all = entries(rule);
+                let restricts = |is_required: bool| is_negated || (is_required && all.len() > 1);
+                ids.extend(all.iter().filter(|(_, is_required)| restricts(*is_required)).map(|(id, _)| *id));
+            }
+        }
+    }
+    ids
 }
 
 /// The roles, groups and client scopes of a rule, and whether each is required. A deleted user or client makes no request.

@@ -1,0 +1,272 @@
+//! Knows what refers to a role, group, client, client scope, flow or user attribute by name.
+//!
+//! The index is derived from the stored documents when it is needed (`sites`), so it cannot disagree with them. Renames,
+//! deletions, the guards against privilege escalation and the console's "Used by" read it. Authorization policies refer by id, so
+//! only deletions concern them.
+
+mod follow;
+mod names;
+mod policies;
+mod sites;
+
+use std::{collections::HashSet, fmt};
+
+use keyraft_model::{ClientUuid, FlowId, ScopeId};
+use keyraft_store::clients;
+
+pub(crate) use self::follow::Rename;
+pub use self::names::Names;
+use self::sites::{Document, Visit};
+use crate::{
+    Core, Error, RealmView,
+    auth::client_access::AccessList,
+    identity::actor::{Actor, Resource},
+    realm::admin_roles::Permission,
+    representation::merge::invalid,
+};
+
+/// The way in which a reference names its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// `role` or `clientId.role`.
+    Role,
+    /// An entry of a list of admitted users, or of those who need a second factor.
+    Listed(AccessList),
+    /// A path.
+    Group,
+    /// A name without its ancestors.
+    GroupName,
+    /// A path within the organization of the mapper's provider.
+    OrganizationGroup,
+    Client,
+    ClientScope,
+    Flow,
+    Attribute,
+    Id,
+}
+
+/// The thing that a reference does with its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Effect {
+    /// It lets the target's users in. Without its target it admits nobody.
+    Admits,
+    /// It gives the target to users.
+    Grants,
+    /// It decides whether a rule applies. Without its target, the rule could stop applying.
+    Restricts,
+    /// Without its target it does nothing, or refuses.
+    Describes,
+}
+
+/// The setting that holds a reference.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Owner {
+    /// The realm's requirement of a second factor.
+    SecondFactor,
+    /// One of the realm's flow bindings.
+    FlowBinding,
+    /// The realm's user profile.
+    UserProfile,
+    /// The authenticator configuration with this id and alias.
+    FlowStep(FlowId, String),
+    /// The client with this UUID and `client_id`.
+    Client(ClientUuid, String),
+    /// The authorization policy of this client with this name.
+    Policy(ClientUuid, String),
+    /// The client scope with this id and name.
+    ClientScope(ScopeId, String),
+    /// The client policy or profile with this name.
+    ClientPolicy(String),
+    /// The client registration policy with this name.
+    RegistrationPolicy(String),
+    /// The identity provider with this alias.
+    IdentityProvider(String),
+    /// A mapper of the identity provider with this alias.
+    ProviderMapper(String),
+    /// A mapper of the user federation provider with this id, and the mapper's name.
+    DirectoryMapper(String, String),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Site<'a> {
+    owner: &'a Owner,
+    kind: Kind,
+    effect: Effect,
+}
+
+impl fmt::Display for Owner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SecondFactor => f.write_str("the realm's second factor requirement"),
+            Self::FlowBinding => f.write_str("a flow binding of the realm"),
+            Self::UserProfile => f.write_str("the user profile"),
+            Self::FlowStep(_, alias) => write!(f, "the flow step configuration '{alias}'"),
+            Self::Client(_, client_id) => write!(f, "the client '{client_id}'"),
+            Self::Policy(_, name) => write!(f, "the authorization policy '{name}'"),
+            Self::ClientScope(_, name) => write!(f, "the client scope '{name}'"),
+            Self::ClientPolicy(name) => write!(f, "the client policy or profile '{name}'"),
+            Self::RegistrationPolicy(name) => write!(f, "the client registration policy '{name}'"),
+            Self::IdentityProvider(alias) => write!(f, "the identity provider '{alias}'"),
+            Self::ProviderMapper(alias) => write!(f, "a mapper of the identity provider '{alias}'"),
+            Self::DirectoryMapper(_, name) => write!(f, "the LDAP mapper '{name}'"),
+        }
+    }
+}
+
+impl Owner {
+    fn is_visible_to(&self, actor: &Actor, realm: &RealmView) -> bool {
+        match self {
+            Self::Client(id, _) => actor.may(realm, Permission::ViewClients, Resource::Client(id)),
+            Self::Policy(id, _) => actor.may(realm, Permission::ViewAuthorization, Resource::Client(id)),
+            Self::ClientScope(id, _) => actor.may(realm, Permission::ViewClients, Resource::ClientScope(id)),
+            Self::IdentityProvider(_) | Self::ProviderMapper(_) => {
+                actor.may(realm, Permission::ViewIdentityProviders, Resource::Realm)
+            }
+            _ => actor.may(realm, Permission::ViewRealm, Resource::Realm),
+        }
+    }
+}
+
+/// Returns the user attributes that a flow step identifies a user by, or decides by.
+pub(crate) fn sign_in_attributes(realm: &RealmView) -> Vec<String> {
+    let mut names = Vec::new();
+    visit_flow_steps(realm, &mut |site, name| {
+        if site.kind == Kind::Attribute {
+            names.push(name.clone());
+        }
+    });
+    names
+}
+
+fn visit_flow_steps(realm: &RealmView, visit: &mut Visit<'_>) {
+    let used: Vec<_> = realm
+        .flows
+        .iter()
+        .flat_map(|flow| &flow.executions)
+        .filter_map(|step| step.config.as_ref())
+        .collect();
+    visit_all(realm.configs.iter().filter(|config| used.contains(&&config.id)), visit);
+}
+
+fn visit_all<'a, D: Document + 'a>(documents: impl IntoIterator<Item = &'a D>, visit: &mut Visit<'_>) {
+    for document in documents {
+        document.clone().visit(visit);
+    }
+}
+
+impl Core {
+    /// Lists the settings that name an entity, as far as the actor may view them.
+    pub(crate) async fn visible_referrers(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        names: &Names,
+    ) -> Result<Vec<Owner>, Error> {
+        self.referrers(realm, names, &|site| site.owner.is_visible_to(actor, realm)).await
+    }
+
+    /// Whether an entity decides whether a rule applies.
+    pub(crate) async fn decides_a_rule(&self, realm: &RealmView, names: &Names) -> Result<bool, Error> {
+        Ok(!self.referrers(realm, names, &|site| site.effect == Effect::Restricts).await?.is_empty())
+    }
+
+    /// Returns the ids of the entities without which an authorization policy would grant more.
+    pub(crate) async fn restricting_ids(&self, realm: &RealmView) -> Result<HashSet<String>, Error> {
+        let servers = self.resource_servers(realm).await?;
+        Ok(servers.iter().flat_map(|(_, set)| policies::restricting_ids(set)).map(str::to_owned).collect())
+    }
+
+    /// Refuses the deletion of an entity that decides whether a rule applies. The rules of `deleted_clients` go with it.
+    pub(crate) async fn require_deletable(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        names: &Names,
+        deleted_clients: &[ClientUuid],
+    ) -> Result<(), Error> {
+        let restricts = |site: Site<'_>| {
+            site.effect == Effect::Restricts
+                && !matches!(site.owner, Owner::Client(id, _) | Owner::Policy(id, _) if deleted_clients.contains(id))
+        };
+        for owner in self.referrers(realm, names, &restricts).await? {
+            if let Owner::FlowStep(config, _) = &owner
+                && !self.is_step_in_use(realm, config, deleted_clients).await?
+            {
+                continue;
+            }
+            let rule = if owner.is_visible_to(actor, realm) {
+                owner.to_string()
+            } else {
+                "an access rule".to_owned()
+            };
+            return Err(invalid(
+                "name",
+                format!("It cannot be deleted, because {rule} depends on it. Remove it there first."),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether the realm, a provider, a policy or a remaining client runs the step with this configuration.
+    async fn is_step_in_use(
+        &self,
+        realm: &RealmView,
+        config: &FlowId,
+        deleted_clients: &[ClientUuid],
+    ) -> Result<bool, Error> {
+        let mut pending: Vec<_> = realm
+            .flows
+            .iter()
+            .filter(|flow| flow.executions.iter().any(|step| step.config.as_ref() == Some(config)))
+            .collect();
+        let mut seen = HashSet::new();
+        while let Some(flow) = pending.pop() {
+            let is_binding = |site: Site<'_>| !matches!(site.owner, Owner::FlowStep(..));
+            let overriding = clients::containing(&self.store, &realm.id, flow.id.as_str()).await?;
+            if overriding.iter().any(|client| !deleted_clients.contains(&client.id))
+                || !self.referrers(realm, &Names::of_flow(&flow.alias), &is_binding).await?.is_empty()
+            {
+                return Ok(true);
+            }
+            let above = realm
+                .flows
+                .iter()
+                .filter(|above| above.executions.iter().any(|step| step.flow.as_ref() == Some(&flow.id)));
+            pending.extend(above.filter(|above| seen.insert(&above.id)));
+        }
+        Ok(false)
+    }
+
+    async fn referrers(
+        &self,
+        realm: &RealmView,
+        names: &Names,
+        counts: &(dyn Fn(Site<'_>) -> bool + Sync),
+    ) -> Result<Vec<Owner>, Error> {
+        let clients = match names.marker_in_clients() {
+            Some(marker) => clients::containing(&self.store, &realm.id, &marker).await?,
+            None => Vec::new(),
+        };
+        let servers = if names.ids.is_empty() { Vec::new() } else { self.resource_servers(realm).await? };
+        let mut owners = Vec::new();
+        let visit: &mut Visit<'_> = &mut |site, name| {
+            if names.find(site, name).is_some() && counts(site) && !owners.contains(site.owner) {
+                owners.push(site.owner.clone());
+            }
+        };
+        visit_all([&*realm.settings], visit);
+        visit_flow_steps(realm, visit);
+        visit_all(&realm.components, visit);
+        visit_all(realm.scopes.values(), visit);
+        visit_all(&clients, visit);
+        for (server, set) in &servers {
+            for (policy, effect) in policies::naming(set, &names.ids) {
+                let owner = Owner::Policy(server.client.id.clone(), policy.name.clone());
+                if counts(Site { owner: &owner, kind: Kind::Id, effect }) && !owners.contains(&owner) {
+                    owners.push(owner);
+                }
+            }
+        }
+        Ok(owners)
+    }
+}
