@@ -43,7 +43,8 @@ async fn list_reply(cx: Context, kind: Kind) -> Result<Reply, Error> {
 }
 
 async fn represent(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
-    let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
+    let ids = sessions.iter().flat_map(|session| session.clients.keys());
+    let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
     let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
     let mut shown = Vec::with_capacity(sessions.len());
     for session in sessions {

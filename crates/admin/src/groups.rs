@@ -19,12 +19,21 @@ use crate::{
 };
 
 /// Returns the `client_id` of each client whose roles these groups have.
+///
+/// A caller who views the groups by a grant gets only the clients that they may view.
 pub(crate) async fn client_ids(
     cx: &Context,
     groups: &[&Group],
 ) -> Result<HashMap<ClientUuid, String>, Error> {
     let roles = groups.iter().flat_map(|group| &group.roles).filter_map(|id| cx.realm.roles.find(id));
-    let clients: Vec<_> = roles.filter_map(|role| role.client.clone()).collect();
+    let mut clients: Vec<_> = roles.filter_map(|role| role.client.clone()).collect();
+    let is_shown_by_role = |group: &&Group| {
+        let of_realm = cx.realm.groups.find(&group.id).is_some();
+        cx.actor.has(if of_realm { Permission::ViewGroups } else { Permission::ViewOrganizations })
+    };
+    if cx.actor.has_grants() && !groups.iter().all(is_shown_by_role) {
+        clients.retain(|id| cx.may(Permission::ViewClients, Resource::Client(id)));
+    }
     Ok(cx.core.admin().client_ids(&cx.realm, clients).await?)
 }
 
@@ -205,8 +214,7 @@ async fn move_if_existing(
 /// `GET groups/{group-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_from_path("group-id", "Could not find group by id")?;
-    let mut names = client_ids(&cx, &[group]).await?;
-    names.retain(|id, _| !cx.is_delegated || cx.may(Permission::ViewClients, Resource::Client(id)));
+    let names = client_ids(&cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: true, access: Some(&cx.actor) };
     Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
 }

@@ -28,7 +28,8 @@ pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn represent(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
-    let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
+    let ids = sessions.iter().flat_map(|session| session.clients.keys());
+    let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
     let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
     let shown =
         sessions.iter().map(|session| representation::session(session, &record.user.username, &names));

@@ -112,3 +112,56 @@ async fn lists_hide_what_single_reads_refuse() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn lists_of_groups_and_sessions_name_no_hidden_client() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = realm(&keyraft).await?;
+    let (shop, vault) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "vault").await?);
+    let bob = realm.person_with("bob", json!({ "groups": ["/outer"] })).await?;
+    let mut agent = keyraft_harness::Agent::new(&keyraft);
+    shop.code(&mut agent, &bob).await?;
+    agent.open(&vault.authorize(&[])?).await?;
+    realm.create(&format!("/clients/{}/roles", vault.uuid), json!({ "name": "keeper" })).await?;
+    for group in ["outer", "inner"] {
+        let path = realm.path(&format!("/groups/{group}/role-mappings/clients/{}", vault.uuid));
+        keyraft.admin(Method::POST, &path, Some(json!([{ "name": "keeper" }]))).await?;
+    }
+    let mallory = administrator(&realm, "mallory", &["view-realm", "query-users", "query-groups"]).await?;
+    let help_desk = administrator(&realm, "help-desk", &["view-realm", "view-users"]).await?;
+    let policies = Policies::of(&realm).await?;
+    policies.add("policy/user", json!({ "name": "mallory", "users": [mallory.id] })).await?;
+    for (kind, ids) in [
+        ("Users", vec![bob.id.as_str()]),
+        ("Groups", vec!["outer", "inner"]),
+        ("Clients", vec![shop.uuid.as_str()]),
+    ] {
+        policies.apply("mallory", kind, &ids, "view").await?;
+    }
+    let mut paths = vec![
+        "/groups?briefRepresentation=false".to_owned(),
+        "/groups/outer/children".to_owned(),
+        "/group-by-path/outer".to_owned(),
+        format!("/users/{}/groups?briefRepresentation=false", bob.id),
+        format!("/users/{}/sessions", bob.id),
+        "/client-session-stats".to_owned(),
+        "/ui-ext/sessions".to_owned(),
+    ];
+
+    for (person, is_shown) in [(&help_desk, true), (&mallory, false)] {
+        let tokens = password_grant(&shop, person, "openid").await?;
+        paths.extend((!is_shown).then(|| format!("/clients/{}/user-sessions", shop.uuid)));
+        for path in &paths {
+            let shown = call(&realm, tokens.text("access_token")?, Method::GET, path, Value::Null).await?;
+            let text = shown.body.to_string();
+            assert_eq!(
+                (shown.status, text.contains("vault")),
+                (200, is_shown),
+                "{} {path}: {text}",
+                person.name
+            );
+            assert!(text.contains(if path.contains("session") { "shop" } else { "outer" }), "{path}: {text}");
+        }
+    }
+    Ok(())
+}

@@ -66,6 +66,7 @@ async fn row(
         return Ok(None);
     }
     let clients = session.clients.keys().filter(|id| client.is_none_or(|client| client == *id));
+    let clients = clients.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id));
     let clients = cx.core.admin().client_ids(&cx.realm, clients.cloned().collect::<Vec<_>>()).await?;
     let clients: serde_json::Map<String, Value> =
         clients.into_iter().map(|(id, name)| (id.to_string(), json!(name))).collect();

@@ -126,7 +126,7 @@ impl Administration<'_> {
             .or_else(|_| actor.require(realm, Permission::ViewUsers, Resource::AllUsers))?;
         let found = self.sessions.find(realm, sid, kind).await?;
         if let Some(session) =
-            found.as_ref().filter(|_| !actor.has(Permission::ViewRealm) || hides_users(actor))
+            found.as_ref().filter(|_| !actor.has(Permission::ViewRealm) || actor.has_filtered_sessions())
         {
             self.require_user(actor, realm, Permission::ViewUsers, &session.user).await?;
         }
@@ -179,7 +179,7 @@ impl Administration<'_> {
         kind: Kind,
         (first, max): (usize, usize),
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        if !hides_users(actor) {
+        if !actor.has_filtered_sessions() {
             return self.sessions.page(whose, kind, (first, max)).await;
         }
         let mut visible = Vec::new();
@@ -198,7 +198,7 @@ impl Administration<'_> {
         realm: &RealmView,
         sessions: Vec<Arc<UserSession>>,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        if !hides_users(actor) {
+        if !actor.has_filtered_sessions() {
             return Ok(sessions);
         }
         let mut visible = Vec::new();
@@ -227,7 +227,7 @@ impl Administration<'_> {
         self.sessions.count_of_client(&realm.id, client, kind).await
     }
 
-    /// Lists the clients that have sessions, each with its numbers of online and offline sessions.
+    /// Lists the visible clients that have sessions, each with its numbers of online and offline sessions.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -237,13 +237,10 @@ impl Administration<'_> {
         realm: &RealmView,
     ) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
         actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
-        self.sessions.client_session_stats(&realm.id).await
+        let mut stats = self.sessions.client_session_stats(&realm.id).await?;
+        stats.retain(|(client, ..)| actor.sees_sessions_at(realm, client));
+        Ok(stats)
     }
-}
-
-/// Whether fine-grained permissions decide which users' sessions the actor sees.
-fn hides_users(actor: &Actor) -> bool {
-    actor.has_grants() && !actor.has(Permission::ViewUsers)
 }
 
 impl Administration<'_> {

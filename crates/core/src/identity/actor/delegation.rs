@@ -64,6 +64,16 @@ impl Actor {
         self.may(realm, permission, Resource::Role(&role.id))
     }
 
+    /// Whether fine-grained permissions, and not a role, decide which sessions the actor sees.
+    pub(crate) fn has_filtered_sessions(&self) -> bool {
+        self.has_grants() && !self.has(Permission::ViewUsers)
+    }
+
+    /// Whether a list of sessions may name a client to the actor.
+    pub fn sees_sessions_at(&self, realm: &RealmView, client: &ClientUuid) -> bool {
+        !self.has_filtered_sessions() || self.may(realm, Permission::ViewClients, Resource::Client(client))
+    }
+
     /// Whether an actor who may change the roles of `holder` may add or remove this role.
     pub fn may_map(&self, realm: &RealmView, holder: RolesOf<'_>, role: &RoleId) -> bool {
         let action = match holder {

@@ -43,13 +43,14 @@ pub(super) fn is_own(cx: &Context, session: &UserSession) -> bool {
     session.kind == Kind::Online && session.sid == cx.session.ticket.sid
 }
 
-/// Lists sessions. As in the admin API, a caller who may list them sees their usernames and client IDs.
+/// Lists sessions. As in the admin API, a caller who may list them sees their usernames.
 pub(super) async fn sessions_table(
     cx: &Context,
     origin: Origin<'_>,
     sessions: &[Arc<UserSession>],
 ) -> Result<Table, Error> {
-    let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
+    let ids = sessions.iter().flat_map(|session| session.clients.keys());
+    let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
     let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
     let mut rows = Vec::new();
     for session in sessions {
