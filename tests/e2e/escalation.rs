@@ -9,8 +9,10 @@ mod borrowed;
 mod coverage;
 mod delegated;
 mod further;
+mod gains;
 mod policies;
 mod sign_in;
+mod stronger;
 
 use anyhow::{Context as _, Result};
 use http::Method;

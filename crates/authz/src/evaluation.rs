@@ -179,6 +179,14 @@ pub fn grants(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
     Ok(Evaluator::new(context).verdict(policy, 0)?.is_granted())
 }
 
+/// Evaluates like [`grants`], but also returns true if the result depends on what the requester leaves unknown.
+///
+/// # Errors
+/// [`Error::OverBudget`].
+pub fn may_grant(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
+    Ok(Evaluator::new(context).verdict(policy, 0)?.grants != Some(false))
+}
+
 /// Evaluates like [`grants`], and returns the reasons.
 ///
 /// # Errors

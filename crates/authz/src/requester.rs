@@ -26,6 +26,9 @@ pub struct Requester {
     pub claims: MultiAttributes,
     /// The request's context: Keycloak's `kc.*` attributes and the pushed claims.
     pub context: MultiAttributes,
+    /// Whether the requester chose which of their roles `token_roles` has. A role policy that only their other roles
+    /// satisfy cannot be evaluated then, so negative logic does not turn it into a grant.
+    pub has_partial_roles: bool,
     /// Whether `claims` may lack some of the token's. A regex policy on a missing claim cannot be evaluated then.
     pub has_partial_claims: bool,
     /// Whether `context` may lack some of the request's attributes, with the same effect.

@@ -103,6 +103,11 @@ impl View {
         login_failures::current(&self.shared.read(), realm, user, self.now).map(|failures| failures.value)
     }
 
+    /// Returns the users of a realm for whom login failures are recorded, which may have lapsed.
+    pub fn users_with_failures(&self, realm: &RealmId) -> Vec<UserId> {
+        login_failures::users(&self.shared.read(), realm)
+    }
+
     /// Returns data stored for a login in progress.
     pub fn pending(&self, realm: &RealmId, id: &str, kind: PendingKind) -> Option<Vec<u8>> {
         pending::peek(&self.shared.read(), realm, id, kind, self.now).map(<[u8]>::to_vec)

@@ -1,7 +1,9 @@
 //! Evaluates the policies that test the requester, before their logic is applied.
 
+use std::collections::HashSet;
+
 use keyraft_model::{
-    MultiAttributes, PolicyId,
+    MultiAttributes, PolicyId, RoleId,
     authorization::{GroupRef, Policy, Requirement, Rule},
 };
 
@@ -32,13 +34,23 @@ impl Evaluator<'_> {
         Some(match &policy.rule {
             Rule::Role { roles, fetch_roles } => {
                 self.budget.count(roles.len());
-                let held =
-                    if *fetch_roles == Some(true) { &requester.stored_roles } else { &requester.token_roles };
-                requirements(
-                    roles.iter().filter(|role| realm.has_role(&role.id)),
-                    |id| held.contains(id),
-                    ROLE_REASONS,
-                )
+                let by = |held: &HashSet<RoleId>| {
+                    let existing = roles.iter().filter(|role| realm.has_role(&role.id));
+                    requirements(existing, |id| held.contains(id), ROLE_REASONS)
+                };
+                let verdict = by(if *fetch_roles == Some(true) {
+                    &requester.stored_roles
+                } else {
+                    &requester.token_roles
+                });
+                if requester.has_partial_roles
+                    && !verdict.is_granted()
+                    && by(&requester.stored_roles).is_granted()
+                {
+                    Verdict::unknown("The requester has the roles, but not within the scope of the client.")
+                } else {
+                    verdict
+                }
             }
             Rule::ClientScope { client_scopes } => {
                 self.budget.count(client_scopes.len());

@@ -136,6 +136,14 @@ pub(crate) fn current(state: &State, realm: &RealmId, user: &UserId, now: UnixMs
     (failures.value != LoginFailures::default()).then_some(failures)
 }
 
+/// Returns the users of a realm who have a record.
+pub(crate) fn users(state: &State, realm: &RealmId) -> Vec<UserId> {
+    let keys = state.slots.iter().flat_map(|slot| {
+        slot.failures.range((realm.clone(), UserId::default())..).take_while(|((of, _), _)| of == realm)
+    });
+    keys.map(|((_, user), _)| user.clone()).collect()
+}
+
 /// Counts one failure, by Keycloak's rules.
 fn fail(value: &mut LoginFailures, policy: &AttemptPolicy, secondary: bool, at: UnixMs) -> Lockout {
     let last = value.last_failure;

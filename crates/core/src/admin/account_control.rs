@@ -3,20 +3,27 @@
 //! Such a change needs every permission of that account. The deciding attributes, roles and groups are those that flows and
 //! requirements refer to. `manage-realm` is exempt, because it can edit those itself.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::{
-    Client, EntityKind, GroupId, IdentityProvider, MultiAttributes, RoleId, client_attribute, user_attribute,
+    Client, ClientUuid, EntityKind, GroupId, IdentityProvider, MultiAttributes, OrganizationId, RoleId,
+    ScopeId, branding, client_attribute, user_attribute,
 };
 use keyraft_store::clients;
 
-use super::{Administration, holders::stand_ins, references};
+use super::{
+    Administration,
+    holders::stand_ins,
+    identity_providers::{self, without_appearance},
+};
 use crate::{
     Error, RealmView, RolesOf, UserRecord,
-    auth::{client_access::OWN_CLIENTS, second_factor, second_factor::Requirement},
+    auth::{client_access::OWN_CLIENTS, new_user::Origin, second_factor, second_factor::Requirement},
+    authorization::requester::NAME_CLAIMS,
     broker::mappers::mappers_of,
     identity::actor::{Actor, Resource},
     realm::{admin_roles::Permission, authz},
+    references::{self, Names},
 };
 
 /// The most users with more permissions than the actor that are read. Beyond it, a change that may affect them is refused.
@@ -70,6 +77,7 @@ impl Administration<'_> {
                 "the provider counts as a second factor, so changing it needs manage-realm",
             ));
         }
+        require_no_gain_by_logins(actor, realm, provider)?;
         let mappers: Vec<_> = mappers_of(realm, &provider.alias).collect();
         for mapper in &mappers {
             self.check_identity_provider_mapper_grants(realm, mapper, actor).await?;
@@ -158,13 +166,66 @@ impl Administration<'_> {
         before: &Client,
         after: &Client,
     ) -> Result<(), Error> {
-        let is_same = before.client_id == after.client_id
-            && before.authentication_flow_binding_overrides == after.authentication_flow_binding_overrides
-            && Requirement::of(&before.attributes) == Requirement::of(&after.attributes);
-        if is_same || !OWN_CLIENTS.contains(&before.client_id.as_str()) {
+        if actor.has(Permission::ManageRealm) || !OWN_CLIENTS.contains(&before.client_id.as_str()) {
             return Ok(());
         }
-        self.require_control_of(actor, realm, &|_| true).await
+        if changes_logins(before, after) || self.changes_deciding_scopes(realm, before, after).await? {
+            self.require_control_of(actor, realm, &|record| record.user.service_account_client.is_none())
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::require_control_of_console`], for a change of the client with this id.
+    pub(super) async fn require_control_of_change(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ClientUuid,
+        change: &(dyn Fn(&mut Client) + Sync),
+    ) -> Result<(), Error> {
+        let Some(view) = self.client_by_id(realm, id).await? else { return Ok(()) };
+        let mut after = view.client.clone();
+        change(&mut after);
+        self.require_control_of_console(actor, realm, &view.client, &after).await
+    }
+
+    /// Whether a client loses a default scope, or gains or loses a scope that a rule decides by.
+    async fn changes_deciding_scopes(
+        &self,
+        realm: &RealmView,
+        before: &Client,
+        after: &Client,
+    ) -> Result<bool, Error> {
+        if before.default_client_scopes.iter().any(|id| !after.default_client_scopes.contains(id)) {
+            return Ok(true);
+        }
+        let lists = |client: &Client, id: &ScopeId| {
+            (client.default_client_scopes.contains(id), client.optional_client_scopes.contains(id))
+        };
+        for scope in realm.scopes.values() {
+            if lists(before, &scope.id) != lists(after, &scope.id)
+                && self.decides_a_rule(realm, &Names::of_client_scope(&scope.name)).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Checks that the actor has the permissions of every user who is linked to a provider of an organization.
+    pub(super) async fn require_control_of_organization(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<(), Error> {
+        let own = realm.identity_providers().filter(|provider| provider.belongs_to(id));
+        let aliases: Vec<_> = own.map(|provider| provider.alias).collect();
+        for alias in &aliases {
+            self.require_control_of_linked_users(actor, realm, alias).await?;
+        }
+        Ok(())
     }
 
     /// Checks that a user may join or leave a group.
@@ -247,7 +308,7 @@ impl Administration<'_> {
     }
 
     /// Checks that no user with a permission that the actor lacks is affected.
-    async fn require_control_of(
+    pub(super) async fn require_control_of(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -282,17 +343,66 @@ impl Administration<'_> {
     }
 }
 
-/// Returns a provider without the settings of its button.
-fn without_appearance(provider: &IdentityProvider) -> IdentityProvider {
-    let mut config = provider.config.clone().unwrap_or_default();
-    config.retain(|name, value| name != "guiOrder" && !value.is_empty());
-    IdentityProvider {
-        display_name: None,
-        hide_on_login: None,
-        config: Some(config),
-        extra: keyraft_model::JsonObject::new(),
-        ..provider.clone()
+/// The attributes of a client that only change the look of its pages, besides its branding.
+const APPEARANCE: [&str; 4] = [
+    client_attribute::LOGIN_THEME,
+    client_attribute::LOGO_URI,
+    client_attribute::POLICY_URI,
+    client_attribute::TOS_URI,
+];
+
+/// Returns the attributes that can affect a login. Forms add empty and false values for those that are not set.
+fn login_attributes(client: &Client) -> BTreeSet<(&String, &String)> {
+    let counts = |(name, value): &(&String, &String)| {
+        !matches!(value.as_str(), "" | "false")
+            && !APPEARANCE.contains(&name.as_str())
+            && !name.starts_with(branding::PREFIX)
+    };
+    client.attributes.iter().filter(counts).collect()
+}
+
+/// Whether a change of a client's settings can weaken its logins or make them fail.
+fn changes_logins(before: &Client, after: &Client) -> bool {
+    let switches = |client: &Client| {
+        [
+            client.enabled,
+            client.is_saml(),
+            client.public_client,
+            client.bearer_only,
+            client.standard_flow_enabled,
+            client.implicit_flow_enabled,
+            client.direct_access_grants_enabled,
+            client.full_scope_allowed,
+        ]
+    };
+    let differs = |old: Option<&str>, new: Option<&str>| old.unwrap_or_default() != new.unwrap_or_default();
+    before.client_id != after.client_id
+        || switches(before) != switches(after)
+        || before.not_before != after.not_before
+        || differs(before.root_url.as_deref(), after.root_url.as_deref())
+        || before.redirect_uris.iter().collect::<BTreeSet<_>>()
+            != after.redirect_uris.iter().collect::<BTreeSet<_>>()
+        || before.authentication_flow_binding_overrides != after.authentication_flow_binding_overrides
+        || Requirement::of(&before.attributes) != Requirement::of(&after.attributes)
+        || login_attributes(before) != login_attributes(after)
+}
+
+/// Checks that no fine-grained permission goes to the users whom a provider creates, or to the names that it asserts.
+fn require_no_gain_by_logins(
+    actor: &Actor,
+    realm: &RealmView,
+    provider: &IdentityProvider,
+) -> Result<(), Error> {
+    let uses = identity_providers::types(provider);
+    if !provider.is_enabled() || !(uses.is_empty() || uses.contains(&"USER_AUTHENTICATION")) {
+        return Ok(());
     }
+    let mut new = (provider.link_only != Some(true)).then(UserRecord::default);
+    if let Some(new) = &mut new {
+        Origin::apply_defaults(realm, new);
+        actor.require_no_gain(realm, None, new)?;
+    }
+    actor.require_no_gain_by_claims(realm, new.as_ref(), &NAME_CLAIMS)
 }
 
 /// Whether a provider's first login flow can link an existing account on the provider's word alone.

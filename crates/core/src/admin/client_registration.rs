@@ -95,6 +95,10 @@ impl Administration<'_> {
             require_role(actor, Step::Create)?;
         }
         let (input, _) = self.apply_registration_policies(actor, realm, None, registration).await?;
+        if actor.has_grants() {
+            let client = super::clients::preview(realm, None, &input)?;
+            super::clients::service_accounts::require_may_add(actor, realm, &client)?;
+        }
         if let RegistrationCaller::Initial { id, .. } = caller
             && !self.consume_initial_access(realm, id).await?
         {

@@ -9,16 +9,17 @@ use serde::{Deserialize, Serialize};
 use super::{
     Administration,
     mappers::{MapperInput, initial_mappers_of},
-    references::{Names, Rename},
     roles::taken,
 };
 use crate::{
     Error, RealmView,
+    auth::client_access::OWN_CLIENTS,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
     },
     realm::{admin_roles::Permission, scope_parameters},
+    references::{Names, Rename},
     representation::{
         input::{AttributesInput, Input, List},
         merge::{fits, invalid},
@@ -90,7 +91,7 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::Conflict`] if the name is taken, [`Error::Invalid`]; [`Error::Denied`], also for a mapper with a role
-    /// that the caller may not grant.
+    /// that the caller may not grant, and for a name that a rule uses.
     pub async fn create_client_scope(
         &self,
         actor: &Actor,
@@ -114,10 +115,12 @@ impl Administration<'_> {
         self.check_scope_parameter(&scope)?;
         let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScope, "client-scopes");
         let audit = audit.created(&scope.id);
-        let (of, stored) = (&realm.id, &scope);
-        let inserted =
-            self.write_audited(&audit, async |tx| client_scopes::insert(&tx, of, stored).await).await;
-        inserted.map_err(|error| taken(error, Conflict::ClientScope, name))?;
+        let inserted = self.write_audited(&audit, async |tx| {
+            client_scopes::insert(&tx, &realm.id, &scope).await?;
+            let (from, to) = (Names::default(), Names::of_client_scope(name));
+            Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
+        });
+        inserted.await.map_err(|error| taken(error, Conflict::ClientScope, name))?;
         Ok(scope)
     }
 
@@ -193,13 +196,13 @@ impl Administration<'_> {
         let path = format!("client-scopes/{id}");
         actor.require_unguarded_scopes(realm, [id])?;
         if let Some(scope) = realm.scopes.get(id) {
-            self.require_deletable(
-                actor,
-                realm,
-                &Names::of_client_scope(&scope.name).with_ids([&scope.id]),
-                None,
-            )
-            .await?;
+            let names = Names::of_client_scope(&scope.name).with_ids([&scope.id]);
+            self.require_deletable(actor, realm, &names, &[]).await?;
+        }
+        for client_id in OWN_CLIENTS {
+            let Some(console) = self.client(realm, client_id).await? else { continue };
+            let detach = |client: &mut Client| unassign(client, id);
+            Box::pin(self.require_control_of_change(actor, realm, &console.client.id, &detach)).await?;
         }
         let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientScope, path);
         let of = &realm.id;
@@ -282,10 +285,12 @@ impl Administration<'_> {
                 "Can't assign a Parameterized Scope to a Client as a Default Scope",
             ));
         }
+        let attach = |client: &mut Client| assign(client, scope, list);
+        Box::pin(self.require_control_of_change(actor, realm, client, &attach)).await?;
         let path = format!("clients/{client}/{}/{}", list.segment(), scope.id);
         let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {
-            assign(client, scope, list);
+            attach(client);
             Ok(())
         })
         .await
@@ -306,11 +311,12 @@ impl Administration<'_> {
         self.require_manage_client(actor, realm, client).await?;
         actor.require(realm, Permission::ManageClients, Resource::ClientScope(scope))?;
         actor.require_unguarded_scopes(realm, [scope])?;
+        let detach = |client: &mut Client| unassign(client, scope);
+        Box::pin(self.require_control_of_change(actor, realm, client, &detach)).await?;
         let path = format!("clients/{client}/{}/{scope}", list.segment());
         let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {
-            client.default_client_scopes.retain(|other| other != scope);
-            client.optional_client_scopes.retain(|other| other != scope);
+            detach(client);
             Ok(())
         })
         .await
@@ -327,6 +333,11 @@ pub(crate) fn assign(client: &mut Client, scope: &ClientScope, list: ScopeList) 
         ScopeList::Default => client.default_client_scopes.push(scope.id.clone()),
         ScopeList::Optional => client.optional_client_scopes.push(scope.id.clone()),
     }
+}
+
+fn unassign(client: &mut Client, scope: &ScopeId) {
+    client.default_client_scopes.retain(|other| other != scope);
+    client.optional_client_scopes.retain(|other| other != scope);
 }
 
 /// Checks that a name is a valid token of the space-separated `scope` parameter (RFC 6749 section 3.3).

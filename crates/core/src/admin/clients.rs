@@ -16,6 +16,7 @@ mod protocol_defaults;
 mod read;
 mod rules;
 pub(crate) mod saml;
+pub(crate) mod service_accounts;
 mod session_limits;
 pub(crate) mod updater;
 
@@ -23,9 +24,9 @@ pub(crate) use build::requested_client;
 pub use input::{ClientInput, ClientPatch};
 use keyraft_crypto::random;
 use keyraft_model::{
-    Client, ClientUuid, Conflict, EntityKind, Operation, ResourceType, RoleId, UnixMs, client_attribute,
+    Client, ClientUuid, Conflict, EntityKind, Operation, ResourceType, UnixMs, client_attribute,
 };
-use keyraft_store::{RolesOf, Tx, clients, dependents::Owner, role_lists, users};
+use keyraft_store::{clients, dependents::Owner};
 pub use keys::{ClientKeys, KeystoreInput};
 pub use levels::browser_levels;
 pub(crate) use read::masked;
@@ -42,7 +43,6 @@ use super::{
     Administration,
     client_scopes::{ScopeList, assign},
     realms::MASKED,
-    references::{Names, Rename},
     roles::taken,
 };
 use crate::{
@@ -57,6 +57,7 @@ use crate::{
         admin_roles::{Permission, REALM_MANAGEMENT},
         client_policies::{Event, check_access},
     },
+    references::{Names, Rename},
     representation::{input::Input, merge::invalid},
     services::outbound::UrlSource,
 };
@@ -222,6 +223,7 @@ impl Administration<'_> {
         }
         authorization::check_reserved(actor, realm, &client)?;
         actor.require_unguarded_scopes(realm, scopes_of(&client))?;
+        actor.require_unguarded_client(realm, &client, None)?;
         protocol_defaults::add_signing_key(&mut client, now).await?;
         let (audit, switch) = (audit(&client.id), Switch::of(actor, realm, None, &client)?);
         let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
@@ -229,12 +231,11 @@ impl Administration<'_> {
         let settings =
             authorization::settings_of(representation).filter(|_| source != UrlSource::Registration);
         let (of, client_ref) = (&realm.id, &client);
-        let default_role = &realm.default_role;
         let written = self
             .write_audited(&audit, async |tx| {
                 clients::insert(&tx, of, client_ref).await?;
                 if client_ref.service_accounts_enabled {
-                    add_service_account(&tx, realm, client_ref, default_role, now).await?;
+                    service_accounts::add(&tx, actor, realm, client_ref, now).await?;
                 }
                 if let Some(switch) = switch {
                     switch.write(&tx, realm, client_ref, settings).await?;
@@ -322,6 +323,7 @@ impl Administration<'_> {
         }
         authorization::check_reserved(actor, realm, &changed)?;
         actor.require_unguarded_scopes(realm, scopes_of(&changed))?;
+        actor.require_unguarded_client(realm, &changed, None)?;
         Box::pin(self.require_control_of_console(actor, realm, current, &changed)).await?;
         let changes_tokens = changed.full_scope_allowed != current.full_scope_allowed
             || changed.protocol_mappers != current.protocol_mappers;
@@ -341,7 +343,6 @@ impl Administration<'_> {
             }
         }
         let (of, id) = (&realm.id, &current.id);
-        let default_role = &realm.default_role;
         let with_switch =
             Switch::of(actor, realm, Some(current), &changed)?.map(|switch| switch.audit(audit, &changed));
         let written = self
@@ -359,7 +360,7 @@ impl Administration<'_> {
                 let may_grant =
                     actor.has_all_permissions_of(realm, realm.roles.of(Some(id)).map(|role| &role.id));
                 Box::pin(Rename { actor, from, to, may_grant }.follow(&tx, realm)).await?;
-                sync_service_account(&tx, realm, &changed, default_role, now).await?;
+                service_accounts::sync(&tx, actor, realm, &changed, now).await?;
                 if let Some(switch) = switch {
                     switch.write(&tx, realm, &changed, None).await?;
                 }
@@ -427,7 +428,13 @@ impl Administration<'_> {
         let (of, id) = (&realm.id, &view.client.id);
         let roles: Vec<_> = realm.roles.of(Some(id)).map(|role| role.id.clone()).collect();
         Box::pin(self.require_control_of_roles(actor, realm, &roles)).await?;
-        self.require_deletable(actor, realm, &Names::of_client(realm, &view.client), Some(id)).await?;
+        self.require_deletable(
+            actor,
+            realm,
+            &Names::of_client(realm, &view.client),
+            std::slice::from_ref(id),
+        )
+        .await?;
         let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
         let deleted = Deleted::client(realm, id).and(schema::EntityType::Users, account);
         let was_there = self
@@ -504,8 +511,8 @@ impl Administration<'_> {
             return Ok(false);
         }
         let account = self.service_account(realm, &client.id).await?;
-        Ok(account.is_none_or(|account| actor.has_all_permissions_of_user(realm, &account))
-            && !actor.is_guarded_client(realm, &client.id)
+        Ok(account.as_deref().is_none_or(|account| actor.has_all_permissions_of_user(realm, account))
+            && !actor.is_guarded_client(realm, client, account.as_deref())
             && actor.require_unguarded_scopes(realm, scopes_of(client)).is_ok())
     }
 
@@ -526,48 +533,6 @@ impl Administration<'_> {
 /// The representation in the admin events of a client's secret.
 fn masked_secret() -> serde_json::Value {
     json!({"type": "secret", "value": MASKED})
-}
-
-pub(crate) async fn add_service_account(
-    tx: &Tx,
-    realm: &RealmView,
-    client: &Client,
-    default_role: &RoleId,
-    now: UnixMs,
-) -> Result<(), keyraft_store::Error> {
-    let of = &realm.id;
-    let account = Administration::service_account_of(&client.id, &client.client_id, now);
-    users::insert(tx, of, &account, !realm.duplicate_emails_allowed).await?;
-    role_lists::add(tx, of, RolesOf::User(&account.id), std::slice::from_ref(default_role)).await
-}
-
-/// Creates, renames or deletes the service account to match an updated client.
-async fn sync_service_account(
-    tx: &Tx,
-    realm: &RealmView,
-    client: &Client,
-    default_role: &RoleId,
-    now: UnixMs,
-) -> Result<(), keyraft_store::Error> {
-    let of = &realm.id;
-    match users::find_service_account(tx, of, &client.id).await? {
-        None if client.service_accounts_enabled => {
-            add_service_account(tx, realm, client, default_role, now).await
-        }
-        None => Ok(()),
-        Some(account) if !client.service_accounts_enabled => {
-            users::delete(tx, of, &account.value.id).await.map(|_| ())
-        }
-        Some(mut account) => {
-            let named = Administration::service_account_of(&client.id, &client.client_id, now).username;
-            if account.value.username == named {
-                return Ok(());
-            }
-            account.value.username = named;
-            let unique_email = !realm.duplicate_emails_allowed;
-            users::update(tx, of, &account.value, account.ver, unique_email).await.map(|_| ())
-        }
-    }
 }
 
 /// The attributes with the rotated (previous) secret and its creation and expiry times.

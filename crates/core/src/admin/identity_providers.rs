@@ -181,6 +181,35 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
     }
 }
 
+/// Returns what decides a provider's logins: its settings without those of its button, and with defaults in one form.
+pub(super) fn without_appearance(idp: &IdentityProvider) -> IdentityProvider {
+    let mut config = idp.config.clone().unwrap_or_default();
+    let issuer = check::default_issuer(&idp.provider_id);
+    config.retain(|name, value| match name.as_str() {
+        "guiOrder" | "hideOnLoginPage" => false,
+        "issuer" if issuer == Some(value.as_str()) => false,
+        _ => !value.is_empty(),
+    });
+    let set = |flag: Option<bool>| flag.filter(|is_set| *is_set);
+    let filled = |alias: Option<&String>| alias.filter(|alias| !alias.is_empty()).cloned();
+    IdentityProvider {
+        display_name: None,
+        hide_on_login: None,
+        internal_id: None,
+        enabled: Some(idp.is_enabled()),
+        trust_email: set(idp.trust_email),
+        store_token: set(idp.store_token),
+        add_read_token_role_on_create: set(idp.add_read_token_role_on_create),
+        authenticate_by_default: set(idp.authenticate_by_default),
+        link_only: set(idp.link_only),
+        first_broker_login_flow_alias: filled(idp.first_broker_login_flow_alias.as_ref()),
+        post_broker_login_flow_alias: filled(idp.post_broker_login_flow_alias.as_ref()),
+        config: Some(config),
+        extra: JsonObject::new(),
+        ..idp.clone()
+    }
+}
+
 /// Refuses to keep the stored client secret if the URLs that it is sent to change. Otherwise an administrator could
 /// have a secret that they cannot read sent to their own server.
 fn check_secret_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {

@@ -138,6 +138,7 @@ impl Administration<'_> {
         input: &InitialAccessInput,
     ) -> Result<(InitialAccess, String), Error> {
         actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        clients::service_accounts::require_may_add_any(actor, realm)?;
         let (count, expiration) = (input.count.unwrap_or(1), input.expiration.unwrap_or(0));
         if expiration < 0 {
             return Err(invalid("expiration", "The expiration time interval cannot be less than 0"));
@@ -214,6 +215,7 @@ impl Administration<'_> {
     ) -> Result<(Client, String), Error> {
         self.require_manage_client(actor, realm, &client.id).await?;
         self.may_change(realm, client, actor).await?;
+        clients::service_accounts::require_may_add(actor, realm, client)?;
         let masked = clients::masked(client, false);
         let audit =
             clients::client_audit(actor, realm, Operation::Action, client, "/registration-access-token")

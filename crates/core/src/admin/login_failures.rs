@@ -5,7 +5,7 @@ use keyraft_model::{EntityKind, Operation, ResourceType, UserId};
 
 use super::Administration;
 use crate::{
-    Error, RealmView,
+    Error, RealmView, UserRecord,
     auth::attempts,
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
@@ -54,27 +54,63 @@ impl Administration<'_> {
         Ok(users.iter().map(status).collect())
     }
 
-    /// Clears the failed logins of one user, or of all. As in Keycloak, a user without failures causes no admin event.
+    /// Clears the failed logins of one user, or of all whose permissions the caller has. As in Keycloak, a user without
+    /// failures causes no admin event.
     ///
     /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
+    /// [`Error::Denied`], also if that one user has permissions that the caller lacks; [`Error::Unavailable`].
     pub async fn clear_login_failures(
         &self,
         actor: &Actor,
         realm: &RealmView,
         user: Option<&UserId>,
     ) -> Result<(), Error> {
-        match user {
-            Some(user) => self.require_user(actor, realm, Permission::ManageUsers, user).await?,
-            None => actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?,
+        let mut path = "attack-detection/brute-force/users".to_owned();
+        if let Some(user) = user {
+            self.require_user(actor, realm, Permission::ManageUsers, user).await?;
+            if self.sessions.view().await?.failures(&realm.id, user).is_none() {
+                return Ok(());
+            }
+            if !self.may_clear_failures_of(actor, realm, user).await? {
+                return Err(Error::Denied("the user has permissions that the caller lacks"));
+            }
+            attempts::clear(&self.sessions, &realm.id, Some(user)).await?;
+            path = format!("{path}/{user}");
+        } else {
+            actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
+            Box::pin(self.clear_all_failures(actor, realm)).await?;
         }
-        let (id, path) = (&realm.id, "attack-detection/brute-force/users");
-        let path = match user {
-            Some(user) => self.sessions.view().await?.failures(id, user).map(|_| format!("{path}/{user}")),
-            None => Some(path.to_owned()),
-        };
-        attempts::clear(&self.sessions, id, user).await?;
-        let Some(path) = path else { return Ok(()) };
         self.write_audit(&actor.audit(realm, Operation::Delete, ResourceType::UserLoginFailure, path)).await
+    }
+
+    /// Prevents privilege escalation: clearing a more privileged user's failures allows unlimited guesses at their password.
+    pub(super) async fn may_clear_failures_of(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<bool, Error> {
+        Ok(actor.has(Permission::ManageRealm)
+            || self
+                .user(realm, user)
+                .await?
+                .is_none_or(|record| actor.has_all_permissions_of_user(realm, &record)))
+    }
+
+    /// Uses one command for the realm, unless a more privileged user may have failures.
+    async fn clear_all_failures(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+        let view = self.sessions.view().await?;
+        let has_failures = |record: &UserRecord| view.failures(&realm.id, &record.user.id).is_some();
+        match self.require_control_of(actor, realm, &has_failures).await {
+            Ok(()) => return attempts::clear(&self.sessions, &realm.id, None).await,
+            Err(Error::Denied(_)) => {}
+            Err(error) => return Err(error),
+        }
+        for user in view.users_with_failures(&realm.id) {
+            if self.may_clear_failures_of(actor, realm, &user).await? {
+                attempts::clear(&self.sessions, &realm.id, Some(&user)).await?;
+            }
+        }
+        Ok(())
     }
 }

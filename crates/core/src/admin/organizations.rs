@@ -67,7 +67,7 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`]; [`Error::NotFound`]; [`Error::Denied`], also if it
-    /// would enable or disable a managed member who has permissions that the caller lacks.
+    /// would enable or disable a managed member, or the provider of a user, who has permissions that the caller lacks.
     pub async fn update_organization(
         &self,
         actor: &Actor,
@@ -87,6 +87,7 @@ impl Administration<'_> {
         let renewed = check::filled(view, input, organization)?;
         if renewed.enabled != organization.enabled {
             self.require_managed_members(view, &organization.id, actor).await?;
+            Box::pin(self.require_control_of_organization(actor, view, &organization.id)).await?;
         }
         let (realm, id, renewed) = (&view.id, &organization.id, &renewed);
         let path = format!("organizations/{id}");
@@ -258,7 +259,7 @@ impl Administration<'_> {
             provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
         let alias = &provider.alias;
         match &provider.organization_id {
-            None => self.set_identity_provider_organization(view, alias, Some(id)).await,
+            None => self.set_identity_provider_organization(actor, view, alias, Some(id)).await,
             Some(linked) if linked == id => {
                 Err(Error::Conflict { what: Conflict::OrganizationIdentityProvider, name: alias.clone() })
             }
@@ -283,16 +284,19 @@ impl Administration<'_> {
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
         let provider = provider.filter(|provider| provider.belongs_to(id));
         let provider = provider.ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        self.set_identity_provider_organization(view, &provider.alias, None).await
+        self.set_identity_provider_organization(actor, view, &provider.alias, None).await
     }
 
     /// Sets or removes an identity provider's organization. It causes no admin event.
     async fn set_identity_provider_organization(
         &self,
+        actor: &Actor,
         view: &RealmView,
         alias: &str,
         organization: Option<&OrganizationId>,
     ) -> Result<(), Error> {
+        // Prevents locking out a more privileged user: a provider signs nobody in while its organization is disabled.
+        Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
         self.change_realm(&Audit::default(), view, |realm| {
             identity_providers::set_organization(realm, alias, organization)
         })

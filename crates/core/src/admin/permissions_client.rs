@@ -9,11 +9,12 @@ use serde_json::json;
 
 use super::{
     Administration,
-    clients::{ClientInput, add_service_account, requested_client},
+    clients::{ClientInput, requested_client, service_accounts},
 };
 use crate::{
     Error, RealmView,
     identity::{
+        actor::Actor,
         audit::Audit,
         fine_grained::{
             schema,
@@ -129,7 +130,7 @@ impl Administration<'_> {
                 Some(_) => return Err(name_taken()),
                 None => {
                     clients::insert(&tx, of, new).await?;
-                    add_service_account(&tx, realm, new, &realm.default_role, now).await?;
+                    service_accounts::add(&tx, &Actor::system(), realm, new, now).await?;
                     new.id.clone()
                 }
             };

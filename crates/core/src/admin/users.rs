@@ -193,7 +193,10 @@ impl Administration<'_> {
             return Err(Error::Conflict { what: Conflict::User, name: record.user.username.clone() });
         }
         written?;
-        if representation.enabled == Some(true) && attempts::policy(&realm.settings).is_some() {
+        if representation.enabled == Some(true)
+            && attempts::policy(&realm.settings).is_some()
+            && self.may_clear_failures_of(actor, realm, id).await?
+        {
             attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
         }
         if representation.enabled == Some(false) {

@@ -1,5 +1,6 @@
 //! Creates a user, whatever their origin.
 //!
+//! A service account is written in its client's transaction, so it shares only [`NewUser`].
 //! A directory writes many users in one statement, so it shares only [`Origin::apply_defaults`]. An import restores users
 //! as they were, and adds no defaults.
 
@@ -64,6 +65,32 @@ fn prepend<T: PartialEq>(own: &mut Vec<T>, defaults: Vec<T>) {
     own.splice(..0, defaults);
 }
 
+/// A user whom an actor may create.
+pub(crate) struct NewUser(UserRecord);
+
+impl NewUser {
+    /// # Errors
+    /// [`Error::Denied`] if the user would have permissions that the actor lacks.
+    pub(crate) fn checked(actor: &Actor, realm: &RealmView, record: UserRecord) -> Result<Self, Error> {
+        actor.require_no_gain(realm, None, &record)?;
+        Ok(Self(record))
+    }
+
+    /// Writes the user with their roles, groups and credentials.
+    pub(crate) async fn insert(&self, tx: &Tx, realm: &RealmView, held: &[Credential]) -> Result<(), Error> {
+        let (of, UserRecord { user, roles, groups, .. }) = (&realm.id, &self.0);
+        users::insert(tx, of, user, !realm.duplicate_emails_allowed).await?;
+        role_lists::add(tx, of, RolesOf::User(&user.id), roles).await?;
+        for group in groups {
+            users::join_group(tx, of, &user.id, group).await?;
+        }
+        for credential in held {
+            credentials::insert(tx, of, &user.id, credential).await?;
+        }
+        Ok(())
+    }
+}
+
 impl Core {
     /// Stores a validated user with the realm's defaults, and creates their entry if a directory takes registrations. That
     /// directory gets `password` in place of the hash among `held`.
@@ -84,24 +111,16 @@ impl Core {
             Origin::Administrator(actor, audit) => (actor, audit),
             _ => (&Actor::user(&realm.id, &record.user.id), &Audit::default()),
         };
-        actor.require_no_gain(realm, None, &record)?;
+        let mut new = NewUser::checked(actor, realm, record)?;
         let entry = match origin {
             Origin::Directory => None,
-            _ => Box::pin(self.create_entry(realm, &mut record.user, password)).await?,
+            _ => Box::pin(self.create_entry(realm, &mut new.0.user, password)).await?,
         };
         held.retain(|credential| credential.kind != PASSWORD || entry.is_none() || password.is_none());
-        let (of, user) = (&realm.id, &record.user);
+        let user = &new.0.user;
         let written = self.write_audited(audit, async |tx| {
             origin.claim(&tx, realm, user).await?;
-            users::insert(&tx, of, user, !realm.duplicate_emails_allowed).await?;
-            role_lists::add(&tx, of, RolesOf::User(&user.id), &record.roles).await?;
-            for group in &record.groups {
-                users::join_group(&tx, of, &user.id, group).await?;
-            }
-            for credential in &held {
-                credentials::insert(&tx, of, &user.id, credential).await?;
-            }
-            Ok::<_, Error>(())
+            new.insert(&tx, realm, &held).await
         });
         let written = match written.await {
             // Two concurrent requests may both have found a name free. This finds the field that conflicted.
@@ -119,9 +138,9 @@ impl Core {
                 self.write_initial_memberships(actor, realm, user, &realm.default_groups).await?;
             }
             Origin::Administrator(..) | Origin::Registration(_) => {
-                self.write_initial_memberships(actor, realm, user, &record.groups).await?;
+                self.write_initial_memberships(actor, realm, user, &new.0.groups).await?;
             }
         }
-        Ok(record.user)
+        Ok(new.0.user)
     }
 }

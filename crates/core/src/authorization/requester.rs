@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use keyraft_authz::{RealmNames, Requester};
-use keyraft_model::{ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
+use keyraft_model::{Client, ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
 use serde_json::Value;
 
 use crate::{
@@ -11,7 +11,14 @@ use crate::{
     realm::{admin_roles::Principal, authz},
 };
 
-const CLIENT_ATTRIBUTE: &str = "kc.client.id";
+/// The context attribute with the `client_id` of the request.
+pub(crate) const CLIENT_ATTRIBUTE: &str = "kc.client.id";
+/// The claim with the `client_id` of the request.
+pub(crate) const CLIENT_CLAIM: &str = "azp";
+/// The claim with an administrator's username.
+pub(crate) const USERNAME_CLAIM: &str = "preferred_username";
+/// The claims with an administrator's names and email address.
+pub(crate) const NAME_CLAIMS: [&str; 4] = [USERNAME_CLAIM, "email", "given_name", "family_name"];
 
 impl RealmNames for RealmView {
     fn has_role(&self, id: &RoleId) -> bool {
@@ -62,7 +69,7 @@ impl Core {
         claims: &JsonObject,
         origin: &Origin,
     ) -> Result<Requester, Error> {
-        let client = match claims.get("azp").and_then(Value::as_str) {
+        let client = match claims.get(CLIENT_CLAIM).and_then(Value::as_str) {
             Some(client_id) => self.client(realm, client_id).await?,
             None => None,
         };
@@ -128,6 +135,8 @@ impl Core {
 pub fn of_principal(principal: &Principal, now: UnixMs) -> Requester {
     Requester {
         token_roles: principal.roles(),
+        // Prevents escaping a negative role policy by signing in at a client whose scope lacks the role.
+        has_partial_roles: true,
         ..of_administrator(&principal.realm, &principal.user, principal, now)
     }
 }
@@ -150,14 +159,29 @@ pub(crate) fn of_administrator(
     // A policy names the claims of a token. Stored attributes do not stand in for them: users may edit their own.
     requester.claims = single_values([
         ("sub", Some(user.user.id.to_string())),
-        ("azp", Some(client.client.client_id.clone())),
-        ("preferred_username", Some(user.user.username.clone())),
+        (CLIENT_CLAIM, Some(client.client.client_id.clone())),
+        (USERNAME_CLAIM, Some(user.user.username.clone())),
         ("email", user.user.email.clone()),
         ("given_name", user.user.first_name.clone()),
         ("family_name", user.user.last_name.clone()),
     ])
     .collect();
     requester
+}
+
+/// Makes an administrator's request come through another client.
+pub(crate) fn set_client(requester: &mut Requester, client: &Client) {
+    requester.client = Some(client.id.clone());
+    requester.claims.insert(CLIENT_CLAIM.to_owned(), vec![client.client_id.clone()]);
+    requester.context.insert(CLIENT_ATTRIBUTE.to_owned(), vec![client.client_id.clone()]);
+}
+
+/// Makes these claims of an administrator unknown.
+pub(crate) fn forget_claims(requester: &mut Requester, claims: &[&str]) {
+    requester.claims.retain(|name, _| !claims.contains(&name.as_str()));
+    if claims.contains(&CLIENT_CLAIM) {
+        requester.context.shift_remove(CLIENT_ATTRIBUTE);
+    }
 }
 
 /// A user without a token, with their stored roles: Keycloak's `UserModelIdentity`.

@@ -24,7 +24,7 @@ use keyraft_authz::{
     evaluation::{self, Context},
 };
 use keyraft_model::{
-    ClientUuid, PolicyId, Realm, Role, UnixMs,
+    Client, ClientUuid, PolicyId, Realm, Role, UnixMs,
     authorization::{Logic, Policy},
 };
 use serde_json::Value;
@@ -57,15 +57,27 @@ pub struct Grants {
 }
 
 impl Grants {
-    /// The grants that another user would have with the client and scopes of `principal`.
+    /// The grants that another user would have with the scopes of `principal`, through `client` or else that of `principal`.
     pub(crate) fn of_other(
         &self,
         realm: &RealmView,
         user: &crate::UserRecord,
         principal: &Principal,
+        client: Option<&Client>,
     ) -> Self {
-        let requester = requester::of_administrator(realm, user, principal, self.now);
+        let mut requester = requester::of_administrator(realm, user, principal, self.now);
+        if let Some(client) = client {
+            requester::set_client(&mut requester, client);
+        }
         Self { requester: Some(Arc::new(requester)), results: Arc::default(), ..self.clone() }
+    }
+
+    /// Whether the policies of a permission could grant the administrator if they chose the values of these claims.
+    pub(super) fn could_satisfy(&self, realm: &RealmView, permission: &Policy, claims: &[&str]) -> bool {
+        let Some(mut requester) = self.requester.as_deref().cloned() else { return false };
+        requester::forget_claims(&mut requester, claims);
+        let context = Context { set: &self.set, realm, requester: &requester };
+        evaluation::may_grant(context, permission).unwrap_or(true)
     }
 
     /// Whether an administrator with these roles passes the check, by a role or by a permission: the `can…` methods of

@@ -18,10 +18,6 @@ use crate::RealmView;
 
 /// The realm whose administrators may administer every realm.
 pub const MASTER: &str = "master";
-/// The role of `master` that administers every realm.
-pub const ADMIN: &str = "admin";
-/// The role of `master` that may create realms.
-pub const CREATE_REALM: &str = "create-realm";
 
 /// The client that holds the admin roles for its own realm.
 pub const REALM_MANAGEMENT: &str = "realm-management";
@@ -50,7 +46,8 @@ pub(crate) fn admin_roles(
         }
     }
     if realm.name == MASTER {
-        for (name, privilege) in [(ADMIN, Privilege::Everything), (CREATE_REALM, Privilege::CreateRealm)] {
+        for (name, privilege) in [("admin", Privilege::Everything), ("create-realm", Privilege::CreateRealm)]
+        {
             roles.extend(realm.roles.find_by_name(None, name).map(|role| (role.id.clone(), privilege)));
         }
     }

@@ -50,7 +50,7 @@ pub(crate) async fn get(
     let cors = Cors::public(&req);
     let bearer = match bearer::bearer_or_holder(&oidc, &req.origin, &req.headers, (&method, uri.path())).await
     {
-        Ok(bearer) if bearer.realm.id == req.realm.id && bearer.may_call(BROKER) => bearer,
+        Ok(bearer) if bearer.realm.id == req.realm.id && bearer.restrictions.allows(BROKER) => bearer,
         Ok(_) | Err(BearerError::Unauthorized) => {
             let refusal = message(StatusCode::BAD_REQUEST, "Invalid token.");
             return cors.open(([(header::CACHE_CONTROL, "no-cache")], refusal).into_response());

@@ -30,7 +30,7 @@ impl Administration<'_> {
     /// are unlinked. A large one takes several transactions; after a failure, calling it again continues the work.
     ///
     /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member has permissions that the caller lacks.
+    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member or a user of its providers has permissions that the caller lacks.
     pub async fn delete_organization(
         &self,
         actor: &Actor,
@@ -39,6 +39,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
         self.require_managed_members(view, id, actor).await?;
+        Box::pin(self.require_control_of_organization(actor, view, id)).await?;
         let audit = actor.audit(
             view,
             Operation::Delete,

@@ -3,28 +3,26 @@
 //! A role, group, user or client that a policy names carries the permissions that apply the policy. It is guarded like an
 //! admin role from a caller who lacks one of them.
 
-use std::{
-    collections::HashSet,
-    sync::{Arc, OnceLock},
-};
+mod gains;
+
+use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
 use keyraft_model::{
     ClientUuid, GroupId, PolicyId, Role, RoleId, ScopeId, User, UserId,
     authorization::{Policy, Resource, Rule},
+    claim_path,
 };
 
-use super::{Actor, delegation::Delegation};
+use super::Actor;
 use crate::{
     Error, RealmView, UserRecord,
+    authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS},
     identity::fine_grained::{
         Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
         schema::EntityType,
     },
-    realm::{
-        admin_roles::{AdminRoles, Permission},
-        authz,
-    },
+    realm::{admin_roles::Permission, authz},
 };
 
 /// The entities that policies name.
@@ -37,8 +35,8 @@ struct Named {
     users: HashSet<UserId>,
     clients: HashSet<ClientUuid>,
     scopes: HashSet<ScopeId>,
-    /// Whether a policy tests a claim, which any user may have.
-    has_claims: bool,
+    /// The claims that are tested, which any user may have.
+    claims: HashSet<String>,
 }
 
 impl Named {
@@ -50,7 +48,11 @@ impl Named {
             Rule::ClientScope { client_scopes } => {
                 self.scopes.extend(client_scopes.iter().map(|scope| scope.id.clone()));
             }
-            Rule::Regex { .. } => self.has_claims = true,
+            Rule::Regex { target_claim, .. } => {
+                let root = claim_path::split(target_claim).into_iter().next().unwrap_or_default();
+                let is_client = root == CLIENT_ATTRIBUTE || target_claim == CLIENT_ATTRIBUTE;
+                self.claims.insert(if is_client { CLIENT_CLAIM.to_owned() } else { root });
+            }
             Rule::Group { groups, .. } => {
                 for group in groups {
                     let set = if group.extend_children { &mut self.trees } else { &mut self.groups };
@@ -90,6 +92,12 @@ impl Guarded {
         }
         guarded
     }
+
+    /// Whether the value of a claim can gain one of the permissions. Excluding a client restricts that client, not its users.
+    fn tests(&self, claim: &str) -> bool {
+        self.admitted.claims.contains(claim)
+            || (claim != CLIENT_CLAIM && self.excluded.claims.contains(claim))
+    }
 }
 
 impl Actor {
@@ -116,11 +124,6 @@ impl Actor {
             .is_some_and(|own| own.admitted.has_group(realm, id) || own.excluded.has_group(realm, id))
     }
 
-    /// Whether tokens of a client carry a fine-grained permission that the actor lacks.
-    pub(crate) fn is_guarded_client(&self, realm: &RealmView, id: &ClientUuid) -> bool {
-        self.guarded(realm).is_some_and(|own| own.admitted.clients.contains(id))
-    }
-
     /// Whether another user may have a fine-grained permission that the actor lacks.
     pub(super) fn is_guarded_user(&self, realm: &RealmView, record: &UserRecord) -> bool {
         let (Some(Guarded { admitted, .. }), Some(delegation)) = (self.guarded(realm), &self.delegation)
@@ -140,7 +143,7 @@ impl Actor {
             && (admitted.users.contains(&record.user.id)
                 || record.groups.iter().any(is_extra_group)
                 || authz::held_roles(realm, record).iter().any(is_extra_role)
-                || !self.advantages(realm, record).is_empty())
+                || !self.advantages(realm, record, None).is_empty())
     }
 
     /// The users whom the policies of a permission name that the actor lacks.
@@ -150,7 +153,8 @@ impl Actor {
 
     /// Whether a user's name or address decides on a fine-grained permission that the actor lacks.
     pub(crate) fn has_guarded_claims(&self, realm: &RealmView) -> bool {
-        self.guarded(realm).is_some_and(|own| own.admitted.has_claims || own.excluded.has_claims)
+        self.guarded(realm)
+            .is_some_and(|own| NAME_CLAIMS.iter().chain(&["sub"]).any(|claim| own.tests(claim)))
     }
 
     /// Refuses client scopes that decide on a fine-grained permission that the actor lacks, unless every new client has them.
@@ -169,49 +173,6 @@ impl Actor {
             return Err(Error::Denied("a client scope decides on admin permissions that the caller lacks"));
         }
         Ok(())
-    }
-
-    /// Refuses a new or changed user, even the actor's own, who would gain a fine-grained permission that the actor lacks.
-    pub(crate) fn require_no_gain(
-        &self,
-        realm: &RealmView,
-        before: Option<&UserRecord>,
-        after: &UserRecord,
-    ) -> Result<(), Error> {
-        let held = before.map(|record| self.advantages(realm, record)).unwrap_or_default();
-        if self.advantages(realm, after).iter().all(|permission| held.contains(permission)) {
-            return Ok(());
-        }
-        Err(Error::Denied("the user would gain admin permissions that the caller lacks"))
-    }
-
-    /// Evaluates the permissions that the actor lacks for another user, and returns those that the user has.
-    fn advantages(&self, realm: &RealmView, record: &UserRecord) -> Vec<&PolicyId> {
-        let (Some(guarded), Some(own)) = (self.guarded(realm), &self.delegation) else { return Vec::new() };
-        let grants = own.grants.of_other(realm, record, &own.principal);
-        let delegation = Delegation { grants, principal: own.principal.clone(), guarded: OnceLock::new() };
-        let other =
-            Self { roles: AdminRoles::default(), delegation: Some(Arc::new(delegation)), ..self.clone() };
-        let set = own.grants.policies();
-        // An exception for one administrator formally grants to all other users. Only administrators among them count.
-        let is_administrator =
-            authz::held_roles(realm, record).iter().any(|role| self.is_admin_role(&role.id));
-        let counts = |permission: &Policy| {
-            is_administrator
-                || !Guarded::of(set, [permission].into_iter())
-                    .excluded
-                    .users
-                    .contains(&own.principal.user.user.id)
-        };
-        guarded
-            .lacking
-            .iter()
-            .filter(|id| {
-                set.policy(id).is_some_and(|permission| {
-                    counts(permission) && other.holds_permission(realm, set, permission)
-                })
-            })
-            .collect()
     }
 
     /// Whether the actor would gain access to the members of `group` if they were members of `other` instead, or of no

@@ -75,13 +75,23 @@ async fn unlock(cx: Context) -> Result<Reply, Error> {
 
 async fn unlock_all(cx: Context) -> Result<Reply, Error> {
     let page = Page::new("Unlock all", "Unlock all users of this realm?").crumb(cx.link("Users", "users"));
+    let (rest, done) = if cx.actor.has(Permission::ManageRealm) {
+        ("", "All users are unlocked.")
+    } else {
+        (
+            " Users with permissions that you lack keep theirs.",
+            "All users are unlocked, except those with permissions that you lack.",
+        )
+    };
     let form = Form::action("Unlock all users")
-        .consequence("Every count of failed sign-ins starts again at 0, also for accounts under attack.")
+        .consequence(format!(
+            "Every count of failed sign-ins starts again at 0, also for accounts under attack.{rest}"
+        ))
         .consequence(STAYS_DISABLED)
         .cancel(cx.link("Cancel", "users"));
     form.serve(&cx, page, async |_| {
         cx.core.admin().clear_login_failures(&cx.actor, &cx.realm, None).await?;
-        Ok(cx.done("users", "All users are unlocked."))
+        Ok(cx.done("users", done))
     })
     .await
 }

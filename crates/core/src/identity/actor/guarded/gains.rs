@@ -1,0 +1,130 @@
+//! Evaluates the fine-grained permissions that an actor lacks for the users and clients that the actor could act through.
+//!
+//! Negative and regex policies grant to entities that they do not name, so these can only be found by evaluation.
+
+use std::sync::{Arc, OnceLock};
+
+use keyraft_model::{Client, PolicyId, authorization::Policy};
+
+use super::Guarded;
+use crate::{
+    Error, RealmView, UserRecord,
+    authorization::requester::CLIENT_CLAIM,
+    identity::actor::{Actor, delegation::Delegation},
+    realm::{admin_roles::AdminRoles, authz},
+};
+
+impl Actor {
+    /// Whether tokens of a client, for the actor or for its service `account`, carry a fine-grained permission that the
+    /// actor lacks.
+    pub(crate) fn is_guarded_client(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        account: Option<&UserRecord>,
+    ) -> bool {
+        let Some(guarded) = self.guarded(realm) else { return false };
+        let gains = |user: &UserRecord| {
+            let held = self.advantages(realm, user, None);
+            self.advantages(realm, user, Some(client)).iter().any(|permission| !held.contains(permission))
+        };
+        guarded.admitted.clients.contains(&client.id)
+            || (guarded.tests(CLIENT_CLAIM) && self.own_user(realm).into_iter().chain(account).any(gains))
+    }
+
+    /// Refuses a new or changed client that [`Self::is_guarded_client`] would close to the actor.
+    pub(crate) fn require_unguarded_client(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        account: Option<&UserRecord>,
+    ) -> Result<(), Error> {
+        if self.is_guarded_client(realm, client, account) {
+            return Err(Error::Denied("the client would carry admin permissions that the caller lacks"));
+        }
+        Ok(())
+    }
+
+    /// Refuses to let the actor choose these claims, for themselves or for a `new` user, if some value could gain a
+    /// fine-grained permission that the actor lacks.
+    pub(crate) fn require_no_gain_by_claims(
+        &self,
+        realm: &RealmView,
+        new: Option<&UserRecord>,
+        claims: &[&str],
+    ) -> Result<(), Error> {
+        let (Some(guarded), Some(own)) = (self.guarded(realm), &self.delegation) else { return Ok(()) };
+        let set = own.grants.policies();
+        let tests_one = |permission: &&Policy| {
+            let named = Guarded::of(set, [*permission].into_iter());
+            claims.iter().any(|claim| named.tests(claim))
+        };
+        let testing: Vec<_> =
+            guarded.lacking.iter().filter_map(|id| set.policy(id)).filter(tests_one).collect();
+        for user in self.own_user(realm).into_iter().chain(new) {
+            let grants = own.grants.of_other(realm, user, &own.principal, None);
+            if testing.iter().any(|permission| grants.could_satisfy(realm, permission, claims)) {
+                return Err(Error::Denied(
+                    "a chosen name could gain admin permissions that the caller lacks",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a new or changed user, even the actor's own, who would gain a fine-grained permission that the actor lacks.
+    pub(crate) fn require_no_gain(
+        &self,
+        realm: &RealmView,
+        before: Option<&UserRecord>,
+        after: &UserRecord,
+    ) -> Result<(), Error> {
+        let held = before.map(|record| self.advantages(realm, record, None)).unwrap_or_default();
+        if self.advantages(realm, after, None).iter().all(|permission| held.contains(permission)) {
+            return Ok(());
+        }
+        Err(Error::Denied("the user would gain admin permissions that the caller lacks"))
+    }
+
+    /// Evaluates the permissions that the actor lacks for another user, and returns those that the user has.
+    ///
+    /// The user comes through `client`, or else through the actor's.
+    pub(super) fn advantages(
+        &self,
+        realm: &RealmView,
+        record: &UserRecord,
+        client: Option<&Client>,
+    ) -> Vec<&PolicyId> {
+        let (Some(guarded), Some(own)) = (self.guarded(realm), &self.delegation) else { return Vec::new() };
+        let grants = own.grants.of_other(realm, record, &own.principal, client);
+        let delegation = Delegation { grants, principal: own.principal.clone(), guarded: OnceLock::new() };
+        let other =
+            Self { roles: AdminRoles::default(), delegation: Some(Arc::new(delegation)), ..self.clone() };
+        let set = own.grants.policies();
+        // An exception for one administrator formally grants to all other users. Only administrators among them count.
+        let is_administrator =
+            authz::held_roles(realm, record).iter().any(|role| self.is_admin_role(&role.id));
+        let counts = |permission: &Policy| {
+            is_administrator
+                || !Guarded::of(set, [permission].into_iter())
+                    .excluded
+                    .users
+                    .contains(&own.principal.user.user.id)
+        };
+        guarded
+            .lacking
+            .iter()
+            .filter(|id| {
+                set.policy(id).is_some_and(|permission| {
+                    counts(permission) && other.holds_permission(realm, set, permission)
+                })
+            })
+            .collect()
+    }
+
+    /// The actor's own account, if it is in this realm.
+    fn own_user(&self, realm: &RealmView) -> Option<&UserRecord> {
+        let principal = &self.delegation.as_ref()?.principal;
+        (principal.realm.id == realm.id).then_some(&*principal.user)
+    }
+}
