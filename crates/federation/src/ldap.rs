@@ -40,7 +40,7 @@ pub enum LdapError {
         /// The diagnostic message.
         message: String,
     },
-    /// The directory's password policy refuses a new password. The text is the server's diagnostic message.
+    /// The directory refuses a new password, usually by its policy. The text is the server's diagnostic message.
     #[error("the directory refused the password: {0}")]
     PasswordRefused(String),
     /// A name, a filter or an entry is malformed or exceeds a limit.

@@ -147,12 +147,15 @@ impl LdapProvider {
             Editor::Admin => self.users.reset_password(entry, password).await,
         };
         result.map_err(|error| match error {
-            LdapError::PasswordRefused(reason) => {
-                tracing::info!(provider = %self.component.id, reason, "the directory refused a password");
-                Error::Password(Violation::generic())
-            }
+            LdapError::PasswordRefused(reason) => self.password_refused(&reason),
             other => other.into(),
         })
+    }
+
+    /// Logs the directory's reason for refusing a password, and returns the error for the caller.
+    pub(super) fn password_refused(&self, reason: &str) -> Error {
+        tracing::info!(provider = %self.component.id, reason, "the directory refused a password");
+        Error::Password(Violation::generic())
     }
 }
 

@@ -22,7 +22,6 @@ use crate::{
         federation,
         federation::{EditMode, LDAP_ID, Provider},
         user_profile,
-        user_profile::Editor,
     },
     representation::merge::invalid,
 };
@@ -57,7 +56,8 @@ pub(crate) fn read_only() -> Error {
 impl Core {
     /// Creates a new user's entry in the first provider with `syncRegistrations`, and links the user to it.
     ///
-    /// Returns `None` if the user stays local. The user's id may change.
+    /// Returns `None` if the user stays local. The user's id may change, and they are disabled if Active Directory
+    /// leaves their account so.
     ///
     /// # Errors
     /// [`Error::Conflict`] if a directory has the username or email address; [`Error::Password`]; [`Error::Invalid`].
@@ -76,16 +76,17 @@ impl Core {
             return Ok(None);
         };
         let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(None) };
-        let entry = provider.users.create(user).await.map_err(|error| refused(error, user))?;
-        let new = NewEntry { provider, entry };
-        if let Some(password) = password
-            && let Err(error) = new.provider.set_password(&new.entry, password, Editor::Admin).await
-        {
-            new.undo(realm).await;
-            return Err(error);
-        }
-        new.provider.link(&new.entry, user);
-        Ok(Some(new))
+        let created = match password {
+            Some(password) => provider.users.create_with_password(user, password).await,
+            None => provider.users.create(user).await,
+        };
+        let entry = created.map_err(|error| match error {
+            LdapError::PasswordRefused(reason) => provider.password_refused(&reason),
+            other => refused(other, user),
+        })?;
+        user.enabled &= !provider.users.lacks_password(&entry);
+        provider.link(&entry, user);
+        Ok(Some(NewEntry { provider, entry }))
     }
 
     /// Passes on the result of storing a new user, and deletes their entry if they were not stored.
@@ -238,6 +239,14 @@ fn refused(error: LdapError, user: &User) -> Error {
         LdapError::Result { code, .. } if REFUSALS.contains(&code) => {
             tracing::warn!(%error, user = %user.id, "the directory refused to write an entry");
             invalid("federationLink", format!("The directory refused the change (LDAP result {code})"))
+        }
+        LdapError::PasswordRefused(_) => {
+            tracing::warn!(%error, user = %user.id, "failed to enable an Active Directory account");
+            invalid(
+                "enabled",
+                "The Active Directory account has no password, and the directory refused to set one. That needs \
+                 TLS and the permission to reset passwords.",
+            )
         }
         other => other.into(),
     }

@@ -106,20 +106,36 @@ impl AccountControl {
         // Such an account has no password yet.
         let is_new = has(entry, CONTROL, PASSWD_NOTREQD);
         match (must_change(before), must_change(after)) {
-            (false, true) if !is_forced => changes.push(replace(PASSWORD_SET, "0")),
+            (false, true) if !is_forced => changes.push(Self::force_change()),
             (true, false) if is_forced && !is_new => changes.push(replace(PASSWORD_SET, "-1")),
             _ => {}
         }
         changes
     }
 
-    /// The change that enables or disables an account, if it needs one.
+    /// Whether a domain account is still as the server creates it: disabled, without a password and requiring none.
+    pub(super) fn lacks_password(&self, entry: &Entry) -> bool {
+        self.kind == Kind::Domain
+            && self.is_disabled(entry)
+            && has(entry, CONTROL, PASSWD_NOTREQD)
+            && number(entry, PASSWORD_SET) == Some(0)
+    }
+
+    /// The change that demands a new password.
+    pub(super) fn force_change() -> Change {
+        replace(PASSWORD_SET, "0")
+    }
+
+    /// The change that enables or disables an account, if it needs one. An account that lacks a password must get one first.
     pub(super) fn set_enabled(&self, entry: &Entry, enabled: bool) -> Option<Change> {
         if self.is_disabled(entry) != enabled {
             return None;
         }
         match self.kind {
-            Kind::Domain => Some(replace(CONTROL, &(number(entry, CONTROL)? ^ ACCOUNTDISABLE).to_string())),
+            Kind::Domain => {
+                let cleared = if enabled && self.lacks_password(entry) { PASSWD_NOTREQD } else { 0 };
+                Some(replace(CONTROL, &((number(entry, CONTROL)? ^ ACCOUNTDISABLE) & !cleared).to_string()))
+            }
             // AD LDS refuses to enable an account that has no password.
             Kind::Lds if enabled && number(entry, PASSWORD_SET).is_none_or(|time| time == 0) => None,
             Kind::Lds => Some(replace(LDS_DISABLED, if enabled { "FALSE" } else { "TRUE" })),

@@ -1,6 +1,6 @@
 //! Checks and sets the passwords of users.
 
-use keyraft_crypto::Secret;
+use keyraft_crypto::{Secret, random};
 use ldap3_proto::{
     control::LdapControl,
     proto::{LdapOp, LdapPasswordModifyRequest},
@@ -11,7 +11,7 @@ use super::{
     account::{AccountControl, is_expiry},
     schema::PasswordChange,
 };
-use crate::ldap::{Change, LdapError, code, directory::modification, message::Request};
+use crate::ldap::{Change, Dn, LdapError, code, directory::modification, message::Request};
 
 /// `LDAP_SERVER_POLICY_HINTS_DEPRECATED_OID`, which every version since Windows Server 2008 R2 accepts.
 const POLICY_HINTS: &str = "1.2.840.113556.1.4.2066";
@@ -80,6 +80,21 @@ impl Users {
         self.write_password(entry, password, None).await
     }
 
+    /// Gives a domain account a password that nobody knows, and that must be changed.
+    ///
+    /// Prevents sign-in with an empty password, which the domain accepts for an enabled account that requires none.
+    pub(super) async fn set_random_password(&self, dn: &Dn) -> Result<(), LdapError> {
+        // The complexity rule wants several kinds of characters, and no part of the user's names of three or more.
+        let pairs: Vec<_> = (0..16).map(|_| random::alphanumeric(2)).collect();
+        let password = format!("aA!1!{}", pairs.join("!"));
+        match self.directory.modify(dn, vec![unicode_pwd(&password), AccountControl::force_change()]).await {
+            Err(LdapError::Result { code, message }) if !matches!(code, code::BUSY | code::UNAVAILABLE) => {
+                Err(LdapError::PasswordRefused(message))
+            }
+            result => result,
+        }
+    }
+
     async fn write_password(
         &self,
         entry: &UserEntry,
@@ -95,10 +110,7 @@ impl Users {
             modification(dn, vec![Change::Replace(attribute.to_owned(), vec![value])])
         };
         let request = match self.schema.password_change {
-            PasswordChange::UnicodePwd => replace(
-                "unicodePwd",
-                format!("\"{password}\"").encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            ),
+            PasswordChange::UnicodePwd => modification(dn, vec![unicode_pwd(password)]),
             PasswordChange::Extended => {
                 let (user_identity, new_password) = (Some(dn.to_string()), Some(password.to_owned()));
                 let change = LdapPasswordModifyRequest { user_identity, old_password: None, new_password };
@@ -118,6 +130,11 @@ impl Users {
         }
         Ok(())
     }
+}
+
+fn unicode_pwd(password: &str) -> Change {
+    let value = format!("\"{password}\"").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    Change::Replace("unicodePwd".to_owned(), vec![value])
 }
 
 fn names_scheme(password: &str) -> bool {

@@ -1,5 +1,6 @@
 //! Creates and changes the entries of users.
 
+use keyraft_crypto::Secret;
 use keyraft_model::User;
 
 use super::{
@@ -12,11 +13,31 @@ use crate::ldap::{Change, Dn, LdapError, Search, code, entry::text};
 const RDN_SUFFIXES: [&str; 4] = ["0", "1", "2", "3"];
 
 impl Users {
-    /// Creates the entry of a user.
+    /// Creates the entry of a user who has no password.
+    ///
+    /// An enabled Active Directory account gets a random one. If the server refuses that, the account stays disabled; see
+    /// [`Users::lacks_password`].
     ///
     /// # Errors
     /// [`LdapError`], with result 68 if the name is taken.
     pub async fn create(&self, user: &User) -> Result<UserEntry, LdapError> {
+        self.add(user, None).await
+    }
+
+    /// Creates the entry of a user, and sets their first password as an administrator would.
+    ///
+    /// # Errors
+    /// As for [`Users::create`] and [`Users::reset_password`]. No entry is left behind.
+    pub async fn create_with_password(&self, user: &User, password: &Secret) -> Result<UserEntry, LdapError> {
+        self.add(user, Some(password)).await
+    }
+
+    /// Whether an entry is a disabled Active Directory account that cannot be enabled before it has a password.
+    pub fn lacks_password(&self, entry: &UserEntry) -> bool {
+        self.mappers.account.as_ref().is_some_and(|account| account.lacks_password(&entry.entry))
+    }
+
+    async fn add(&self, user: &User, password: Option<&Secret>) -> Result<UserEntry, LdapError> {
         let schema = &self.schema;
         schema.require_writable()?;
         let mut values = self.mappers.for_new_entry(user)?;
@@ -32,7 +53,7 @@ impl Users {
             .ok_or_else(|| LdapError::Invalid(format!("no mapper gives {} a value", schema.rdn)))?;
         let dn = schema.parent.child(&schema.rdn, name);
         self.directory.add(&dn, values).await?;
-        let created = self.activate(&dn, user).await;
+        let created = self.activate(&dn, user, password).await;
         // An entry that is left behind would block the name.
         if created.is_err()
             && let Err(error) = self.directory.delete(&dn).await
@@ -45,7 +66,8 @@ impl Users {
     /// Writes the changes of writable mappers and of the account state, renames the entry if needed, and returns it.
     ///
     /// # Errors
-    /// [`LdapError`], with result 68 if the new name is taken.
+    /// [`LdapError`], with result 68 if the new name is taken. [`LdapError::PasswordRefused`] if an account that
+    /// lacks a password is enabled, and the server refuses to set a random one.
     pub async fn update(
         &self,
         entry: &UserEntry,
@@ -59,7 +81,11 @@ impl Users {
             && !account.changed(before, after).is_empty()
         {
             // The other flags of the account must not be overwritten with stale values.
-            changes = account.changes(&self.reload(old).await?.entry, before, after);
+            let current = self.reload(old).await?.entry;
+            if after.enabled && !before.enabled && account.lacks_password(&current) {
+                self.set_random_password(old).await?;
+            }
+            changes = account.changes(&current, before, after);
         }
         if values.is_empty() && changes.is_empty() {
             return Ok(entry.clone());
@@ -86,9 +112,31 @@ impl Users {
         self.parse(found.pop().ok_or_else(|| LdapError::Invalid(format!("{dn} cannot be read")))?)
     }
 
-    /// Gives a new entry the state of its user. Active Directory creates accounts disabled.
-    async fn activate(&self, dn: &Dn, user: &User) -> Result<UserEntry, LdapError> {
-        let created = self.reload(dn).await?;
+    /// Gives a new entry the password and the state of its user. Active Directory creates accounts disabled.
+    async fn activate(
+        &self,
+        dn: &Dn,
+        user: &User,
+        password: Option<&Secret>,
+    ) -> Result<UserEntry, LdapError> {
+        let mut created = self.reload(dn).await?;
+        if let Some(password) = password {
+            self.reset_password(&created, password).await?;
+            created = self.reload(dn).await?;
+        } else if user.enabled && self.lacks_password(&created) {
+            match self.set_random_password(dn).await {
+                Err(LdapError::PasswordRefused(reason)) => {
+                    tracing::warn!(
+                        %dn,
+                        reason,
+                        "new Active Directory account stays disabled: setting its password needs TLS and the \
+                         permission to reset passwords"
+                    );
+                    return Ok(created);
+                }
+                result => result?,
+            }
+        }
         let account = self.mappers.account.as_ref();
         let Some(change) = account.and_then(|account| account.set_enabled(&created.entry, user.enabled))
         else {
