@@ -43,6 +43,7 @@ async fn signed_saml_response_is_refused_for_each_fault_and_consumes_nothing() -
         ("NotBefore=\"20", "NotBefore=\"21", TIMEOUT),
         ("</saml:Conditions>", format!("{another}</saml:Conditions>").as_str(), TIMEOUT),
         ("</saml:Conditions>", "<saml:Condition/></saml:Conditions>", TIMEOUT),
+        ("</saml:Conditions>", r#"<saml:ProxyRestriction Count="0"/></saml:Conditions>"#, TIMEOUT),
     ] {
         assert!(valid.contains(old), "{old}");
         let response = broker.idp.keys.sign(&valid.replacen(old, new, 1))?;
@@ -145,5 +146,36 @@ async fn failed_saml_status_shows_the_login_page_and_a_timeout_is_retried_once()
     let retried = Message::of(&fail(&mut agent, &request, "authentication_expired").await?)?;
     assert_ne!(retried.id(), request.id());
     assert_page(&fail(&mut agent, &retried, "authentication_expired").await?, 200, "Unexpected error");
+    Ok(())
+}
+
+#[tokio::test]
+async fn saml_redirect_with_an_encoded_parameter_name_uses_only_the_signed_message() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("saml-encoded-name", json!({})).await?;
+    let broker = Broker::open(&realm, json!({}), json!({})).await?;
+    broker.linked_person("alice").await?;
+    let mallory = broker.linked_person("mallory").await?;
+    let encoded = |query: &str| query.replace("SAMLResponse=", "SAML%52esponse=");
+
+    for (is_signed_encoded, is_signed_first) in [(false, true), (false, false), (true, true), (true, false)] {
+        let (mut agent, request) = broker.request(&[]).await?;
+        let (state, keys) = (request.relay_state.as_deref(), Some(&broker.idp.keys));
+        let signed = redirect_url("", &broker.response(&request, "mallory"), state, keys)?.split_off(1);
+        let forged = redirect_url("", &broker.response(&request, "alice"), None, None)?.split_off(1);
+        let mut parts =
+            if is_signed_encoded { [encoded(&signed), forged] } else { [signed, encoded(&forged)] };
+        if !is_signed_first {
+            parts.reverse();
+        }
+
+        let answer = agent.open(&format!("{}?{}", broker.idp.endpoint, parts.join("&"))).await?;
+
+        if is_signed_encoded {
+            assert_page(&answer, 400, SIGNATURE);
+        } else {
+            assert_eq!(broker.id_claims(&answer).await?["sub"], mallory.id);
+        }
+    }
     Ok(())
 }

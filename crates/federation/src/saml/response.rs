@@ -211,8 +211,11 @@ fn check_conditions(assertion: &Assertion, expected: Expected<'_>) -> Result<(),
     {
         return refuse(format!("the Audience is {}, not {:?}", quoted(&unmet.join(" ")), expected.entity_id));
     }
-    // Keycloak accepts `ProxyRestriction`, which limits only what is issued on the basis of the assertion.
-    match conditions.others.iter().find(|name| *name != "ProxyRestriction") {
+    match conditions.others.first() {
+        // Prevents passing on an identity against the provider's will: the session would serve every client of the realm.
+        Some(name) if name == "ProxyRestriction" => {
+            refuse("the assertion has a ProxyRestriction, which a broker cannot keep".to_owned())
+        }
         Some(name) => refuse(format!("the condition {} is not understood", quoted(name))),
         None => Ok(()),
     }

@@ -102,7 +102,7 @@ fn saml_response_fails_exactly_the_check_of_its_fault() {
         (|r| conditions(r).audience_restrictions.push(vec![ENDPOINT.into()]), None),
         (|r| conditions(r).audience_restrictions.push(vec!["other".into()]), Some(Check::Conditions)),
         (|r| assertion(r).conditions = None, Some(Check::Conditions)),
-        (|r| conditions(r).others.push("ProxyRestriction".into()), None),
+        (|r| conditions(r).others.push("ProxyRestriction".into()), Some(Check::Conditions)),
         (|r| conditions(r).others.push("Condition".into()), Some(Check::Conditions)),
     ];
     for (number, (change, check)) in cases.into_iter().enumerate() {
