@@ -10,7 +10,7 @@ use crate::{
     console::agent::Console,
     eligibility::{admin, password_grant},
     in_process,
-    shop::{Reply, Shop, reply},
+    shop::{Reply, Shop, claims, reply},
 };
 
 const UMA: (&str, &str) = ("grant_type", "urn:ietf:params:oauth:grant-type:uma-ticket");
@@ -149,5 +149,73 @@ async fn policies_take_group_clock_and_subject_from_the_server() -> Result<()> {
     let form = [UMA, ("audience", "api"), ("permission", "own")];
     assert_eq!(api.token(&form).await?.status, 200);
     assert_eq!(api.token(&[&form[..], &[("subject_token", &"a".repeat(5_000))]].concat()).await?.status, 400);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_claimed_name_stands_for_no_other_group_of_that_name() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let groups =
+        ["staff", "partners"].map(|name| json!({ "name": name, "subGroups": [{ "name": "sales" }] }));
+    let realm = keyraft.realm("advisory", json!({ "groups": groups })).await?;
+    let policies = json!([
+        { "name": "staff", "type": "group", "config": { "groups": r#"[{"path":"/staff/sales"}]"#, "groupsClaim": "teams" } },
+        { "name": "read", "type": "resource", "config": { "resources": r#"["leads"]"#, "applyPolicies": r#"["staff"]"# } },
+    ]);
+    server(&realm, "api", json!({ "resources": [{ "name": "leads" }], "policies": policies })).await?;
+    let client = async |name: &str, kind: &str| {
+        let config = json!({ "claim.name": "teams", "claim.value": "sales", "full.path": "false", "access.token.claim": "true" });
+        let mapper = json!({ "name": "teams", "protocol": "openid-connect", "protocolMapper": kind, "config": config });
+        Shop::open_with(&realm, name, json!({ "protocolMappers": [mapper] })).await
+    };
+    let stored = client("stored", "oidc-group-membership-mapper").await?;
+    let fixed = client("fixed", "oidc-hardcoded-claim-mapper").await?;
+
+    for (name, shop, groups, status) in [
+        ("alice", &stored, json!(["/staff/sales"]), 200),
+        ("bob", &stored, json!(["/partners/sales"]), 403),
+        ("carol", &stored, json!(["/partners/sales", "/staff/sales"]), 200),
+        ("dave", &fixed, json!([]), 200),
+    ] {
+        let tokens =
+            password_grant(shop, &realm.person_with(name, json!({ "groups": groups })).await?, "openid")
+                .await?;
+        let token = tokens.text("access_token")?;
+        assert!(claims(token)?["teams"].to_string().contains(r#""sales""#), "{name}");
+        assert_eq!(decision(&realm, token, "leads", &[]).await?, status, "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_unverified_token_does_not_decide_who_reads_a_uma_error() -> Result<()> {
+    const ORIGIN: &str = "https://app.test";
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("advisory", json!({})).await?;
+    server(&realm, "api", json!({ "policyEnforcementMode": "DISABLED", "resources": [{ "name": "leads" }] }))
+        .await?;
+    let alice = realm.person("alice").await?;
+    let ask = async |token: &str| {
+        let request =
+            keyraft.http().post(realm.endpoint("token")).header("origin", ORIGIN).bearer_auth(token);
+        let answer = request.form(&[UMA, ("audience", "api")]).send().await?;
+        let (status, is_readable) =
+            (answer.status().as_u16(), answer.headers().contains_key("access-control-allow-origin"));
+        anyhow::Ok((status, is_readable, answer.text().await?))
+    };
+
+    let mut errors = Vec::new();
+    for (name, origin, expected) in
+        [("allowing", ORIGIN, (200, true)), ("other", "https://other.test", (403, false))]
+    {
+        let shop = Shop::open_with(&realm, name, json!({ "webOrigins": [origin] })).await?;
+        let tokens = password_grant(&shop, &alice, "openid").await?;
+        let token = tokens.text("access_token")?;
+        let (status, is_readable, body) = ask(token).await?;
+        assert_eq!((status, is_readable), expected, "{body}");
+        errors.push(ask(&format!("{token}AAAA")).await?);
+    }
+    assert!(matches!(errors[0].0, 400 | 401), "{errors:?}");
+    assert_eq!(errors[0], errors[1]);
     Ok(())
 }

@@ -97,6 +97,13 @@ impl Evaluator<'_> {
         let claimed = claim.and_then(|claim| requester.claims.get(claim)).filter(|values| !values.is_empty());
         let memberships = claimed.unwrap_or(&requester.group_paths);
         self.budget.count(groups.len() * memberships.len().max(1));
+        // Prevents access through another group of the same name, which a claim without paths cannot tell apart.
+        let means_namesake = |group: &GroupRef| {
+            realm.membership_path(&group.id).is_some_and(|own| {
+                let has_same_name = |held: &String| held.rsplit('/').next() == own.rsplit('/').next();
+                !requester.group_paths.contains(&own) && requester.group_paths.iter().any(has_same_name)
+            })
+        };
         let is_member = groups.iter().any(|group| {
             let known = if claimed.is_some() {
                 realm.group(&group.id).map(|(name, path)| (Some(name), path))
@@ -106,8 +113,8 @@ impl Evaluator<'_> {
             let Some((name, path)) = known else { return false };
             memberships.iter().any(|held| {
                 let is_below = held.strip_prefix(&path).is_some_and(|rest| rest.starts_with('/'));
-                *held == path || name.as_ref() == Some(held) || (group.extend_children && is_below)
-            })
+                *held == path || (group.extend_children && is_below)
+            }) || (name.is_some_and(|name| memberships.contains(&name)) && !means_namesake(group))
         });
         if is_member {
             Verdict::grant("The requester is a member of one of the groups.")
