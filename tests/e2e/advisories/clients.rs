@@ -2,13 +2,15 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::Realm;
+use keyraft_harness::{CibaChannel, Keyraft, Realm};
 use serde_json::{Value, json};
 
 use super::token_of;
 use crate::{
+    ciba,
     client_policies::enforce,
-    eligibility::{admin, password_grant, put},
+    console::administrator,
+    eligibility::{admin, call, password_grant, put},
     in_process,
     shop::{Shop, reply},
 };
@@ -103,5 +105,71 @@ async fn a_registrant_gains_no_mapper_type_or_default_role() -> Result<()> {
             reply(keyraft.http().post(&url).header("authorization", header).json(&json!({}))).await?;
         assert!(matches!(refused.status, 401 | 403), "{header}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_group_of_the_same_name_exempts_from_no_policy() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let below = json!([{ "id": "namesake", "name": "trusted" }, { "id": "unique", "name": "vendors" }]);
+    let groups = json!([{ "name": "trusted" }, { "name": "guests", "subGroups": below }]);
+    let realm = keyraft.realm("advisory", json!({ "groups": groups })).await?;
+    let (shop, maker) =
+        (Shop::open(&realm, "shop").await?, administrator(&realm, "maker", &["manage-clients"]).await?);
+    for group in ["namesake", "unique"] {
+        put(&realm, &format!("/users/{}/groups/{group}", maker.id), json!({})).await?;
+    }
+    let tokens = password_grant(&shop, &maker, "openid").await?;
+    enforce(&realm, "reject-request", json!({})).await?;
+    let mut policies = keyraft.read(&realm.path("/client-policies/policies")).await?;
+
+    for (name, is_negative, status) in
+        [("trusted", true, 400), ("trusted", false, 400), ("vendors", true, 201)]
+    {
+        let configuration = json!({ "groups": [name], "is-negative-logic": is_negative });
+        policies["policies"][0]["conditions"] =
+            json!([{ "condition": "client-updater-source-groups", "configuration": configuration }]);
+        put(&realm, "/client-policies/policies", policies.clone()).await?;
+        let made = call(
+            &realm,
+            tokens.text("access_token")?,
+            Method::POST,
+            "/clients",
+            json!({ "clientId": "new" }),
+        )
+        .await?;
+        assert_eq!(made.status, status, "{configuration}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_registered_client_gets_no_ciba_ping_in_an_unlisted_network() -> Result<()> {
+    let channel = CibaChannel::start().await?;
+    let option = format!(
+        "--spi-ciba-auth-channel-ciba-http-auth-channel-http-authentication-channel-uri={}",
+        channel.url()
+    );
+    // Loopback stands in for a private network: `start-dev` allows it only for an administrator's URLs.
+    let settings = [("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.2")];
+    let keyraft =
+        Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev", &option], &settings).await?;
+    let realm = keyraft.realm("advisory", json!({})).await?;
+    realm.person("alice").await?;
+    let attributes = json!({
+        "oidc.ciba.grant.enabled": "true", "ciba.backchannel.token.delivery.mode": "ping",
+        "ciba.backchannel.client.notification.endpoint": channel.ping_url(),
+    });
+    let shop = Shop::open_with(&realm, "till", json!({ "attributes": attributes })).await?;
+    let approve = async || {
+        ciba::ask(&shop, &[("client_notification_token", "n0tify")]).await?;
+        let status = channel.take()?.approve(&keyraft, realm.name()).await?;
+        anyhow::Ok((status, channel.take().is_ok()))
+    };
+
+    assert_eq!(approve().await?, (200, true));
+    let path = realm.path(&format!("/clients/{}/registration-access-token", shop.uuid));
+    keyraft.admin(Method::POST, &path, None).await?;
+    assert_eq!(approve().await?, (400, false));
     Ok(())
 }

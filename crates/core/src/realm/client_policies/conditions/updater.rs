@@ -18,7 +18,10 @@ pub(super) const CONTEXT: Row = Row::with("client-updater-context", |config| {
 .settings(settings![UPDATE_CLIENT_SOURCE, NEGATIVE_LOGIC]);
 
 pub(super) const GROUPS: Row = Row::with("client-updater-source-groups", |config| {
-    Ok(Box::new(Caller::Groups(config.list(GROUP_NAMES.key)?)))
+    Ok(Box::new(Caller::Groups {
+        names: config.list(GROUP_NAMES.key)?,
+        exempts: config.flag(NEGATIVE_LOGIC)?,
+    }))
 })
 .help("Matches by the groups of the user who creates or updates a client.")
 .settings(settings![GROUP_NAMES, NEGATIVE_LOGIC]);
@@ -33,7 +36,11 @@ pub(super) const ROLES: Row = Row::with("client-updater-source-roles", |config| 
 #[derive(Debug)]
 enum Caller {
     Sources(Vec<String>),
-    Groups(Vec<String>),
+    Groups {
+        names: Vec<String>,
+        /// Whether members are exempt from the policy, by negative logic.
+        exempts: bool,
+    },
     Roles(Vec<String>),
 }
 
@@ -41,7 +48,12 @@ impl Condition for Caller {
     fn vote(&self, cx: &Context<'_>) -> Vote {
         let is_met = cx.updater().map(|updater| match self {
             Self::Sources(names) => names.iter().any(|name| name == updater.source),
-            Self::Groups(names) => names.iter().any(|name| updater.groups.contains(name)),
+            Self::Groups { names, exempts } => {
+                // Prevents evading a policy through another group of the same name: an ambiguous name exempts nobody.
+                let is_ambiguous =
+                    |name: &str| cx.realm.groups.iter().filter(|group| group.name == name).nth(1).is_some();
+                names.iter().any(|name| updater.groups.contains(name) && !(*exempts && is_ambiguous(name)))
+            }
             Self::Roles(names) => names.iter().any(|name| updater.roles.contains(name)),
         });
         is_met.into()
@@ -50,7 +62,7 @@ impl Condition for Caller {
     fn roles(&self) -> &[String] {
         match self {
             Self::Roles(names) => names,
-            Self::Sources(_) | Self::Groups(_) => &[],
+            Self::Sources(_) | Self::Groups { .. } => &[],
         }
     }
 }
