@@ -45,7 +45,7 @@ impl BrowserRequest {
             cookies: self.cookies(),
             origin: self.origin.clone(),
             locales: Locales::read(&self.headers, &self.query),
-            headers: HeaderLines::read(&self.realm, &self.headers),
+            headers: HeaderLines::read(&self.realm, &self.headers, self.origin.is_peer_trusted),
             authorization: crate::authenticators::spnego::authorization(&self.headers),
         }
     }

@@ -52,7 +52,7 @@ impl RealmRequest {
         Browser {
             cookies: CookieJar::read(&self.headers, &self.origin, &self.realm.settings),
             locales: Locales::read(&self.headers, query),
-            headers: HeaderLines::read(&self.realm, &self.headers),
+            headers: HeaderLines::read(&self.realm, &self.headers, self.origin.is_peer_trusted),
             authorization: spnego::authorization(&self.headers),
             realm: self.realm,
             client,

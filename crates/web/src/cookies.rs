@@ -240,6 +240,7 @@ mod tests {
         let headers = [(header::COOKIE, HeaderValue::from_static(cookies))].into_iter().collect();
         let origin = RequestOrigin::from(OriginInfo {
             client_ip: [127, 0, 0, 1].into(),
+            is_peer_trusted: false,
             https,
             base: String::new(),
             backchannel: None,

@@ -128,6 +128,7 @@ impl Hostname {
         let (at, user_agent) = (time::now(), headers.get(header::USER_AGENT).cloned());
         Ok(OriginInfo {
             client_ip: proxied.client,
+            is_peer_trusted: self.trusts(peer.ip()),
             https: base.starts_with("https:"),
             base,
             backchannel,
@@ -148,11 +149,15 @@ impl Hostname {
         of_handshake: Option<ClientCertificate>,
     ) -> Option<ClientCertificate> {
         let Some(lookup) = &self.certificate_lookup else { return of_handshake };
-        self.trusted.iter().any(|range| range.contains(peer)).then(|| lookup.read(headers)).flatten()
+        self.trusts(peer).then(|| lookup.read(headers)).flatten()
+    }
+
+    fn trusts(&self, ip: IpAddr) -> bool {
+        self.trusted.iter().any(|range| range.contains(ip))
     }
 
     fn proxy_info(&self, headers: &HeaderMap, peer: IpAddr) -> ProxyInfo {
-        let trusted = |ip: IpAddr| self.trusted.iter().any(|range| range.contains(ip));
+        let trusted = |ip: IpAddr| self.trusts(ip);
         let nothing = ProxyInfo { client: peer, scheme: None, host: None, port: None, prefix: String::new() };
         if !trusted(peer) {
             return nothing;

@@ -1,16 +1,16 @@
 //! Browser logins that are restarted, cancelled or mixed with another user's.
 
 use anyhow::Result;
-use http::Method;
-use keyraft_harness::Agent;
+use http::{HeaderMap, HeaderValue, Method};
+use keyraft_harness::{Agent, Mailbox, code_now};
 use serde_json::json;
 
 use crate::{
     brokering::Broker,
     eligibility::{admin, password_grant},
-    flow_engine::{answer_all, has_code, sign_in, submit},
+    flow_engine::{answer_all, assert_page, has_code, realm_with, sign_in, submit},
     in_process,
-    shop::{REDIRECT, Shop, claims},
+    shop::{REDIRECT, Shop, claims, parameter},
 };
 
 #[tokio::test]
@@ -126,5 +126,101 @@ async fn single_sign_on_uses_a_pushed_request_once() -> Result<()> {
         format!("{}?client_id=shop&request_uri={}", realm.endpoint("auth"), pushed.text("request_uri")?);
     assert!(has_code(&agent.open(&url).await?));
     assert!(!has_code(&agent.open(&url).await?));
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_the_header_of_a_trusted_proxy_skips_the_otp() -> Result<()> {
+    let skip = "R up, R cotp(noOtpRequiredForHeaderPattern=X-Zone:_office)";
+    let force = "R up, R cotp(forceOtpForHeaderPattern=X-Zone:_office;defaultOtpOutcome=skip)";
+    for (trusted, tree, asks) in
+        [("127.0.0.1,::1", skip, false), ("10.0.0.0/8", skip, true), ("10.0.0.0/8", force, true)]
+    {
+        let option = format!("--proxy-trusted-addresses={trusted}");
+        let keyraft = in_process(&["--proxy-headers=xforwarded", &option]).await?;
+        let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
+        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+        let mut headers = HeaderMap::new();
+        headers.insert("x-zone", HeaderValue::from_static("office"));
+        let mut agent = Agent::new(&keyraft).with_headers(headers);
+
+        let page = agent.open(&shop.authorize(&[])?).await?;
+        let page = submit(&mut agent, &page, &[("username", "alice"), ("password", &alice.password)]).await?;
+
+        assert!(if asks { page.form()?.has("otp") } else { has_code(&page) }, "{trusted} {tree}");
+    }
+    Ok(())
+}
+
+/// A login's state is in its cookies, so a race amounts to sending a form with the cookies of another moment.
+#[tokio::test]
+async fn a_login_and_a_password_reset_share_no_passed_step() -> Result<()> {
+    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let settings = json!({ "resetPasswordAllowed": true, "otpPolicyCodeReusable": true, "smtpServer": mailbox.settings() });
+    let realm = keyraft.realm("advisory", settings).await?;
+    let (shop, mallory) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("mallory").await?);
+    realm.person("alice").await?;
+    let mut logins = 0;
+
+    for (moment, form, path) in (0..3).flat_map(|moment| {
+        (0..3).flat_map(move |form| ["authenticate", "reset-credentials"].map(|path| (moment, form, path)))
+    }) {
+        let mut signing_in = Agent::new(&keyraft);
+        let first = signing_in.open(&shop.authorize(&[])?).await?;
+        let mut resetting = signing_in.clone();
+        let own = [("username", "mallory"), ("password", &*mallory.password)];
+        let otp = submit(&mut signing_in, &first, &own).await?;
+        let reset = resetting.open(&first.link("reset-credentials")?).await?;
+        let mut mailed = resetting.clone();
+        submit(&mut mailed, &reset, &[("username", "alice")]).await?;
+
+        let mut agent = [&signing_in, &resetting, &mailed][moment].clone();
+        let mut sent = [&first, &otp, &reset][form].form()?;
+        sent.action.set_path(&format!("/realms/{}/login-actions/{path}", realm.name()));
+        let name = if form == 2 { "alice" } else { "mallory" };
+        sent.fields =
+            [("username", name), ("password", &mallory.password), ("otp", &code_now(&mallory.otp_secret))]
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into();
+        let answered = agent.send(&sent).await?;
+        let resumed = agent.open(&first.link("reset-credentials")?).await?;
+
+        for page in [answered, resumed] {
+            assert!(!page.body.contains("password-new"), "{moment} {form} {path}");
+            if has_code(&page) {
+                let tokens = shop.redeem(&parameter(&page.url, "code")?).await?;
+                assert_eq!(claims(tokens.text("id_token")?)?["sub"], mallory.id, "{moment} {form} {path}");
+                logins += 1;
+            }
+        }
+    }
+    assert_eq!(logins, 1, "only the OTP form with its own cookies and path signs in");
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_code_or_pushed_request_revives_a_used_link() -> Result<()> {
+    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let realm = keyraft.realm("advisory", json!({ "smtpServer": mailbox.settings() })).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let path = format!("/users/{}/execute-actions-email", alice.id);
+    admin(&realm, Method::PUT, &path, json!(["UPDATE_PROFILE"])).await?;
+    let (link, mut agent) = (mailbox.get(0).await?.link()?, Agent::new(&keyraft));
+    let page = agent.open(&link).await?;
+    let page = agent.open(&page.link("action-token")?).await?;
+    assert_page(&submit(&mut agent, &page, &[]).await?, 200, "Your account has been updated.");
+
+    let token = claims(&parameter(&link.parse()?, "key")?)?;
+    let code = shop.code(&mut Agent::new(&keyraft), &alice).await?;
+    let session = code.split_once('.').unwrap_or_default().1;
+    for key in ["jti", "nonce"].into_iter().filter_map(|name| token[name].as_str()) {
+        assert_eq!(shop.redeem(&format!("{key}.{session}")).await?.refusal(), (400, "invalid_grant"));
+        let pushed = format!("urn:ietf:params:oauth:request_uri:{key}");
+        assert_eq!(
+            Agent::new(&keyraft).open(&shop.authorize(&[("request_uri", &pushed)])?).await?.status,
+            400
+        );
+    }
+    assert_page(&Agent::new(&keyraft).open(&link).await?, 400, "Action expired");
     Ok(())
 }

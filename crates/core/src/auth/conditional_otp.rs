@@ -11,13 +11,18 @@ use crate::{
 
 /// A request's headers as `name: value`. Empty unless a rule of the realm reads them.
 #[derive(Clone, Default)]
-pub struct HeaderLines(Vec<String>);
+pub struct HeaderLines {
+    lines: Vec<String>,
+    /// Whether they come from the address of a trusted proxy.
+    is_trusted: bool,
+}
 
 impl HeaderLines {
     /// Keeps the headers of a request to this realm.
     pub fn read(
         realm: &RealmView,
         headers: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
+        is_trusted: bool,
     ) -> Self {
         let has_rule = |config| {
             [
@@ -33,7 +38,7 @@ impl HeaderLines {
         let lines = headers.into_iter().map(|(name, value)| {
             format!("{}: {}", name.as_ref(), String::from_utf8_lossy(value.as_ref()).trim())
         });
-        Self(lines.collect())
+        Self { lines: lines.collect(), is_trusted }
     }
 }
 
@@ -76,8 +81,8 @@ pub struct Decision {
 
 /// Applies the attribute, role and header rules, and then the default.
 ///
-/// Without `headers`, a header rule that forces applies and one that skips does not. Returns `None` if a pattern is
-/// invalid or not supported.
+/// Without `headers`, a header rule that forces applies and one that skips does not. Only the headers of a trusted
+/// proxy can skip. Returns `None` if a pattern is invalid or not supported.
 pub fn decide(
     config: Config<'_>,
     user: Option<&User>,
@@ -91,8 +96,10 @@ pub fn decide(
     let has_header = |key| {
         let Some(text) = config.filled(key) else { return Some(false) };
         let pattern = Pattern::one_of(2, &format!("(?is){text}"))?;
-        Some(headers.map_or(key == flow_config::FORCE_OTP_FOR_HEADER_PATTERN.key, |lines| {
-            lines.0.iter().any(|line| pattern.matches(line))
+        let forces = key == flow_config::FORCE_OTP_FOR_HEADER_PATTERN.key;
+        // Prevents skipping the OTP with a forged header, sent past the proxy that would remove it.
+        Some(headers.map_or(forces, |headers| {
+            (forces || headers.is_trusted) && headers.lines.iter().any(|line| pattern.matches(line))
         }))
     };
     let votes = [
@@ -126,7 +133,7 @@ mod tests {
         let attributes =
             attributes.into_iter().map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
         let user = User { attributes: attributes.collect(), ..User::default() };
-        let headers = header.map(|line| HeaderLines(vec![line.to_owned()]));
+        let headers = header.map(|line| HeaderLines { lines: vec![line.to_owned()], is_trusted: true });
         let decision = decide(Config(Some(&config)), Some(&user), &["staff"], headers.as_ref())?;
         Some((decision.asks, decision.enrols))
     }

@@ -35,6 +35,8 @@ impl From<OriginInfo> for RequestOrigin {
 pub struct OriginInfo {
     /// The caller's IP address.
     pub client_ip: IpAddr,
+    /// Whether the connection comes from the address of a trusted proxy.
+    pub is_peer_trusted: bool,
     /// Whether browsers reach the server over HTTPS, which determines cookie names and `Secure`.
     pub https: bool,
     /// The base URL for browsers and the issuer, such as `https://id.example.com`.
@@ -194,6 +196,7 @@ mod tests {
     fn realm_frontend_url_determines_the_issuer() {
         let origin = RequestOrigin::from(OriginInfo {
             client_ip: IpAddr::from([127, 0, 0, 1]),
+            is_peer_trusted: false,
             https: true,
             base: "https://id.example".into(),
             backchannel: Some("http://inner:8080".into()),
