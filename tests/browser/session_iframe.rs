@@ -58,3 +58,23 @@ async fn session_iframe_answers_a_sibling_frame_of_an_allowed_origin() -> Result
     assert!(cookies.contains(&format!("KEYCLOAK_SESSION={digest}")), "{cookies}");
     Ok(())
 }
+
+/// Posts 150 different messages to the page, and returns the number of requests that it has sent when all are answered.
+const FLOOD: &str = "let requests = 0, answers = 0
+    const send = XMLHttpRequest.prototype.send
+    XMLHttpRequest.prototype.send = function () { requests++; send.call(this) }
+    return new Promise(resolve => {
+      addEventListener('message', event => event.data === 'error' && ++answers === 150 && resolve(requests))
+      for (let number = 0; number < 150; number++) postMessage(`client-${number} session`, '*')
+    })";
+
+#[tokio::test]
+async fn session_iframe_sends_at_most_a_hundred_requests() -> Result<()> {
+    let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let realm = keyraft.realm("session-iframe-flood", json!({})).await?;
+    browser.go(&realm.endpoint("login-status-iframe.html")).await?;
+
+    assert_eq!(browser.run(FLOOD).await?, 100);
+    Ok(())
+}

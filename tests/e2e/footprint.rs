@@ -7,7 +7,11 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
-use keyraft_harness::{Keyraft, skip};
+use keyraft_harness::{
+    Agent, Keyraft,
+    saml::{IdentityProvider, Message, ServiceProvider},
+    skip,
+};
 use serde_json::json;
 
 use crate::{commands::Counted, shop::Shop};
@@ -147,4 +151,61 @@ async fn new_server_uses_little_anonymous_memory() -> Result<()> {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     anyhow::bail!("{} KiB", memory(process, "RssAnon:")?)
+}
+
+/// Runs a numbered visit 2,000 times, and checks that the last 1,500 leave the server's memory as it was.
+async fn assert_flat_memory(keyraft: &Keyraft, visit: impl AsyncFn(usize) -> Result<()>) -> Result<()> {
+    let (process, _) = keyraft.inside().context("a server of the test's own")?;
+    if !Path::new("/proc/self/status").exists() {
+        skip("no /proc here");
+        return Ok(());
+    }
+    // The memory of a password hash is returned later, which would hide a rise.
+    let mut lowest = u64::MAX;
+    for number in 0..2_000 {
+        visit(number).await?;
+        if number >= 500 {
+            lowest = lowest.min(memory(process, "RssAnon:")?);
+        }
+    }
+    let rise = memory(process, "RssAnon:")?.saturating_sub(lowest);
+    assert!(rise < MAX_RISE, "{rise} KiB more");
+    Ok(())
+}
+
+#[tokio::test]
+async fn saml_compression_leaves_no_memory_behind() -> Result<()> {
+    let server = Counted::start().await?;
+    let realm = server.keyraft.realm("deflate", json!({})).await?;
+    IdentityProvider::create(&realm, "corp", json!({}), json!({})).await?;
+    let wiki =
+        ServiceProvider::create(&realm, "wiki", json!({ "saml.client.signature": "false" }), json!({}))
+            .await?;
+    // The client's request is inflated, and the one to the provider is deflated.
+    let url = format!("{}&kc_idp_hint=corp", wiki.redirect(&wiki.authn_request("", ""), None)?);
+    let agent = Agent::new(&server.keyraft);
+
+    assert_flat_memory(&server.keyraft, async |_| {
+        anyhow::ensure!(Message::of(&agent.clone().open(&url).await?)?.is_redirect, "no redirect");
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn unknown_locales_fill_no_cache() -> Result<()> {
+    let server = Counted::start().await?;
+    let settings = json!({ "internationalizationEnabled": true, "supportedLocales": ["en", "de"] });
+    let realm = server.keyraft.realm("locales", settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+
+    assert_flat_memory(&server.keyraft, async |number| {
+        let tag = format!("de-x-{number}");
+        let url = shop.authorize(&[("ui_locales", &tag), ("kc_locale", &tag)])?;
+        let page =
+            server.keyraft.http().get(url).header("accept-language", &tag).send().await?.text().await?;
+        anyhow::ensure!(page.contains(r#"<html lang="de""#), "{page}");
+        Ok(())
+    })
+    .await
 }

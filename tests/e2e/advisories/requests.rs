@@ -2,14 +2,17 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::Agent;
+use keyraft_harness::{
+    Agent,
+    saml::{ServiceProvider, post_form},
+};
 use serde_json::json;
 
 use super::token_of;
 use crate::{
     eligibility::admin,
     in_process,
-    shop::{Shop, reply},
+    shop::{SECRET, Shop, reply},
 };
 
 #[tokio::test]
@@ -130,5 +133,58 @@ async fn request_text_creates_no_metric_series() -> Result<()> {
     }
     let metrics = server.metrics().await?;
     assert!(metrics.contains("keyraft_user_events_total") && !metrics.contains("planted"), "{metrics}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_name_in_a_proxy_header_is_not_resolved() -> Result<()> {
+    for (kind, header, chain) in [
+        ("xforwarded", "x-forwarded-for", "198.51.100.1, "),
+        ("forwarded", "forwarded", "for=198.51.100.1, for="),
+    ] {
+        let option = format!("--proxy-headers={kind}");
+        let keyraft = in_process(&[&option, "--proxy-trusted-addresses=127.0.0.1,::1"]).await?;
+        let realm = keyraft.realm("advisory", json!({ "sslRequired": "none" })).await?;
+        Shop::open(&realm, "shop").await?;
+        // Resolved, the name would be a trusted proxy too, and the entry before it would count.
+        for (name, proxy, is_believed) in [("alice", "127.0.0.1", true), ("bob", "localhost", false)] {
+            let person = realm.person(name).await?;
+            let form = [("grant_type", "password"), ("username", name), ("password", &person.password)];
+            let request = keyraft.http().post(realm.endpoint("token")).basic_auth("shop", Some(SECRET));
+            assert_eq!(
+                reply(request.header(header, format!("{chain}{proxy}")).form(&form)).await?.status,
+                200
+            );
+            let sessions = keyraft.read(&realm.path(&format!("/users/{}/sessions", person.id))).await?;
+            assert_eq!(sessions[0]["ipAddress"] == "198.51.100.1", is_believed, "{sessions}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_anonymous_saml_request_is_bounded_in_size_depth_and_attributes() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("advisory", json!({})).await?;
+    let wiki =
+        ServiceProvider::create(&realm, "wiki", json!({ "saml.client.signature": "false" }), json!({}))
+            .await?;
+    let request =
+        |content: &str| wiki.authn_request("", &format!("<samlp:Extensions>{content}</samlp:Extensions>"));
+    let nested = |depth: usize| ["<a>".repeat(depth), "</a>".repeat(depth)].concat();
+    let wide = |count: usize| {
+        format!("<a {}/>", (0..count).map(|number| format!("a{number}=''")).collect::<Vec<_>>().join(" "))
+    };
+
+    for (content, status) in [(" ".repeat(1_000), 200), (" ".repeat(200_000), 400)] {
+        assert_eq!(
+            Agent::new(&keyraft).open(&wiki.redirect(&request(&content), None)?).await?.status,
+            status
+        );
+    }
+    for (content, status) in [(nested(10), 200), (nested(2_000), 400), (wide(10), 200), (wide(2_000), 400)] {
+        let form = post_form(&wiki.endpoint, &request(&content), None)?;
+        assert_eq!(Agent::new(&keyraft).send(&form).await?.status, status, "{} bytes", content.len());
+    }
     Ok(())
 }

@@ -8,9 +8,11 @@ use serde_json::{Value, json};
 use crate::{
     ciba,
     eligibility::{admin, password_grant, put, with},
-    exchange, in_process,
+    exchange,
+    flow_engine::has_code,
+    in_process,
     jwt_grant::Partner,
-    shop::{SECRET, Shop, claims, reply},
+    shop::{REDIRECT, SECRET, Shop, claims, reply},
 };
 
 #[tokio::test]
@@ -134,5 +136,29 @@ async fn a_ciba_parameter_does_not_choose_the_user() -> Result<()> {
         claims(ciba::poll(&shop, asked.text("auth_req_id")?).await?.text("access_token")?)?["sub"],
         alice.id
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_pushed_request_and_a_code_neither_replace_nor_consume_each_other() -> Result<()> {
+    const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("advisory", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let code = shop.code(&mut agent, &alice).await?;
+    let (code_id, session) = code.split_once('.').unwrap_or_default();
+    let form = [("response_type", "code"), ("redirect_uri", REDIRECT), ("scope", "openid"), ("id", code_id)];
+    let pushed = shop.post("ext/par/request", &form).await?;
+    let pushed_id = pushed.text("request_uri")?.trim_start_matches(PREFIX);
+    let url = |id: &str| format!("{}?client_id=shop&request_uri={PREFIX}{id}", realm.endpoint("auth"));
+
+    assert_eq!(agent.open(&url(code_id)).await?.status, 400);
+    assert_eq!(shop.redeem(&code).await?.status, 200);
+    for forged in [format!("{pushed_id}.{session}"), format!("{PREFIX}{pushed_id}.{session}")] {
+        assert_eq!(shop.redeem(&forged).await?.refusal(), (400, "invalid_grant"));
+    }
+    let page = agent.open(&url(pushed_id)).await?;
+    assert!(has_code(&page), "{} {}", page.status, page.body);
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! A first login that collides with an existing account, and proves ownership by password or email.
 
 use anyhow::Result;
+use http::Method;
 use keyraft_harness::{Agent, Answer, Mailbox, Person, code_now};
 use serde_json::{Value, json};
 
@@ -159,5 +160,28 @@ async fn first_login_replaces_a_link_after_confirmation_and_proof() -> Result<()
     assert_eq!([link_of(&realm, &alice.id).await?, link_of(&realm, &bob.id).await?], ["new", "bob-upstream"]);
     let event = broker.event("FEDERATED_IDENTITY_OVERRIDE_LINK").await?;
     assert_eq!(event["details"]["previous_identity_provider_identity"], "alice");
+    Ok(())
+}
+
+#[tokio::test]
+async fn first_login_needs_a_new_emailed_link_after_unlinking() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let realm = keyraft.realm("first-login-unlinked", json!({ "smtpServer": mailbox.settings() })).await?;
+    let (broker, bob) = (Broker::open(&realm, json!({})).await?, realm.person("bob").await?);
+    let (mut own, page) = choose_to_link(&broker, "bob", json!({})).await?;
+    let (mut parallel, parallel_page) = choose_to_link(&broker, "bob", json!({})).await?;
+    let (mut phone, next) = (broker.agent(), page.link("first-broker-login?client_id")?);
+    let question = phone.open(&mailbox.get(0).await?.link()?).await?;
+    phone.open(&question.link("action-token")?).await?;
+    let mut replay = own.clone();
+    assert!(has_code(&own.open(&next).await?));
+
+    let link = realm.path(&format!("/users/{}/federated-identity/upstream", bob.id));
+    keyraft.admin(Method::DELETE, &link, None).await?;
+
+    assert_page(&choose_to_link(&broker, "bob", json!({})).await?.1, 200, EMAIL_SENT);
+    assert_page(&parallel.open(&parallel_page.link("first-broker-login?client_id")?).await?, 200, EMAIL_SENT);
+    assert!(!has_code(&replay.open(&next).await?));
+    assert_eq!(link_of(&realm, &bob.id).await?, Value::Null);
     Ok(())
 }
