@@ -77,11 +77,6 @@ use axum::{
 };
 use keyraft_oidc::Oidc;
 
-/// The JSON Schema of each request body, by Keycloak's class name.
-pub fn body_schemas() -> serde_json::Map<String, serde_json::Value> {
-    json::schemas()
-}
-
 /// The implemented operations: method, path (`~` stands for `/admin/realms/{realm}`) and required permission.
 pub fn operations()
 -> impl Iterator<Item = (&'static str, &'static str, keyraft_core::realm::admin_roles::Permission)> {

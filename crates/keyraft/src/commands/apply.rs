@@ -15,6 +15,7 @@ mod flows;
 mod groups;
 mod localization;
 mod mappers;
+mod objects;
 mod organizations;
 mod pass;
 mod plan;
@@ -33,7 +34,7 @@ use anyhow::{Context as _, bail, ensure};
 use keyraft_core::{
     realm::admin_roles::MASTER,
     transfer::{
-        import::{files, files::Placeholders, preview::Preview},
+        import::files::{self, Placeholders},
         realm_data::Representation,
     },
 };
@@ -41,7 +42,7 @@ use keyraft_crypto::{Secret, password::Hasher};
 
 use self::{
     desired::Desired,
-    pass::{Mode, Pass},
+    pass::{Job, Mode, Pass},
     plan::Plan,
     server::{Login, Server},
 };
@@ -50,8 +51,7 @@ use crate::cli::{Apply, print_error, print_line};
 
 /// A realm that has passed validation.
 struct Checked {
-    desired: Desired,
-    preview: Preview,
+    job: Job,
     exists: bool,
     /// The changes that applying it would make.
     plan: Plan,
@@ -69,17 +69,18 @@ fn read_realms(options: &Apply) -> anyhow::Result<Vec<Representation>> {
     let listed = std::env::var("KEYRAFT_IMPORT_VARIABLES").unwrap_or_default();
     let placeholders = Placeholders::of_environment(listed.split(',').map(str::trim));
     let mut realms = files::read(&options.file, (!options.import_literally).then_some(&placeholders))?;
-    let is_named = |realm: &Representation| {
-        realm.get("realm").and_then(|name| name.as_str()).is_some_and(|name| !name.is_empty())
-    };
     ensure!(
-        !realms.is_empty() && realms.iter().all(is_named),
+        !realms.is_empty() && realms.iter().all(|realm| !name_of(realm).is_empty()),
         "{} names no realm: it needs a field \"realm\"",
         options.file.display()
     );
     // The roles of `master` refer to a client that is created with each other realm.
-    realms.sort_by_key(|realm| realm["realm"] == MASTER);
+    realms.sort_by_key(|realm| name_of(realm) == MASTER);
     Ok(realms)
+}
+
+fn name_of(realm: &Representation) -> &str {
+    realm.get("realm").and_then(|name| name.as_str()).unwrap_or_default()
 }
 
 fn login(options: &Apply) -> anyhow::Result<Login> {
@@ -102,7 +103,7 @@ async fn apply_all(server: &mut Server, realms: Vec<Representation>, options: &A
     let hasher = Hasher::start()?;
     let mut all = Vec::new();
     for realm in realms {
-        let name = realm["realm"].as_str().unwrap_or_default().to_owned();
+        let name = name_of(&realm).to_owned();
         let checked = check(server, &hasher, realm, options.prune).await;
         all.push(
             checked
@@ -113,12 +114,12 @@ async fn apply_all(server: &mut Server, realms: Vec<Representation>, options: &A
     let mut result = Ok(());
     for checked in &all {
         if all.len() > 1 && !checked.plan.is_empty() {
-            print_line(&format!("realm {}:", checked.desired.name()));
+            print_line(&format!("realm {}:", checked.job.desired.name()));
         }
         if options.dry_run {
             done.include(&checked.plan);
         } else {
-            result = apply(server, checked, options.prune, &mut done).await;
+            result = apply(server, checked, &mut done).await;
         }
         warn(checked);
         if result.is_err() {
@@ -136,30 +137,30 @@ async fn check(
     file: Representation,
     prunes: bool,
 ) -> anyhow::Result<Checked> {
-    server.select(file["realm"].as_str().unwrap_or_default());
+    server.select(name_of(&file));
     let current = server.read("").await?;
     let preview = validation::preview(hasher, &file, current.as_ref()).await?;
-    let desired = Desired::of(file)?;
+    let job = Job { desired: Desired::of(file)?, preview, prunes };
     let (exists, mut plan) = (current.is_some(), Plan::default());
     let mode = if exists { Mode::Compare } else { Mode::Describe };
-    Pass::new(server, (&desired, &preview), mode, prunes, &mut plan).run().await?;
-    Ok(Checked { desired, preview, exists, plan })
+    Pass::new(server, &job, mode, &mut plan).run().await?;
+    Ok(Checked { job, exists, plan })
 }
 
-async fn apply(server: &mut Server, checked: &Checked, prunes: bool, done: &mut Plan) -> anyhow::Result<()> {
+async fn apply(server: &mut Server, checked: &Checked, done: &mut Plan) -> anyhow::Result<()> {
     if checked.plan.is_empty() {
         return Ok(());
     }
-    let realm = (&checked.desired, &checked.preview);
-    server.select(checked.desired.name());
+    let job = &checked.job;
+    server.select(job.desired.name());
     if !checked.exists {
-        let has_all_users = creation::create(server, &checked.desired).await?;
+        let has_all_users = creation::create(server, &job.desired).await?;
         done.include(&checked.plan);
-        return Pass::new(server, realm, Mode::Complete { has_all_users }, prunes, done).run().await;
+        return Pass::new(server, job, Mode::Complete { has_all_users }, done).run().await;
     }
-    Pass::new(server, realm, Mode::Write, prunes, done).run().await?;
+    Pass::new(server, job, Mode::Write, done).run().await?;
     let mut remaining = Plan::default();
-    Pass::new(server, realm, Mode::Compare, prunes, &mut remaining).run().await?;
+    Pass::new(server, job, Mode::Compare, &mut remaining).run().await?;
     if !remaining.is_empty() {
         print_error(&format!(
             "warning: the server did not keep these values:\n{}",
@@ -170,10 +171,10 @@ async fn apply(server: &mut Server, checked: &Checked, prunes: bool, done: &mut 
 }
 
 fn warn(checked: &Checked) {
-    for warning in checked.desired.warnings.iter().chain(checked.plan.warnings()) {
+    for warning in checked.job.desired.warnings.iter().chain(checked.plan.warnings()) {
         print_error(&format!("warning: {warning}"));
     }
-    let report = &checked.preview.report;
+    let report = &checked.job.preview.report;
     for placeholder in &report.literals {
         print_error(&format!("warning: {placeholder} was not substituted"));
     }

@@ -5,10 +5,11 @@ use http::Method;
 use serde_json::json;
 
 use super::{
-    desired::{find, list, text, without},
+    catalog::path_of,
+    desired::{retain, without},
     diff,
+    objects::{Action, find},
     pass::{Mode, Pass},
-    server::segment,
 };
 
 /// The path of the registered actions.
@@ -16,36 +17,36 @@ pub(super) const ACTIONS: &str = "authentication/required-actions";
 const CLASS: &str = "RequiredActionProviderRepresentation";
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let section = pass.realm.at("requiredActions");
-    for action in list(section.full) {
-        let alias = text(action, "alias");
+    let realm = pass.realm;
+    for action in realm.full.required_actions.iter() {
+        let alias = &action.alias;
         // A migration changes the case of some aliases.
-        let in_file = list(section.file).iter().find(|one| text(one, "alias").eq_ignore_ascii_case(alias));
+        let in_file = realm.file.required_actions.iter().find(|one| one.alias.eq_ignore_ascii_case(alias));
         let Some(in_file) = in_file else { continue };
         let title = format!("required action {alias}");
-        let provider = action["providerId"].as_str().unwrap_or(alias);
-        let mut wanted = without(action, &["alias", "providerId"]);
-        super::desired::retain(Some(&mut wanted), |name| in_file.get(name).is_some());
-        let registered = pass.cached_list(ACTIONS).await?;
-        let has =
-            find(registered, "alias", alias).or_else(|| find(registered, "providerId", provider)).cloned();
-        if let Some(has) = has {
-            if let Some(body) = pass.changed(&title, &wanted, &has) {
-                pass.put(&format!("{ACTIONS}/{}", segment(text(&has, "alias"))), CLASS, body).await?;
+        let provider = action.provider_id.as_ref().unwrap_or(alias);
+        let has_provider = |other: &Action| other.provider_id.as_ref() == Some(provider);
+        let mut wanted = without(&action.json, &["alias", "providerId"]);
+        retain(Some(&mut wanted), |name| in_file.json.get(name).is_some());
+        let registered: Vec<Action> = pass.cached_list(ACTIONS).await?;
+        if let Some(has) =
+            find(&registered, alias).or_else(|| registered.iter().find(|has| has_provider(has)))
+        {
+            if let Some(body) = pass.changed(&title, &wanted, &has.json) {
+                pass.put(&path_of(ACTIONS, &has.alias), CLASS, body).await?;
             }
             continue;
         }
-        let available =
-            pass.lookup("authentication/unregistered-required-actions", "providerId", provider).await?;
-        if available.is_none() && pass.mode != Mode::Describe {
+        let available = pass.cached_list("authentication/unregistered-required-actions").await?;
+        if !available.iter().any(has_provider) && pass.mode != Mode::Describe {
             ensure!(
-                pass.is_new() || action["enabled"] != true || action["defaultAction"] != true,
+                pass.is_new() || !action.enabled || !action.default_action,
                 "{title} is required of new users, but the server has no provider {provider}"
             );
             pass.skip(&title, "the server has no such provider");
             continue;
         }
-        let name = action["name"].as_str().unwrap_or(alias);
+        let name = action.name.as_ref().unwrap_or(alias);
         pass.announce(&title);
         let body = json!({ "providerId": provider, "name": name });
         pass.write(Method::POST, "authentication/register-required-action", &body).await?;
@@ -53,7 +54,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         let defaults = json!({ "alias": provider, "providerId": provider, "name": name, "enabled": false });
         let body = diff::merged(&defaults, &wanted);
         pass.remember(ACTIONS, body.clone());
-        pass.put(&format!("{ACTIONS}/{}", segment(provider)), CLASS, body).await?;
+        pass.put(&path_of(ACTIONS, provider), CLASS, body).await?;
     }
     Ok(())
 }

@@ -3,11 +3,16 @@
 use std::collections::{HashMap, HashSet};
 
 use http::{Method, StatusCode};
+use keyraft_core::{
+    admin::authorization::POLICY_PROVIDERS, identity::fine_grained, realm::admin_roles::REALM_MANAGEMENT,
+};
+use keyraft_model::authorization::Rule;
 use serde_json::{Value, json};
 
 use super::{
-    desired::{Node, fields, list, strings, text, without},
+    desired::{fields, only, strings, without},
     diff,
+    objects::{Client, Entity, List, ResourceServer},
     pass::Pass,
     server::{has_status, segment},
 };
@@ -18,54 +23,49 @@ pub(super) const FIELD: &str = "authorizationSettings";
 /// The settings of a resource server, other than its entities.
 const SETTINGS: [&str; 3] = ["allowRemoteResourceManagement", "policyEnforcementMode", "decisionStrategy"];
 
-/// The lists of entities, each with its endpoint and the key under which policies refer to it. They are pruned in this
-/// order.
-const LISTS: [(&str, &str, &str); 3] = [
-    ("policies", "policy", "applyPolicies"),
-    ("resources", "resource", "resources"),
-    ("scopes", "scope", "scopes"),
-];
+/// One of the lists of a resource server.
+struct Kind {
+    list: fn(&ResourceServer) -> &List<Entity>,
+    field: &'static str,
+    endpoint: &'static str,
+    /// The key under which policies refer to its entities.
+    reference: &'static str,
+}
 
-/// The types of policies that the server runs, other than JavaScript.
-const TYPES: [&str; 11] = [
-    "aggregate",
-    "client",
-    "client-scope",
-    "group",
-    "regex",
-    "resource",
-    "role",
-    "scope",
-    "time",
-    "uma",
-    "user",
+/// The lists, in the order in which they are pruned.
+const KINDS: [Kind; 3] = [
+    Kind { list: |all| &all.policies, field: "policies", endpoint: "policy", reference: "applyPolicies" },
+    Kind { list: |all| &all.resources, field: "resources", endpoint: "resource", reference: "resources" },
+    Kind { list: |all| &all.scopes, field: "scopes", endpoint: "scope", reference: "scopes" },
 ];
 
 /// Whether a client's settings are the realm's admin permissions, which the import endpoint does not take.
 fn holds_admin_permissions(client_id: &str) -> bool {
-    matches!(client_id, "admin-permissions" | "realm-management")
+    matches!(client_id, fine_grained::schema::CLIENT_ID | REALM_MANAGEMENT)
 }
 
 /// Leaves the settings of a client that is about to be created to [`reconcile`]. Until then they grant nothing.
 ///
 /// Scripts and policies of extensions stay, because only the import of a client stores them.
-pub(super) fn defer(client: &mut Value) {
-    if client[FIELD].is_object() && !holds_admin_permissions(text(client, "clientId")) {
-        let policies = list(&client[FIELD]["policies"]).iter();
-        let kept: Vec<Value> =
-            policies.filter(|policy| !TYPES.contains(&text(policy, "type"))).cloned().collect();
-        client[FIELD] = json!({ "policies": kept });
+pub(super) fn defer(client: &Client, body: &mut Value) {
+    if let Some(settings) = &client.authorization_settings
+        && !holds_admin_permissions(&client.client_id)
+    {
+        let is_built_in =
+            |kind: &str| POLICY_PROVIDERS.iter().any(|one| one.kind == kind) || kind == Rule::Uma.type_name();
+        let kept = settings.policies.iter().filter(|policy| !is_built_in(&policy.kind));
+        body[FIELD] = json!({ "policies": kept.map(|policy| &policy.json).collect::<Vec<_>>() });
     }
 }
 
 /// Applies the settings of each client that has them in the file.
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    for client in pass.realm.at("clients").objects("clientId") {
-        let (name, settings) = (client.text("clientId"), client.at(FIELD));
-        let title = format!("authorization of client {name}");
-        if !settings.is_mentioned() {
+    for client in pass.realm.objects(|realm| &realm.clients) {
+        let (name, settings) = (&client.full.client_id, client.full.authorization_settings.as_ref());
+        let Some(settings) = settings.filter(|_| client.file.authorization_settings.is_some()) else {
             continue;
-        }
+        };
+        let title = format!("authorization of client {name}");
         if pass.is_management(name) || holds_admin_permissions(name) {
             pass.skip(&title, "admin permissions are set only when the realm is created");
         } else if let Some(path) = pass.client_path(name).await? {
@@ -79,39 +79,35 @@ async fn reconcile_one(
     pass: &mut Pass<'_>,
     title: &str,
     path: &str,
-    settings: Node<'_>,
+    wanted: &ResourceServer,
 ) -> anyhow::Result<()> {
-    let (wanted, has) = (settings.full, pass.read(&format!("{path}/settings")).await?);
-    if has.is_null() && pass.writes() {
+    let has: ResourceServer = pass.read(&format!("{path}/settings")).await?;
+    let exists = !has.json.is_null();
+    if !exists && pass.writes() {
         pass.skip(title, "the client has no resource server");
         return Ok(());
     }
-    let only_settings = |all: &Value| -> Value {
-        let kept = fields(all).filter(|(name, _)| SETTINGS.contains(&name.as_str()));
-        kept.map(|(name, value)| (name.clone(), value.clone())).collect()
-    };
-    let (wanted_settings, has_settings) = (only_settings(wanted), only_settings(&has));
-    let changed = if has.is_null() { None } else { pass.changed(title, &wanted_settings, &has_settings) };
+    let (wanted_settings, has_settings) = (only(&wanted.json, &SETTINGS), only(&has.json, &SETTINGS));
+    let changed = if exists { pass.changed(title, &wanted_settings, &has_settings) } else { None };
     let mut is_changed = changed.is_some();
     // An import resets the settings that it omits.
     let mut body = changed.unwrap_or(has_settings);
-    for (name, kind, _) in LISTS {
-        let stored: HashMap<_, _> =
-            list(&has[name]).iter().map(|entity| (key(kind, entity), entity)).collect();
+    for Kind { list, field, endpoint, .. } in KINDS {
+        let stored: HashMap<_, _> = list(&has).iter().map(|entity| (key(endpoint, entity), entity)).collect();
         let mut differing = Vec::new();
-        for entity in list(&wanted[name]) {
-            let title = format!("{title}: {kind} {}", text(entity, "name"));
-            match stored.get(&key(kind, entity)) {
+        for entity in list(wanted).iter() {
+            let title = format!("{title}: {endpoint} {}", entity.name);
+            match stored.get(&key(endpoint, entity)) {
                 None => pass.announce(&title),
                 Some(stored) if pass.changed(&title, &comparable(entity), &comparable(stored)).is_none() => {
                     continue;
                 }
                 Some(_) => {}
             }
-            differing.push(without(entity, &["id", "_id"]));
+            differing.push(without(&entity.json, &["id", "_id"]));
         }
         is_changed |= !differing.is_empty();
-        body[name] = differing.into();
+        body[field] = differing.into();
     }
     if is_changed {
         let result = pass.write(Method::POST, &format!("{path}/import"), &body).await;
@@ -137,31 +133,31 @@ async fn prune(
     pass: &mut Pass<'_>,
     title: &str,
     path: &str,
-    wanted: &Value,
-    has: &Value,
+    wanted: &ResourceServer,
+    has: &ResourceServer,
 ) -> anyhow::Result<()> {
-    let policies = if wanted["policies"].is_array() { &wanted["policies"] } else { &has["policies"] };
-    let policies: Vec<Value> = list(policies).iter().map(comparable).collect();
-    let stays = |resource: &&Value| !wanted["resources"].is_array() || !resource["owner"].is_null();
-    let resources = list(&has["resources"]).iter().filter(stays).chain(list(&wanted["resources"]));
-    let resources: Vec<Value> = resources.map(comparable).collect();
-    for (name, kind, reference) in LISTS.into_iter().filter(|(name, ..)| wanted[name].is_array()) {
-        let mut kept: HashSet<&str> = list(&wanted[name]).iter().map(|entity| text(entity, "name")).collect();
-        kept.extend(policies.iter().flat_map(|policy| strings(&policy["config"][reference])));
-        kept.extend(resources.iter().flat_map(|resource| strings(&resource[reference])));
-        let is_surplus = |entity: &&Value| entity["owner"].is_null() && !kept.contains(text(entity, "name"));
+    let policies = if wanted.policies.is_present() { &wanted.policies } else { &has.policies };
+    let configs: Vec<Value> = policies.iter().map(|policy| comparable(policy)["config"].take()).collect();
+    let staying = has.resources.iter().filter(|has| !wanted.resources.is_present() || !has.owner.is_null());
+    let resources: Vec<Value> = staying.chain(wanted.resources.iter()).map(comparable).collect();
+    for Kind { list, endpoint, reference, .. } in KINDS {
+        let mut kept: HashSet<&str> = list(wanted).iter().map(|entity| entity.name.as_str()).collect();
+        kept.extend(configs.iter().chain(&resources).flat_map(|referrer| strings(&referrer[reference])));
+        let is_surplus = |has: &&Entity| {
+            list(wanted).is_present() && has.owner.is_null() && !kept.contains(has.name.as_str())
+        };
         // Permissions are listed last, and go first: without one of its policies, a permission may grant more.
-        let surplus: Vec<&Value> = list(&has[name]).iter().rev().filter(is_surplus).collect();
-        for entity in surplus {
-            let name = text(entity, "name");
-            pass.plan.delete(&format!("{title}: {kind} {name}"));
+        for Entity { name, .. } in list(has).iter().rev().filter(is_surplus) {
+            pass.plan.delete(&format!("{title}: {endpoint} {name}"));
             if !pass.writes() {
                 continue;
             }
             // An earlier deletion may have taken it along.
-            let found = pass.read(&format!("{path}/{kind}/search?name={}", segment(name))).await?;
-            if let Some(id) = found["id"].as_str().or(found["_id"].as_str()) {
-                pass.write(Method::DELETE, &format!("{path}/{kind}/{}", segment(id)), &Value::Null).await?;
+            let found: Entity =
+                pass.read(&format!("{path}/{endpoint}/search?name={}", segment(name))).await?;
+            if let Some(id) = found.id.or(found.resource_id) {
+                pass.write(Method::DELETE, &format!("{path}/{endpoint}/{}", segment(&id)), &Value::Null)
+                    .await?;
             }
         }
     }
@@ -169,29 +165,28 @@ async fn prune(
 }
 
 /// Returns what identifies an entity: its name and, for a resource, its owner.
-fn key(kind: &str, entity: &Value) -> (String, String) {
-    let owner = &entity["owner"];
-    let owner = owner.as_str().or(owner["name"].as_str()).filter(|_| kind == "resource").unwrap_or_default();
-    (text(entity, "name").to_owned(), owner.to_lowercase())
+fn key<'a>(endpoint: &str, entity: &'a Entity) -> (&'a str, String) {
+    let owner = entity.owner.as_str().or(entity.owner["name"].as_str()).filter(|_| endpoint == "resource");
+    (&entity.name, owner.unwrap_or_default().to_lowercase())
 }
 
 /// Returns an entity in one of the several spellings that files use, with the lists in its `config` parsed.
-fn comparable(entity: &Value) -> Value {
+fn comparable(entity: &Entity) -> Value {
     let mut plain =
-        without(entity, &["id", "_id", "owner", "uri", "config", "policies", "resources", "scopes"]);
-    if entity["uri"].is_string() && diff::is_unset(&entity["uris"]) {
-        plain["uris"] = json!([entity["uri"]]);
+        without(&entity.json, &["id", "_id", "owner", "uri", "config", "policies", "resources", "scopes"]);
+    if entity.uri.is_some() && diff::is_unset(&entity.uris) {
+        plain["uris"] = json!([entity.uri]);
     }
-    for (name, value) in fields(&entity["config"]) {
+    for (name, value) in fields(&entity.config) {
         let parsed = value.as_str().and_then(|text| serde_json::from_str(text).ok()).filter(Value::is_array);
         plain["config"][name] = parsed.unwrap_or_else(|| value.clone());
     }
-    for (name, _, reference) in LISTS.into_iter().filter(|(name, ..)| entity[name].is_array()) {
-        let entries = list(&entity[name]);
+    for Kind { field, reference, .. } in KINDS {
+        let Some(entries) = entity.json[field].as_array() else { continue };
         if entries.iter().all(Value::is_string) && !entries.is_empty() {
-            plain["config"][reference] = entity[name].clone();
+            plain["config"][reference] = json!(entries);
         } else {
-            plain[name] = entries.iter().map(|scope| scope["name"].clone()).collect();
+            plain[field] = entries.iter().map(|scope| scope["name"].clone()).collect();
         }
     }
     if let Some(users) = plain.pointer_mut("/config/users") {
@@ -225,7 +220,9 @@ mod tests {
                 false,
             ),
         ] {
-            assert_eq!(diff::satisfies(&comparable(&file), &comparable(&export)), is_equal, "{file}");
+            let [file, export] =
+                [file, export].map(|json| comparable(&serde_json::from_value(json).unwrap()));
+            assert_eq!(diff::satisfies(&file, &export), is_equal, "{file}");
         }
     }
 }

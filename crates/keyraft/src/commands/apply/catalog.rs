@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use keyraft_core::realm::admin_roles::MASTER;
+use keyraft_core::realm::admin_roles::{MASTER, REALM_MANAGEMENT};
 use serde_json::Value;
 
 use super::{
-    desired::{find, list, text},
+    objects::{Client, Entry, Lists, Object, ServerInfo, find},
     pass::Pass,
     server::segment,
 };
@@ -22,12 +22,11 @@ pub(super) struct Catalog {
     pub(super) users: HashMap<String, String>,
     /// The roles that the file refers to, by client and name.
     pub(super) used_roles: HashSet<(Option<String>, String)>,
-    server_info: Option<Value>,
+    server_info: Option<ServerInfo>,
 }
 
 impl Pass<'_> {
-    /// Returns a list, from the cache if it was read before.
-    pub(super) async fn cached_list(&mut self, path: &str) -> anyhow::Result<&[Value]> {
+    async fn cached_json(&mut self, path: &str) -> anyhow::Result<&[Value]> {
         if !self.catalog.lists.contains_key(path) {
             let objects = self.list(&format!("{path}?briefRepresentation=false")).await?;
             self.catalog.lists.insert(path.to_owned(), objects);
@@ -35,14 +34,15 @@ impl Pass<'_> {
         Ok(&self.catalog.lists[path])
     }
 
-    /// Finds the object in a list that has the given value in a field.
-    pub(super) async fn lookup(
-        &mut self,
-        path: &str,
-        key: &str,
-        name: &str,
-    ) -> anyhow::Result<Option<Value>> {
-        Ok(find(self.cached_list(path).await?, key, name).cloned())
+    /// Returns a list, from the cache if it was read before.
+    pub(super) async fn cached_list<T: Object>(&mut self, path: &str) -> anyhow::Result<Vec<T>> {
+        Ok(self.cached_json(path).await?.iter().map(T::deserialize).collect::<Result<_, _>>()?)
+    }
+
+    /// Finds the object in a cached list that has the given key.
+    pub(super) async fn lookup<T: Object>(&mut self, path: &str, key: &str) -> anyhow::Result<Option<T>> {
+        let found = self.cached_json(path).await?.iter().find(|object| object[T::KEY] == key);
+        Ok(found.map(T::deserialize).transpose()?)
     }
 
     /// Adds a created object to its list.
@@ -59,32 +59,40 @@ impl Pass<'_> {
 
     /// Returns the path of a client.
     pub(super) async fn client_path(&mut self, client_id: &str) -> anyhow::Result<Option<String>> {
-        let client = find(self.cached_list("clients").await?, "clientId", client_id);
-        Ok(client.map(|client| path_of("clients", client)))
+        Ok(self.lookup("clients", client_id).await?.map(|client: Client| path_of("clients", &client.id)))
     }
 
     /// Whether a client holds the admin roles of a realm. Servers create such clients themselves and refuse changes.
     pub(super) fn is_management(&self, client_id: &str) -> bool {
-        if self.realm.text("realm") == MASTER {
-            let client = find(list(&self.realm.full["clients"]), "clientId", client_id);
-            client_id.ends_with("-realm") && client.is_none_or(|client| client["bearerOnly"] == true)
+        if self.realm.name() == MASTER {
+            let client = find(&self.realm.full.clients, client_id);
+            client_id.ends_with("-realm") && client.is_none_or(|client| client.bearer_only)
         } else {
-            client_id == "realm-management"
+            client_id == REALM_MANAGEMENT
         }
     }
 
-    /// Whether `serverinfo` lists a provider, such as `oidc-audience-mapper` in `protocolMapperTypes.openid-connect`.
-    pub(super) async fn has_provider(&mut self, section: &str, kind: &str, id: &str) -> anyhow::Result<bool> {
+    /// Whether a section of `serverinfo` lists a provider of a kind, such as `oidc-audience-mapper` of `openid-connect`.
+    pub(super) async fn has_provider(
+        &mut self,
+        section: fn(&ServerInfo) -> Option<&Lists<Entry>>,
+        kind: &str,
+        id: &str,
+    ) -> anyhow::Result<bool> {
         if self.catalog.server_info.is_none() {
             self.catalog.server_info = Some(self.read("/admin/serverinfo").await?);
         }
-        let providers = self.catalog.server_info.as_ref().map_or(&Value::Null, |info| &info[section]);
         // An administrator who may not see the section leaves the decision to the server.
-        Ok(providers.is_null() || find(list(&providers[kind]), "id", id).is_some())
+        Ok(self
+            .catalog
+            .server_info
+            .as_ref()
+            .and_then(section)
+            .is_none_or(|all| find(all.get(kind), id).is_some()))
     }
 }
 
 /// Returns the path of an object below its list.
-pub(super) fn path_of(list: &str, object: &Value) -> String {
-    format!("{list}/{}", segment(text(object, "id")))
+pub(super) fn path_of(list: &str, id: &str) -> String {
+    format!("{list}/{}", segment(id))
 }

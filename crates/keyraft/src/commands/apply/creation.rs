@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use super::{
     authorization,
-    desired::{Desired, find, list, text},
+    clients::OVERRIDES,
+    desired::{Desired, list_mut},
+    objects::Realm,
     server::{Server, has_status},
 };
 
@@ -30,17 +32,15 @@ const ID_FIELDS: [&str; 9] = [
 
 /// Creates the realm. Returns whether its users were part of the request.
 pub(super) async fn create(server: &mut Server, desired: &Desired) -> anyhow::Result<bool> {
-    let mut body = desired.realm().file.clone();
-    refer_to_flows_by_id(&mut body);
+    let mut body = desired.file.json.clone();
+    refer_to_flows_by_id(&desired.file, &mut body);
     let has_all_users = body.to_string().len() <= MAX_BODY;
     if !has_all_users {
         remove_users(&mut body);
         // Policies and resources may name those users.
-        body.get_mut("clients")
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten()
-            .for_each(authorization::defer);
+        for (client, body) in desired.file.clients.iter().zip(list_mut(&mut body, "clients")) {
+            authorization::defer(client, body);
+        }
     }
     post(server, "/admin/realms", body).await?;
     server.renew_token();
@@ -65,25 +65,26 @@ fn remove_users(realm: &mut Value) {
     if let Some(Value::Array(users)) = realm.get_mut("users") {
         users.retain(|user| user["serviceAccountClientId"].is_string());
     }
-    let organizations = realm.get_mut("organizations").and_then(Value::as_array_mut).into_iter().flatten();
-    for organization in organizations.filter_map(Value::as_object_mut) {
+    for organization in list_mut(realm, "organizations").iter_mut().filter_map(Value::as_object_mut) {
         organization.shift_remove("members");
     }
 }
 
 /// Replaces the aliases in clients' flow overrides with IDs, because Keycloak accepts only IDs.
-fn refer_to_flows_by_id(realm: &mut Value) {
-    let flows = realm.get_mut("authenticationFlows").and_then(Value::as_array_mut).into_iter().flatten();
-    for flow in flows.filter_map(Value::as_object_mut) {
-        flow.entry("id").or_insert_with(|| random::uuid().into());
+fn refer_to_flows_by_id(realm: &Realm, body: &mut Value) {
+    let mut ids = HashMap::new();
+    for (flow, body) in realm.authentication_flows.iter().zip(list_mut(body, "authenticationFlows")) {
+        let Some(body) = body.as_object_mut() else { continue };
+        let id = body.entry("id").or_insert_with(|| random::uuid().into());
+        ids.entry(flow.alias.as_str()).or_insert_with(|| id.clone());
     }
-    let flows = list(&realm["authenticationFlows"]).to_vec();
-    let clients = realm.get_mut("clients").and_then(Value::as_array_mut).into_iter().flatten();
-    let overrides =
-        clients.filter_map(|client| client.get_mut("authenticationFlowBindingOverrides")?.as_object_mut());
+    let clients = list_mut(body, "clients").iter_mut();
+    let overrides = clients.filter_map(|client| client.get_mut(OVERRIDES)?.as_object_mut());
     for reference in overrides.flat_map(|overrides| overrides.values_mut()) {
-        if let Some(flow) = find(&flows, "alias", reference.as_str().unwrap_or_default()) {
-            *reference = text(flow, "id").into();
+        if let Some(id) =
+            reference.as_str().filter(|alias| !alias.is_empty()).and_then(|alias| ids.get(alias))
+        {
+            *reference = id.clone();
         }
     }
 }

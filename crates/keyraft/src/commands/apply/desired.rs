@@ -7,16 +7,22 @@ use std::collections::HashMap;
 
 use keyraft_core::transfer::{import::complete, realm_data::Representation};
 use keyraft_model::component::USER_PROFILE_PROVIDER;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, from_value, json};
 
 use super::{
     components::PROFILE_DOCUMENT,
+    objects::{List, Object, Realm, User},
     schema::{self, REALM},
 };
 
 /// Returns the elements of an array; none for any other value.
 pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Returns the elements of the array in a field, for editing.
+pub(super) fn list_mut<'a>(object: &'a mut Value, name: &str) -> &'a mut [Value] {
+    object.get_mut(name).and_then(Value::as_array_mut).map(Vec::as_mut_slice).unwrap_or_default()
 }
 
 /// Returns the fields of an object; none for any other value.
@@ -34,11 +40,6 @@ pub(super) fn text<'a>(object: &'a Value, name: &str) -> &'a str {
     object[name].as_str().unwrap_or_default()
 }
 
-/// Finds the first object that has the given value in a field.
-pub(super) fn find<'a>(objects: &'a [Value], key: &str, name: &str) -> Option<&'a Value> {
-    objects.iter().find(|object| object[key] == name)
-}
-
 /// Keeps the fields of an object whose names pass a test.
 pub(super) fn retain(object: Option<&mut Value>, mut keep: impl FnMut(&str) -> bool) {
     if let Some(fields) = object.and_then(Value::as_object_mut) {
@@ -49,19 +50,27 @@ pub(super) fn retain(object: Option<&mut Value>, mut keep: impl FnMut(&str) -> b
 /// Returns a copy of an object without the named fields.
 pub(super) fn without(object: &Value, names: &[&str]) -> Value {
     let kept = fields(object).filter(|(name, _)| !names.contains(&name.as_str()));
-    kept.map(|(name, value)| (name.clone(), value.clone())).collect::<Map<_, _>>().into()
+    kept.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
+/// Returns a copy of an object with only the named fields.
+pub(super) fn only(object: &Value, names: &[&str]) -> Value {
+    let kept = fields(object).filter(|(name, _)| names.contains(&name.as_str()));
+    kept.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// One realm of a file.
 pub(super) struct Desired {
     /// The file without masked secrets and unknown fields.
-    file: Value,
+    pub(super) file: Realm,
     /// The file after migration and completion.
-    full: Value,
-    /// The same without migration, and without users.
-    unmigrated: Value,
+    pub(super) full: Realm,
+    /// The users of `full`.
+    pub(super) users: List<User>,
+    /// The file after completion, without migration.
+    unmigrated: Realm,
     /// The completion of an empty file.
-    stock: Value,
+    pub(super) stock: Realm,
     /// The parts of the file that were dropped.
     pub(super) warnings: Vec<String>,
 }
@@ -80,19 +89,39 @@ impl Desired {
             ));
         }
         let mut full = completed(&file)?;
-        let users = full.get_mut("users").and_then(Value::as_array_mut).into_iter().flatten();
-        users.filter_map(Value::as_object_mut).for_each(complete::user);
-        let unmigrated = without(&file, &["users", "keycloakVersion"]);
-        let stock = completed(&json!({ "realm": file["realm"] }))?;
-        Ok(Self { unmigrated: completed(&unmigrated)?, file, full, stock, warnings })
+        list_mut(&mut full, "users").iter_mut().filter_map(Value::as_object_mut).for_each(complete::user);
+        let users = full.as_object_mut().and_then(|full| full.shift_remove("users"));
+        Ok(Self {
+            stock: from_value(completed(&only(&file, &["realm"]))?)?,
+            unmigrated: from_value(completed(&without(&file, &["users", "keycloakVersion"]))?)?,
+            file: from_value(file)?,
+            full: from_value(full)?,
+            users: from_value(users.unwrap_or_default())?,
+            warnings,
+        })
     }
 
     pub(super) fn name(&self) -> &str {
-        text(&self.file, "realm")
+        self.file.key()
     }
 
-    pub(super) fn realm(&self) -> Node<'_> {
-        Node { file: &self.file, full: &self.full, unmigrated: &self.unmigrated, stock: &self.stock }
+    pub(super) fn realm(&self) -> Node<'_, Realm> {
+        Node { file: &self.file, full: &self.full, unmigrated: &self.unmigrated }
+    }
+
+    /// Returns the objects of a list that the file has, or that a migration derived from other parts of the file.
+    pub(super) fn objects<'a, T: Object>(
+        &'a self,
+        list: impl Fn(&'a Realm) -> &'a List<T>,
+    ) -> Vec<Node<'a, T>> {
+        let [in_file, in_unmigrated, in_stock] = [&self.file, &self.unmigrated, &self.stock]
+            .map(|realm| list(realm).iter().map(|object| (object.key(), object)).collect::<HashMap<_, _>>());
+        let node = |full: &'a T| {
+            let file =
+                in_file.get(full.key()).copied().or((!in_stock.contains_key(full.key())).then_some(full))?;
+            Some(Node { file, full, unmigrated: in_unmigrated.get(full.key()).copied().unwrap_or(full) })
+        };
+        list(&self.full).iter().filter_map(node).collect()
     }
 }
 
@@ -116,63 +145,27 @@ fn move_user_profile(file: &mut Value) {
     }
 }
 
-/// The same JSON path in each form of a realm. A form that lacks the path has `null`.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Node<'a> {
-    pub(super) file: &'a Value,
-    pub(super) full: &'a Value,
-    pub(super) unmigrated: &'a Value,
-    pub(super) stock: &'a Value,
+/// The same object in each form of a realm.
+pub(super) struct Node<'a, T> {
+    pub(super) file: &'a T,
+    pub(super) full: &'a T,
+    unmigrated: &'a T,
 }
 
-impl<'a> Node<'a> {
-    pub(super) fn at(self, name: &str) -> Self {
-        let Self { file, full, unmigrated, stock } = self;
-        Self { file: &file[name], full: &full[name], unmigrated: &unmigrated[name], stock: &stock[name] }
-    }
-
-    /// Whether the file has this path.
-    pub(super) fn is_mentioned(self) -> bool {
-        !self.file.is_null()
-    }
-
-    /// Returns a string field of the migrated object.
-    pub(super) fn text(self, name: &str) -> &'a str {
-        text(self.full, name)
-    }
-
-    /// Returns the objects of this list that the file has, or that a migration derived from other parts of the file.
-    pub(super) fn objects(self, key: &str) -> Vec<Self> {
-        let index = |objects: &'a Value| -> HashMap<&str, &'a Value> {
-            list(objects).iter().map(|object| (text(object, key), object)).collect()
-        };
-        let (in_file, in_unmigrated, in_stock) =
-            (index(self.file), index(self.unmigrated), index(self.stock));
-        let node = |full: &'a Value| {
-            let name = text(full, key);
-            let (file, stock) = (in_file.get(name).copied(), in_stock.get(name).copied());
-            Some(Self {
-                file: file.or(stock.is_none().then_some(full))?,
-                full,
-                unmigrated: in_unmigrated.get(name).copied().unwrap_or(full),
-                stock: stock.unwrap_or(&Value::Null),
-            })
-        };
-        list(self.full).iter().filter_map(node).collect()
-    }
-
+impl<T: Object> Node<'_, T> {
     /// Returns the fields that the file sets, other than `except`.
-    pub(super) fn wanted(self, except: &[&str]) -> Value {
-        let mut wanted = Map::new();
-        for (name, value) in fields(self.full).filter(|(name, _)| !except.contains(&name.as_str())) {
-            let field = self.at(name);
-            if field.is_mentioned() || value != field.unmigrated {
-                wanted
-                    .insert(name.clone(), if value.is_object() { field.wanted(&[]) } else { value.clone() });
-            }
-        }
-        wanted.into()
+    pub(super) fn wanted(&self, except: &[&str]) -> Value {
+        set_fields(self.file.json(), &without(self.full.json(), except), self.unmigrated.json())
     }
+}
+
+fn set_fields(file: &Value, full: &Value, unmigrated: &Value) -> Value {
+    let set = fields(full).filter(|(name, value)| !file[name].is_null() || **value != unmigrated[name]);
+    set.map(|(name, value)| match value {
+        Value::Object(_) => (name.clone(), set_fields(&file[name], value, &unmigrated[name])),
+        _ => (name.clone(), value.clone()),
+    })
+    .collect()
 }
 
 #[cfg(test)]
@@ -192,9 +185,9 @@ mod tests {
         let desired = desired(&file);
 
         assert_eq!(desired.realm().wanted(&["clients"]), without(&file, &["clients"]));
-        let clients = desired.realm().at("clients").objects("clientId");
+        let clients = desired.objects(|realm| &realm.clients);
         let clients: Vec<Value> = clients.iter().map(|client| client.wanted(&[])).collect();
         assert_eq!(clients, list(&file["clients"]));
-        assert!(desired.realm().at("clientScopes").objects("name").is_empty());
+        assert!(desired.objects(|realm| &realm.client_scopes).is_empty());
     }
 }

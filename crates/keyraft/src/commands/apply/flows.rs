@@ -13,14 +13,14 @@ use http::Method;
 use serde_json::{Value, json};
 
 use self::{
-    replace::{DRAFT, NEXT},
+    replace::is_temporary,
     tree::{Differences, Edit, Flow, Step},
 };
 use super::{
     catalog::path_of,
-    clients::OVERRIDES,
-    desired::{Node, fields, find, list, text},
+    desired::{Desired, fields},
     diff,
+    objects::{Client, Config, Entry, FlowDefinition, IdentityProvider, find},
     pass::{Mode, PLANNED, Pass},
     providers::{FLOW_FIELDS, PROVIDERS},
     schema,
@@ -29,19 +29,18 @@ use super::{
 
 /// The path of the top-level flows.
 pub(super) const FLOWS: &str = "authentication/flows";
+const CONFIGS: &str = "authentication/config";
 /// The built-in flow that the admin API does not list.
 const HIDDEN: &str = "saml ecp";
 /// The characters that the admin API refuses in an alias.
 const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    if !pass.realm.at("authenticationFlows").is_mentioned()
-        && !pass.realm.at("authenticatorConfig").is_mentioned()
-    {
+    let file = &pass.realm.file;
+    if !file.authentication_flows.is_present() && !file.authenticator_config.is_present() {
         return Ok(());
     }
     let mut has = read::all(pass).await?;
-    let is_temporary = |flow: &Flow| flow.alias.ends_with(DRAFT) || flow.alias.ends_with(NEXT);
     let was_interrupted = has.iter().any(is_temporary);
     if was_interrupted {
         pass.plan.change("flows", &["an interrupted replacement is finished".to_owned()]);
@@ -56,7 +55,7 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for flow in &wanted {
         let Some(current) = has.iter().find(|has| has.alias == flow.alias) else {
             pass.announce(&format!("flow {} with {} steps", flow.alias, flow.all_steps().len()));
-            pass.cached_list(FLOWS).await?;
+            pass.cached_list::<FlowDefinition>(FLOWS).await?;
             pass.remember(FLOWS, json!({ "id": PLANNED, "alias": flow.alias }));
             rebuilt.push(flow);
             continue;
@@ -87,25 +86,33 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Fails for a reference to a top-level flow that does not exist.
+pub(super) async fn ensure_exists(pass: &mut Pass<'_>, title: &str, alias: &str) -> anyhow::Result<()> {
+    match pass.lookup::<FlowDefinition>(FLOWS, alias).await? {
+        Some(_) => Ok(()),
+        None => pass.missing(title, &format!("the flow {alias}")),
+    }
+}
+
 /// Returns the desired version of the file's top-level flows and of the server's, which may contain a sub-flow of the
 /// file.
 async fn wanted(pass: &mut Pass<'_>, has: &[Flow]) -> anyhow::Result<Vec<Flow>> {
     let realm = pass.realm;
-    let mentioned = realm.at("authenticationFlows").objects("alias");
+    let mentioned = realm.objects(|realm| &realm.authentication_flows);
     let mut aliases: Vec<&str> = has.iter().map(|flow| flow.alias.as_str()).collect();
-    for flow in mentioned.iter().filter(|flow| flow.full["topLevel"] == true) {
-        let alias = flow.text("alias");
+    for flow in mentioned.iter().filter(|flow| flow.full.top_level) {
+        let alias = flow.full.alias.as_str();
         if alias != HIDDEN && !aliases.contains(&alias) {
             aliases.push(alias);
         }
     }
     let current = |alias: &str| has.iter().flat_map(Flow::flows).find(|flow| flow.alias == alias);
-    let is_mentioned = |alias: &str| mentioned.iter().any(|flow| flow.text("alias") == alias);
+    let is_mentioned = |alias: &str| mentioned.iter().any(|flow| flow.full.alias == alias);
     let existing = |alias: &str| current(alias).filter(|_| !is_mentioned(alias)).cloned();
     let (available, prunes) = (authenticators(pass).await?, pass.prunes);
     let mut flows = Vec::new();
     for alias in aliases {
-        let mut flow = Flow::parse(realm.full, alias, &existing, 0)?;
+        let mut flow = Flow::parse(&realm.full, alias, &existing, 0)?;
         flow.edit(&mut |flow| {
             let current = current(&flow.alias);
             // A disabled step has no effect, so it is left out if it cannot be created.
@@ -133,12 +140,11 @@ async fn wanted(pass: &mut Pass<'_>, has: &[Flow]) -> anyhow::Result<Vec<Flow>> 
 }
 
 /// Carries over the parts of an existing flow that the file does not mention.
-fn inherit(flow: &mut Flow, current: Option<&Flow>, realm: Node<'_>, prunes: bool) {
+fn inherit(flow: &mut Flow, current: Option<&Flow>, realm: &Desired, prunes: bool) {
     if let Some(current) = current {
         flow.description = flow.description.take().or_else(|| current.description.clone());
         flow.built_in = flow.built_in.or(current.built_in);
     }
-    let configs = realm.at("authenticatorConfig");
     let mut unmatched: Vec<&Step> = current.iter().flat_map(|flow| &flow.steps).collect();
     for step in &mut flow.steps {
         let counterpart = unmatched.iter().position(|has| has.name() == step.name());
@@ -147,13 +153,13 @@ fn inherit(flow: &mut Flow, current: Option<&Flow>, realm: Node<'_>, prunes: boo
             step.config = has.filter(|_| !prunes).cloned();
             continue;
         };
-        let alias = text(config, "alias");
-        let has = has.filter(|has| has["alias"] == alias);
-        let defined = list(configs.full).iter().rfind(|config| config["alias"] == alias);
-        let is_mentioned = find(list(configs.file), "alias", alias).is_some();
-        step.config = match (has, defined) {
-            (Some(has), Some(defined)) if is_mentioned => {
-                Some(diff::merged(has, &json!({ "config": defined["config"] })))
+        let is_same = |other: &&Config| other.alias == config.alias;
+        let defined = realm.full.authenticator_config.iter().rfind(is_same);
+        let is_mentioned = realm.file.authenticator_config.iter().any(|other| is_same(&other));
+        step.config = match (has.filter(is_same), defined) {
+            (Some(has), Some(Config { values, .. })) if is_mentioned => {
+                let values = if values.is_null() { Value::Null } else { diff::merged(&has.values, values) };
+                Some(Config { values, ..has.clone() })
             }
             (Some(has), _) => Some(has.clone()),
             (None, defined) => defined.cloned(),
@@ -166,7 +172,7 @@ async fn authenticators(pass: &mut Pass<'_>) -> anyhow::Result<HashSet<String>> 
     let mut ids = HashSet::new();
     for kind in ["authenticator", "client-authenticator", "form-action"] {
         let providers = pass.cached_list(&format!("authentication/{kind}-providers")).await?;
-        ids.extend(providers.iter().map(|provider| text(provider, "id").to_owned()));
+        ids.extend(providers.into_iter().map(|provider: Entry| provider.id));
     }
     Ok(ids)
 }
@@ -201,14 +207,12 @@ async fn check(
                 step.name()
             );
             ensure!(
-                step.config.clone().is_none_or(|mut config| schema::remove_masks(&mut config) == 0),
+                schema::remove_masks(&mut json!(step.config)) == 0,
                 "{title}: replacing it would lose a secret of {}; add that secret to the file",
                 step.name()
             );
         }
-        let configs =
-            top.all_steps().into_iter().filter_map(|step| Some(text(step.config.as_ref()?, "alias")));
-        for alias in configs.chain([top.alias.as_str()]) {
+        for alias in top.configs().map(|config| &config.alias).chain([&top.alias]) {
             ensure!(
                 !alias.contains(|c| RESERVED.contains(c)),
                 "{title}: the admin API refuses the alias {alias}"
@@ -216,8 +220,9 @@ async fn check(
         }
         for flow in top.flows() {
             let is_freed = old.iter().flat_map(|old| old.flows()).any(|old| old.alias == flow.alias);
-            let is_free =
-                is_freed || was_interrupted || pass.read(&read::steps_path(&flow.alias)).await?.is_null();
+            let is_free = is_freed
+                || was_interrupted
+                || pass.read::<Value>(&read::steps_path(&flow.alias)).await?.is_null();
             ensure!(
                 is_free && aliases.insert(&flow.alias),
                 "{title}: the flow {} is also used elsewhere; give each use an alias of its own",
@@ -231,14 +236,13 @@ async fn check(
 /// Whether deleting one flow would also delete a part of the other.
 fn shares_parts(one: &Flow, other: &Flow) -> bool {
     let ids = |top: &Flow| -> HashSet<String> {
-        let configs = top.all_steps().into_iter().filter_map(|step| Some(text(step.config.as_ref()?, "id")));
-        configs.chain(top.flows().into_iter().map(|flow| flow.id.as_str())).map(str::to_owned).collect()
+        let flows = top.flows().into_iter().map(|flow| flow.id.clone());
+        flows.chain(top.configs().map(|config| config.id.clone())).collect()
     };
     !ids(one).is_disjoint(&ids(other))
 }
 
 async fn apply_edit(pass: &mut Pass<'_>, top: &Flow, edit: &Edit<'_>) -> anyhow::Result<()> {
-    const CONFIGS: &str = "authentication/config";
     match *edit {
         Edit::Label { wanted, has } => {
             pass.write(Method::PUT, &replace::flow_path(has), &wanted.body(has.id == top.id)).await?;
@@ -247,19 +251,19 @@ async fn apply_edit(pass: &mut Pass<'_>, top: &Flow, edit: &Edit<'_>) -> anyhow:
             replace::require(pass, &top.alias, has, &wanted.requirement).await?;
         }
         Edit::Config { wanted, has } => match (&wanted.config, &has.config) {
-            (Some(wanted), Some(has)) if wanted["alias"] == has["alias"] => {
-                pass.write(Method::PUT, &path_of(CONFIGS, has), wanted).await?;
+            (Some(wanted), Some(has)) if wanted.alias == has.alias => {
+                pass.write(Method::PUT, &path_of(CONFIGS, &has.id), &json!(wanted)).await?;
             }
             (Some(wanted), current) => {
-                let mut body = wanted.clone();
-                body["id"] = match current {
-                    Some(current) => current["id"].clone(),
-                    None => replace::configure(pass, &has.id, &mut wanted.clone()).await?.into(),
+                let id = match current {
+                    Some(current) => current.id.clone(),
+                    None => replace::configure(pass, &has.id, &mut wanted.clone()).await?,
                 };
-                pass.write(Method::PUT, &path_of(CONFIGS, &body), &body).await?;
+                pass.write(Method::PUT, &path_of(CONFIGS, &id), &json!(Config { id, ..wanted.clone() }))
+                    .await?;
             }
             (None, Some(has)) => {
-                pass.write(Method::DELETE, &path_of(CONFIGS, has), &Value::Null).await?;
+                pass.write(Method::DELETE, &path_of(CONFIGS, &has.id), &Value::Null).await?;
             }
             (None, None) => {}
         },
@@ -269,17 +273,13 @@ async fn apply_edit(pass: &mut Pass<'_>, top: &Flow, edit: &Edit<'_>) -> anyhow:
 
 /// Deletes the flows that the file omits, except built-in ones and those that are still in use.
 pub(super) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let section = pass.realm.at("authenticationFlows");
-    if !pass.prunes || !section.is_mentioned() || pass.mode == Mode::Describe {
+    let wanted = &pass.realm.full.authentication_flows;
+    if !pass.prunes || !pass.realm.file.authentication_flows.is_present() || pass.mode == Mode::Describe {
         return Ok(());
     }
     let has = read::all(pass).await?;
     for flow in &has {
-        let is_temporary = flow.alias.ends_with(DRAFT) || flow.alias.ends_with(NEXT);
-        if flow.built_in == Some(true)
-            || is_temporary
-            || find(list(section.full), "alias", &flow.alias).is_some()
-        {
+        if flow.built_in == Some(true) || is_temporary(flow) || find(wanted, &flow.alias).is_some() {
             continue;
         }
         let title = format!("flow {}", flow.alias);
@@ -296,27 +296,21 @@ pub(super) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 /// Whether a flow is bound after the pass. A dry pass has not changed the bindings, so it consults the file.
 async fn is_bound(pass: &mut Pass<'_>, flow: &Flow) -> anyhow::Result<bool> {
-    let mut is_bound = false;
-    for binding in BINDINGS {
-        is_bound |= settings::effective(pass, binding).await? == flow.alias;
-    }
-    let (realm, is_dry) = (pass.realm, !pass.writes());
-    let in_file =
-        |section: &str, key: &str, has: &Value| find(list(&realm.full[section]), key, text(has, key));
-    for client in pass.list("clients").await? {
-        let is_reset = match in_file("clients", "clientId", &client) {
-            Some(wanted) => {
-                wanted[OVERRIDES].is_object() && fields(&wanted[OVERRIDES]).all(|(_, id)| *id != flow.id)
-            }
-            None => realm.at("clients").is_mentioned(),
+    let (realm, settings, is_dry) = (pass.realm, settings::effective(pass).await?, !pass.writes());
+    let mut is_bound = BINDINGS.iter().any(|binding| settings.json[binding] == flow.alias);
+    let uses_flow = |client: &Client| fields(&client.overrides).any(|(_, id)| *id == flow.id);
+    for client in pass.list::<Client>("clients").await? {
+        let is_reset = match find(&realm.full.clients, &client.client_id) {
+            Some(wanted) => wanted.overrides.is_object() && !uses_flow(wanted),
+            None => realm.file.clients.is_present(),
         };
-        is_bound |= !(is_dry && is_reset) && fields(&client[OVERRIDES]).any(|(_, id)| *id == flow.id);
+        is_bound |= !(is_dry && is_reset) && uses_flow(&client);
     }
-    for provider in pass.list(PROVIDERS).await? {
-        let after = match in_file("identityProviders", "alias", &provider) {
-            Some(wanted) if is_dry => diff::merged(&provider, wanted),
-            None if is_dry && realm.at("identityProviders").is_mentioned() => Value::Null,
-            _ => provider,
+    for provider in pass.list::<IdentityProvider>(PROVIDERS).await? {
+        let after = match find(&realm.full.identity_providers, &provider.alias) {
+            Some(wanted) if is_dry => diff::merged(&provider.json, &wanted.json),
+            None if is_dry && realm.file.identity_providers.is_present() => Value::Null,
+            _ => provider.json,
         };
         is_bound |= FLOW_FIELDS.iter().any(|field| after[field] == flow.alias);
     }

@@ -3,11 +3,12 @@
 use std::collections::HashMap;
 
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     catalog::path_of,
-    desired::{find, list, strings, text, without},
+    desired::without,
+    objects::{Group, find},
     pass::Pass,
     roles::{self, Grants},
     server::segment,
@@ -34,15 +35,14 @@ pub(super) fn normalized(path: &str) -> String {
 
 /// Applies the realm's groups and its default groups.
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let groups = pass.realm.at("groups");
-    if groups.is_mentioned() {
+    let realm = pass.realm;
+    if realm.file.groups.is_present() {
         let mut tree = Tree { base: "groups", suffix: "", ids: HashMap::new() };
-        tree.level(pass, "", "groups", list(groups.full)).await?;
+        tree.level(pass, "", "groups", &realm.full.groups).await?;
         pass.catalog.groups = tree.ids;
     }
-    let defaults = pass.realm.at("defaultGroups");
-    if defaults.is_mentioned() {
-        memberships(pass, "default group", "default-groups", defaults.full).await?;
+    if realm.file.default_groups.is_present() {
+        memberships(pass, "default group", "default-groups", &realm.full.default_groups).await?;
     }
     Ok(())
 }
@@ -54,39 +54,38 @@ impl Tree<'_> {
         pass: &mut Pass<'_>,
         parent: &str,
         children: &str,
-        wanted: &[Value],
+        wanted: &[Group],
     ) -> anyhow::Result<()> {
-        let has = pass.list(&format!("{children}?briefRepresentation=false")).await?;
+        let has: Vec<Group> = pass.list(&format!("{children}?briefRepresentation=false")).await?;
         let within =
             if parent.is_empty() { self.suffix.to_owned() } else { format!(" in {parent}{}", self.suffix) };
         for group in wanted {
-            let name = text(group, "name");
-            let (title, changes) = (format!("group {name}{within}"), without(group, &SEPARATE));
-            let id = if let Some(has) = find(&has, "name", name) {
-                if let Some(body) = pass.changed(&title, &changes, has) {
-                    pass.put(&path_of(self.base, has), "GroupRepresentation", without(&body, &SEPARATE))
-                        .await?;
+            let name = &group.name;
+            let (title, changes) = (format!("group {name}{within}"), without(&group.json, &SEPARATE));
+            let id = if let Some(has) = find(&has, name) {
+                if let Some(body) = pass.changed(&title, &changes, &has.json) {
+                    let body = without(&body, &SEPARATE);
+                    pass.put(&path_of(self.base, &has.id), "GroupRepresentation", body).await?;
                 }
-                text(has, "id").to_owned()
+                has.id.clone()
             } else {
                 pass.create(&title, children, &changes).await?
             };
-            let (path, at) = (format!("{parent}/{name}"), format!("{}/{}", self.base, segment(&id)));
+            let (path, at) = (format!("{parent}/{name}"), path_of(self.base, &id));
             self.ids.insert(path.clone(), id.clone());
-            self.ids.extend(group["id"].as_str().map(|own| (own.to_owned(), id)));
+            self.ids.extend((!group.id.is_empty()).then(|| (group.id.clone(), id)));
             let title = format!("group {path}{}", self.suffix);
-            roles::map(pass, &title, &format!("{at}/role-mappings"), &Grants::of(group)).await?;
+            let grants = Grants::of(&group.realm_roles, group.client_roles.iter());
+            roles::map(pass, &title, &format!("{at}/role-mappings"), &grants).await?;
             // A group that was copied from the API's list has an empty `subGroups` even if it has children.
-            let is_truncated =
-                list(&group["subGroups"]).is_empty() && group["subGroupCount"].as_i64() > Some(0);
-            if group["subGroups"].is_array() && !is_truncated {
-                Box::pin(self.level(pass, &path, &format!("{at}/children"), list(&group["subGroups"])))
-                    .await?;
+            let is_truncated = group.sub_groups.is_empty() && group.sub_group_count > 0;
+            if group.sub_groups.is_present() && !is_truncated {
+                Box::pin(self.level(pass, &path, &format!("{at}/children"), &group.sub_groups)).await?;
             }
         }
         if pass.prunes {
-            for other in has.iter().filter(|has| find(wanted, "name", text(has, "name")).is_none()) {
-                pass.delete_last(format!("group {}{within}", text(other, "name")), path_of(self.base, other));
+            for other in has.iter().filter(|has| find(wanted, &has.name).is_none()) {
+                pass.delete_last(format!("group {}{within}", other.name), path_of(self.base, &other.id));
             }
         }
         Ok(())
@@ -98,9 +97,8 @@ pub(super) async fn resolve(pass: &mut Pass<'_>, title: &str, path: &str) -> any
     let key = normalized(path);
     if !pass.catalog.groups.contains_key(&key) {
         let segments: Vec<String> = path.split('/').filter(|name| !name.is_empty()).map(segment).collect();
-        let group = pass.read(&format!("group-by-path/{}", segments.join("/"))).await?;
-        match group["id"].as_str() {
-            Some(id) => drop(pass.catalog.groups.insert(key.clone(), id.to_owned())),
+        match pass.read(&format!("group-by-path/{}", segments.join("/"))).await? {
+            Some(Group { id, .. }) => drop(pass.catalog.groups.insert(key.clone(), id)),
             None => pass.missing(title, &format!("the group {path}"))?,
         }
     }
@@ -112,21 +110,21 @@ pub(super) async fn memberships(
     pass: &mut Pass<'_>,
     title: &str,
     path: &str,
-    wanted: &Value,
+    wanted: &[String],
 ) -> anyhow::Result<()> {
-    let has = pass.list(path).await?;
+    let has: Vec<Group> = pass.list(path).await?;
     let mut kept = Vec::new();
-    for group in strings(wanted) {
+    for group in wanted {
         let Some(id) = resolve(pass, title, group).await? else { continue };
-        if find(&has, "id", &id).is_none() {
+        if has.iter().all(|has| has.id != id) {
             pass.announce(&format!("{title} {group}"));
-            pass.write(Method::PUT, &format!("{path}/{}", segment(&id)), &json!({})).await?;
+            pass.write(Method::PUT, &path_of(path, &id), &json!({})).await?;
         }
         kept.push(id);
     }
     let prunes = pass.prunes;
-    for other in has.iter().filter(|has| prunes && !kept.iter().any(|id| has["id"] == *id)) {
-        pass.delete(&format!("{title} {}", text(other, "path")), &path_of(path, other)).await?;
+    for other in has.iter().filter(|has| prunes && !kept.contains(&has.id)) {
+        pass.delete(&format!("{title} {}", other.path), &path_of(path, &other.id)).await?;
     }
     Ok(())
 }

@@ -3,19 +3,13 @@
 use http::Method;
 use serde_json::Value;
 
-use super::{
-    desired::{fields, strings},
-    diff,
-    pass::Pass,
-    server::segment,
-};
+use super::{catalog::path_of, desired::fields, diff, objects::List, pass::Pass};
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let section = pass.realm.at("localizationTexts");
-    for (locale, wanted) in fields(section.full) {
-        let (title, path) =
-            (format!("texts of locale {locale}"), format!("localization/{}", segment(locale)));
-        let has = pass.read(&path).await?;
+    let texts = &pass.realm.full.localization_texts;
+    for (locale, wanted) in fields(texts) {
+        let (title, path) = (format!("texts of locale {locale}"), path_of("localization", locale));
+        let has: Value = pass.read(&path).await?;
         let lines = diff::lines(wanted, &has);
         if !lines.is_empty() {
             if diff::is_unset(&has) {
@@ -27,15 +21,13 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         }
         let prunes = pass.prunes;
         for (key, _) in fields(&has).filter(|(key, _)| prunes && wanted.get(key).is_none()) {
-            pass.delete(&format!("text {key} of locale {locale}"), &format!("{path}/{}", segment(key)))
-                .await?;
+            pass.delete(&format!("text {key} of locale {locale}"), &path_of(&path, key)).await?;
         }
     }
-    if pass.prunes && section.is_mentioned() {
-        let locales: Value = pass.read("localization").await?;
-        for locale in strings(&locales).into_iter().filter(|locale| section.full.get(locale).is_none()) {
-            let path = format!("localization/{}", segment(locale));
-            pass.delete(&format!("texts of locale {locale}"), &path).await?;
+    if pass.prunes && !pass.realm.file.localization_texts.is_null() {
+        let locales: List<String> = pass.read("localization").await?;
+        for locale in locales.iter().filter(|locale| texts.get(locale).is_none()) {
+            pass.delete(&format!("texts of locale {locale}"), &path_of("localization", locale)).await?;
         }
     }
     Ok(())

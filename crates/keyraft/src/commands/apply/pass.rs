@@ -1,14 +1,16 @@
 //! One pass over a realm: the order of its stages, and the reads and writes that they share.
 
+use anyhow::Context as _;
 use http::Method;
 use keyraft_core::transfer::import::preview::Preview;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
     actions, authorization,
     catalog::Catalog,
     clients, components,
-    desired::{Desired, Node},
+    desired::Desired,
     diff, flows, groups, localization, organizations,
     plan::Plan,
     policies, providers, roles, schema, scopes,
@@ -32,10 +34,17 @@ pub(super) enum Mode {
     Complete { has_all_users: bool },
 }
 
+/// The input of all passes over one realm.
+pub(super) struct Job {
+    pub(super) desired: Desired,
+    pub(super) preview: Preview,
+    pub(super) prunes: bool,
+}
+
 /// The state of a pass.
 pub(super) struct Pass<'a> {
     pub(super) server: &'a mut Server,
-    pub(super) realm: Node<'a>,
+    pub(super) realm: &'a Desired,
     pub(super) preview: &'a Preview,
     pub(super) mode: Mode,
     pub(super) prunes: bool,
@@ -46,15 +55,9 @@ pub(super) struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    pub(super) fn new(
-        server: &'a mut Server,
-        (desired, preview): (&'a Desired, &'a Preview),
-        mode: Mode,
-        prunes: bool,
-        plan: &'a mut Plan,
-    ) -> Self {
-        let (realm, catalog) = (desired.realm(), Catalog::default());
-        Self { server, realm, preview, mode, prunes, plan, catalog, deletions: Vec::new() }
+    pub(super) fn new(server: &'a mut Server, job: &'a Job, mode: Mode, plan: &'a mut Plan) -> Self {
+        let (realm, preview, catalog) = (&job.desired, &job.preview, Catalog::default());
+        Self { server, realm, preview, mode, prunes: job.prunes, plan, catalog, deletions: Vec::new() }
     }
 
     /// Runs the stages.
@@ -63,7 +66,7 @@ impl<'a> Pass<'a> {
     /// Deletions come last. A pass that stops early therefore leaves nothing less protected than the file intends.
     pub(super) async fn run(&mut self) -> anyhow::Result<()> {
         if self.mode == Mode::Describe {
-            self.plan.create(&format!("realm {}", self.realm.text("realm")));
+            self.plan.create(&format!("realm {}", self.realm.name()));
         }
         Box::pin(self.policy_stages()).await?;
         Box::pin(self.content_stages()).await?;
@@ -118,16 +121,15 @@ impl<'a> Pass<'a> {
         self.mode != Mode::Describe && !path.contains(&segment(PLANNED))
     }
 
-    /// Reads a resource; `null` if it does not exist.
-    pub(super) async fn read(&mut self, path: &str) -> anyhow::Result<Value> {
-        if !self.can_read(path) {
-            return Ok(Value::Null);
-        }
-        Ok(Box::pin(self.server.read(path)).await?.unwrap_or_default())
+    /// Reads a resource. One that does not exist is read as `null`.
+    pub(super) async fn read<T: DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<T> {
+        let json = if self.can_read(path) { Box::pin(self.server.read(path)).await? } else { None };
+        serde_json::from_value(json.unwrap_or_default()).with_context(|| format!("GET {path}"))
     }
 
-    pub(super) async fn list(&mut self, path: &str) -> anyhow::Result<Vec<Value>> {
-        if self.can_read(path) { Box::pin(self.server.list(path)).await } else { Ok(Vec::new()) }
+    pub(super) async fn list<T: DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<Vec<T>> {
+        let all = if self.can_read(path) { Box::pin(self.server.list(path)).await? } else { Vec::new() };
+        serde_json::from_value(all.into()).with_context(|| format!("GET {path}"))
     }
 
     /// Sends a change unless the pass is dry. Returns the ID of a created object.
@@ -140,7 +142,12 @@ impl<'a> Pass<'a> {
     }
 
     /// Replaces an object. Fields that an import has stored and the admin API refuses are left out of the request.
-    pub(super) async fn put(&mut self, path: &str, class: &str, mut body: Value) -> anyhow::Result<()> {
+    pub(super) async fn put(
+        &mut self,
+        path: &str,
+        class: &'static str,
+        mut body: Value,
+    ) -> anyhow::Result<()> {
         schema::conform(&mut body, class);
         self.write(Method::PUT, path, &body).await.map(drop)
     }

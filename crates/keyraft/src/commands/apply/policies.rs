@@ -1,41 +1,51 @@
 //! Client profiles and client policies. Both change in one request, so no policy is ever without its executors.
+//!
+//! They stay JSON, because a realm may have stored policies of any shape, which a file must be able to replace.
 
 use anyhow::ensure;
+use keyraft_model::{client_policy::PolicyList, realm_attribute};
 use serde_json::{Value, json};
 
 use super::{
-    desired::{find, list, strings, text},
+    desired::{list, strings, text},
     diff,
     pass::{Mode, Pass},
     settings,
 };
 
-/// The field of the realm, the list in it, and the attribute that is another way to set it.
-const SECTIONS: [(&str, &str, &str); 2] = [
-    ("clientProfiles", "profiles", "client-policies.profiles"),
-    ("clientPolicies", "policies", "client-policies.policies"),
+/// Each list with the attribute that is another way to set it.
+const SECTIONS: [(PolicyList, &str); 2] = [
+    (PolicyList::Profiles, realm_attribute::CLIENT_PROFILES),
+    (PolicyList::Policies, realm_attribute::CLIENT_POLICIES),
 ];
+
+fn entries(realm: &Value, section: PolicyList) -> &[Value] {
+    list(&realm[section.field()][section.name()])
+}
+
+fn find<'a>(entries: &'a [Value], name: &str) -> Option<&'a Value> {
+    entries.iter().find(|entry| entry["name"] == name)
+}
 
 /// Whether the realm has an enabled client policy.
 pub(super) async fn are_enforced(pass: &mut Pass<'_>) -> anyhow::Result<bool> {
     let realm = pass.read("").await?;
-    Ok(list(&realm["clientPolicies"]["policies"]).iter().any(|policy| policy["enabled"] == true))
+    Ok(entries(&realm, PolicyList::Policies).iter().any(|policy| policy["enabled"] == true))
 }
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.read("").await?;
     let (mut changes, mut is_changed) = (json!({}), false);
-    for (section, name, attribute) in SECTIONS {
-        let has = list(&realm[section][name]);
-        let is_mentioned =
-            pass.realm.at(section).is_mentioned() || pass.realm.at("attributes").at(attribute).is_mentioned();
-        let wanted = if is_mentioned { list(&pass.realm.full[section][name]) } else { &[] };
-        let (all, lines) = merge(wanted, has, pass.prunes && is_mentioned);
+    for (section, attribute) in SECTIONS {
+        let (file, name) = (&pass.realm.file, section.name());
+        let is_mentioned = !file.json[section.field()].is_null() || !file.attributes[attribute].is_null();
+        let wanted = if is_mentioned { entries(&pass.realm.full.json, section) } else { &[] };
+        let (all, lines) = merge(wanted, entries(&realm, section), pass.prunes && is_mentioned);
         if !lines.is_empty() {
             is_changed = true;
             pass.plan.change(name, &lines);
         }
-        changes[section] = json!({ name: all });
+        changes[section.field()] = json!({ name: all });
     }
     if !is_changed || pass.mode == Mode::Describe {
         return Ok(());
@@ -51,12 +61,12 @@ fn merge(wanted: &[Value], has: &[Value], prunes: bool) -> (Vec<Value>, Vec<Stri
     let (mut all, mut lines) = (Vec::new(), Vec::new());
     for one in wanted {
         let name = text(one, "name");
-        let current = find(has, "name", name).unwrap_or(&Value::Null);
+        let current = find(has, name).unwrap_or(&Value::Null);
         let differences = diff::lines(one, current);
         lines.extend(differences.iter().map(|line| format!("{name}: {line}")));
         all.push(if differences.is_empty() { current.clone() } else { diff::merged(current, one) });
     }
-    for other in has.iter().filter(|other| find(wanted, "name", text(other, "name")).is_none()) {
+    for other in has.iter().filter(|other| find(wanted, text(other, "name")).is_none()) {
         if prunes {
             lines.push(format!("{}: deleted", text(other, "name")));
         } else {
@@ -68,9 +78,8 @@ fn merge(wanted: &[Value], has: &[Value], prunes: bool) -> (Vec<Value>, Vec<Stri
 
 /// Refuses to delete a profile that a policy still uses.
 fn check_profiles(after: &Value, before: &Value) -> anyhow::Result<()> {
-    let has =
-        |realm: &Value, name: &str| find(list(&realm["clientProfiles"]["profiles"]), "name", name).is_some();
-    for policy in list(&after["clientPolicies"]["policies"]) {
+    let has = |realm: &Value, name: &str| find(entries(realm, PolicyList::Profiles), name).is_some();
+    for policy in entries(after, PolicyList::Policies) {
         for profile in strings(&policy["profiles"]) {
             ensure!(
                 has(after, profile) || !has(before, profile) && is_global(profile),
@@ -82,7 +91,7 @@ fn check_profiles(after: &Value, before: &Value) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether a name is in one of the families of profiles that come with the server.
+/// Whether a name is in one of the families of profiles that come with the server, whose version may differ.
 fn is_global(profile: &str) -> bool {
     ["fapi-", "oauth-2-1-", "saml-"].iter().any(|prefix| profile.starts_with(prefix))
 }

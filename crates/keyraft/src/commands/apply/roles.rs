@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use http::Method;
 use keyraft_core::realm::admin_roles::MASTER;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
     catalog::path_of,
-    desired::{Node, fields, find, list, strings, text, without},
+    desired::{Desired, without},
+    objects::{List, Realm, Role, find},
     pass::{Mode, PLANNED, Pass},
     server::segment,
 };
@@ -19,6 +21,13 @@ pub(super) const DERIVED: [&str; 6] =
 
 /// The prefix of the name that a server gives to a realm's default role.
 const DEFAULT_ROLES: &str = "default-roles-";
+
+/// A role in a request that grants or revokes it.
+#[derive(Serialize)]
+pub(super) struct Reference {
+    id: String,
+    pub(super) name: String,
+}
 
 /// The desired roles of a user, group, scope or composite role, keyed by client, or by `None` for realm roles.
 #[derive(Default)]
@@ -33,20 +42,21 @@ struct Granted<'a> {
 
 impl<'a> Grants<'a> {
     /// Reads the `realmRoles` and `clientRoles` of a user or group.
-    pub(super) fn of(holder: &'a Value) -> Self {
+    pub(super) fn of(
+        realm: &'a List<String>,
+        clients: impl Iterator<Item = (&'a str, &'a List<String>)>,
+    ) -> Self {
         let mut grants = Self::default();
-        if holder["realmRoles"].is_array() {
-            grants.list(None, &holder["realmRoles"], true);
+        if realm.is_present() {
+            grants.list(None, realm, true);
         }
-        for (client, names) in fields(&holder["clientRoles"]).chain(fields(&holder["applicationRoles"])) {
-            grants.list(Some(client), names, true);
-        }
+        clients.for_each(|(client, names)| grants.list(Some(client), names, true));
         grants
     }
 
-    pub(super) fn list(&mut self, client: Option<&'a str>, names: &'a Value, is_complete: bool) {
+    pub(super) fn list(&mut self, client: Option<&'a str>, names: &'a [String], is_complete: bool) {
         self.0.entry(client).or_default().is_complete |= is_complete;
-        for name in strings(names) {
+        for name in names {
             self.add(client, name);
         }
     }
@@ -66,16 +76,6 @@ impl<'a> Grants<'a> {
 
 fn title(client: Option<&str>, name: &str) -> String {
     client.map_or_else(|| format!("role {name}"), |client| format!("role {name} of client {client}"))
-}
-
-/// Returns the file's list of the roles of a client or of the realm.
-fn section<'a>(realm: Node<'a>, client: Option<&str>) -> Node<'a> {
-    client.map_or(realm.at("roles").at("realm"), |client| realm.at("roles").at("client").at(client))
-}
-
-fn containers(realm: Node<'_>) -> Vec<Option<&str>> {
-    let clients = fields(&realm.full["roles"]["client"]).map(|(client, _)| Some(client.as_str()));
-    std::iter::once(None).chain(clients).collect()
 }
 
 /// Returns the path of the roles of a client or of the realm; `None` if the client is skipped.
@@ -100,11 +100,11 @@ async fn container(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<
 async fn server_name(pass: &mut Pass<'_>, client: Option<&str>, name: &str) -> anyhow::Result<String> {
     if client.is_none()
         && name.starts_with(DEFAULT_ROLES)
-        && pass.realm.full["defaultRole"]["name"] == name
-        && pass.lookup("roles", "name", name).await?.is_none()
-        && let Some(default) = pass.read("").await?["defaultRole"]["name"].as_str()
+        && pass.realm.full.default_role.as_ref().is_some_and(|role| role.name == name)
+        && pass.lookup::<Role>("roles", name).await?.is_none()
+        && let Some(default) = pass.read::<Realm>("").await?.default_role
     {
-        return Ok(default.to_owned());
+        return Ok(default.name);
     }
     Ok(name.to_owned())
 }
@@ -114,121 +114,121 @@ pub(super) async fn realm_roles(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 }
 
 pub(super) async fn client_roles(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    for client in containers(pass.realm).into_iter().flatten() {
+    for client in pass.realm.full.roles.iter().filter_map(|(client, _)| client) {
         definitions(pass, Some(client)).await?;
     }
     Ok(())
 }
 
 async fn definitions(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<()> {
-    let wanted = section(pass.realm, client).objects("name");
+    let wanted = pass.realm.objects(|realm| realm.roles.of(client));
     if wanted.is_empty() {
         return Ok(());
     }
     let Some(path) = container(pass, client).await? else { return Ok(()) };
     for role in wanted {
-        let name = server_name(pass, client, role.text("name")).await?;
-        let Some(has) = pass.lookup(&path, "name", &name).await? else {
-            create(pass, &path, client, role.full).await?;
+        let name = server_name(pass, client, &role.full.name).await?;
+        let Some(has) = pass.lookup::<Role>(&path, &name).await? else {
+            create(pass, &path, client, &role.full.name, &role.full.json).await?;
             continue;
         };
         let changes = without(&role.wanted(&DERIVED), &["name"]);
-        if text(&has, "id") != PLANNED
-            && let Some(body) = pass.changed(&title(client, &name), &changes, &has)
+        if has.id != PLANNED
+            && let Some(body) = pass.changed(&title(client, &name), &changes, &has.json)
         {
-            pass.put(&path_of("roles-by-id", &has), "RoleRepresentation", without(&body, &DERIVED)).await?;
+            pass.put(&path_of("roles-by-id", &has.id), "RoleRepresentation", without(&body, &DERIVED))
+                .await?;
         }
     }
     Ok(())
 }
 
+/// Creates a role and returns its ID.
 async fn create(
     pass: &mut Pass<'_>,
     path: &str,
     client: Option<&str>,
+    name: &str,
     role: &Value,
-) -> anyhow::Result<Value> {
-    let name = text(role, "name");
+) -> anyhow::Result<String> {
     pass.create(&title(client, name), path, &without(role, &DERIVED)).await?;
-    let mut created = json!({ "id": PLANNED, "name": name });
+    let mut found: Vec<Role> = Vec::new();
     if pass.writes() {
         // `Location` has the name, and mappings need the ID.
-        let found = pass.list(&format!("{path}?search={}", segment(name))).await?;
-        created = find(&found, "name", name).cloned().unwrap_or(created);
+        found = pass.list(&format!("{path}?search={}", segment(name))).await?;
     }
-    pass.remember(path, created.clone());
-    Ok(created)
+    let created = find(&found, name);
+    pass.remember(
+        path,
+        created.map_or_else(|| json!({ "id": PLANNED, "name": name }), |role| role.json.clone()),
+    );
+    Ok(created.map_or(PLANNED, |role| &role.id).to_owned())
 }
 
 /// Finds a role that the file refers to. As in an import, a missing one is created, unless `must_be_defined`.
 pub(super) async fn resolve(
     pass: &mut Pass<'_>,
-    (client, name): (Option<&str>, &str),
+    client: Option<&str>,
+    name: &str,
     must_be_defined: bool,
-) -> anyhow::Result<Option<Value>> {
+) -> anyhow::Result<Option<Reference>> {
     let Some(path) = container(pass, client).await? else { return Ok(None) };
-    let name = &server_name(pass, client, name).await?;
+    let name = server_name(pass, client, name).await?;
     pass.catalog.used_roles.insert((client.map(str::to_owned), name.clone()));
-    if let Some(role) = pass.lookup(&path, "name", name).await? {
-        return Ok(Some(json!({ "id": role["id"], "name": name })));
-    }
-    let defined = find(list(section(pass.realm, client).full), "name", name);
-    if defined.is_some() && pass.mode == Mode::Describe {
-        return Ok(Some(json!({ "id": PLANNED, "name": name })));
-    }
-    if defined.is_none() && must_be_defined {
-        pass.missing("composites", &format!("the {}", title(client, name)))?;
-    }
-    let role = create(pass, &path, client, defined.unwrap_or(&json!({ "name": name }))).await?;
-    Ok(Some(json!({ "id": role["id"], "name": name })))
+    let id = match (pass.lookup(&path, &name).await?, find(pass.realm.full.roles.of(client), &name)) {
+        (Some(Role { id, .. }), _) => id,
+        (None, Some(_)) if pass.mode == Mode::Describe => PLANNED.to_owned(),
+        (None, Some(defined)) => create(pass, &path, client, &name, &defined.json).await?,
+        (None, None) => {
+            if must_be_defined {
+                pass.missing("composites", &format!("the {}", title(client, &name)))?;
+            }
+            create(pass, &path, client, &name, &json!({ "name": name })).await?
+        }
+    };
+    Ok(Some(Reference { id, name }))
 }
 
 /// Applies the composites of all roles, including those of the default role.
 pub(super) async fn composites(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    for client in containers(pass.realm) {
-        let section = section(pass.realm, client);
-        for full in list(section.full).iter().filter(|role| role["composites"].is_object()) {
-            let name = text(full, "name");
-            let form =
-                |roles| find(list(roles), "name", name).map_or(&Value::Null, |role| &role["composites"]);
-            let (file, stock) = (form(section.file), form(section.stock));
-            let mut grants = wanted_composites(
-                pass.realm,
-                Node { file, full: &full["composites"], unmigrated: stock, stock },
-            );
+    let realm = pass.realm;
+    for (client, roles) in realm.full.roles.iter() {
+        for role @ Role { name, .. } in roles.iter() {
+            let mut grants = wanted_composites(realm, client, role);
             // Removing roles from the built-in admin roles would lock administrators out.
-            let is_admin_role = client
-                .map_or(pass.realm.text("realm") == MASTER && name == "admin", |client| {
-                    pass.is_management(client)
-                });
+            let is_admin_role =
+                client.map_or(realm.name() == MASTER && name == "admin", |client| pass.is_management(client));
             for granted in grants.0.values_mut() {
                 granted.is_complete &= !is_admin_role;
             }
             if grants.0.is_empty() {
                 continue;
             }
-            let Some(role) = resolve(pass, (client, name), true).await? else { continue };
-            let path = format!("{}/composites", path_of("roles-by-id", &role));
+            let Some(role) = resolve(pass, client, name, true).await? else { continue };
+            let path = format!("{}/composites", path_of("roles-by-id", &role.id));
             link(pass, &format!("role {name}"), &path, &grants, true).await?;
         }
     }
     own_default_role(pass).await
 }
 
-/// Returns the composites that a file specifies. Built-in ones count only if it lists them.
-fn wanted_composites<'a>(realm: Node<'a>, composites: Node<'a>) -> Grants<'a> {
+/// Returns the composites that a file specifies for a role of `owner`. Built-in ones count only if it lists them.
+fn wanted_composites<'a>(realm: &Desired, owner: Option<&str>, role: &'a Role) -> Grants<'a> {
     let mut grants = Grants::default();
-    let of_clients = composites.at("client");
-    let clients = fields(of_clients.full).map(|(client, _)| (Some(client.as_str()), of_clients.at(client)));
-    for (client, names) in std::iter::once((None, composites.at("realm"))).chain(clients) {
-        if names.is_mentioned() {
-            grants.list(client, names.full, true);
+    let Some(composites) = &role.composites else { return grants };
+    let [in_file, stock] =
+        [&realm.file, &realm.stock].map(|form| find(form.roles.of(owner), &role.name)?.composites.as_ref());
+    for (client, names) in composites.iter() {
+        if in_file.is_some_and(|all| all.of(client).is_present()) {
+            grants.list(client, names, true);
             continue;
         }
-        let owner = client.map_or(Some(realm.file), |id| find(list(&realm.file["clients"]), "clientId", id));
-        let legacy = owner.map(|owner| strings(&owner["defaultRoles"])).unwrap_or_default();
-        for name in strings(names.full) {
-            if legacy.contains(&name) || !strings(names.stock).contains(&name) {
+        let legacy = client.map_or(Some(&realm.file.default_roles), |id| {
+            find(&realm.file.clients, id).map(|client| &client.default_roles)
+        });
+        for name in names.iter() {
+            let is_built_in = stock.is_some_and(|all| all.of(client).contains(name));
+            if !is_built_in || legacy.is_some_and(|legacy| legacy.contains(name)) {
                 grants.add(client, name);
             }
         }
@@ -238,16 +238,16 @@ fn wanted_composites<'a>(realm: Node<'a>, composites: Node<'a>) -> Grants<'a> {
 
 /// Gives new users the file's default role. The admin API cannot replace the realm's, so that one includes it.
 async fn own_default_role(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let Some(name) = pass.realm.file["defaultRole"]["name"].as_str() else { return Ok(()) };
-    let realm = pass.read("").await?;
-    let current = &realm["defaultRole"];
-    if current.is_null() || current["name"] == server_name(pass, None, name).await? {
+    let wanted = pass.realm.file.default_role.as_ref().filter(|role| !role.name.is_empty());
+    let Some(Role { name, .. }) = wanted else { return Ok(()) };
+    let Some(current) = pass.read::<Realm>("").await?.default_role else { return Ok(()) };
+    if current.name == server_name(pass, None, name).await? {
         return Ok(());
     }
     let mut grants = Grants::default();
     grants.add(None, name);
-    let path = format!("{}/composites", path_of("roles-by-id", current));
-    link(pass, &title(None, text(current, "name")), &path, &grants, true).await
+    let path = format!("{}/composites", path_of("roles-by-id", &current.id));
+    link(pass, &title(None, &current.name), &path, &grants, true).await
 }
 
 /// Applies the role mappings or scope mappings at `path`.
@@ -270,26 +270,25 @@ async fn link(
     for (client, granted) in &grants.0 {
         let Some(roles) = container(pass, *client).await? else { continue };
         let path = format!("{base}/{}", roles.strip_suffix("/roles").unwrap_or("realm"));
-        let has = pass.read(&path).await?;
+        let has: List<Role> = pass.read(&path).await?;
         let target = if is_composite { base } else { &path };
         let (mut added, mut kept) = (Vec::new(), Vec::new());
         for name in &granted.names {
-            let Some(role) = resolve(pass, (*client, name), is_composite).await? else { continue };
-            kept.push(text(&role, "name").to_owned());
-            if find(list(&has), "name", text(&role, "name")).is_none() {
+            let Some(role) = resolve(pass, *client, name, is_composite).await? else { continue };
+            kept.push(role.name.clone());
+            if find(&has, &role.name).is_none() {
                 pass.announce(&format!("{title}: role {name}"));
                 added.push(role);
             }
         }
         if !added.is_empty() {
-            pass.write(Method::POST, target, &added.into()).await?;
+            pass.write(Method::POST, target, &json!(added)).await?;
         }
         let prunes = pass.prunes && granted.is_complete;
-        for role in list(&has).iter().filter(|_| prunes) {
-            let name = text(role, "name");
-            if !kept.iter().any(|kept| kept == name) && !name.starts_with(DEFAULT_ROLES) {
+        for Role { id, name, .. } in has.iter() {
+            if prunes && !kept.contains(name) && !name.starts_with(DEFAULT_ROLES) {
                 pass.plan.delete(&format!("{title}: role {name}"));
-                pass.write(Method::DELETE, target, &json!([{ "id": role["id"], "name": name }])).await?;
+                pass.write(Method::DELETE, target, &json!([{ "id": id, "name": name }])).await?;
             }
         }
     }
@@ -301,23 +300,20 @@ pub(super) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     if !pass.prunes {
         return Ok(());
     }
-    let realm = pass.read("").await?;
-    for client in containers(pass.realm) {
-        let section = section(pass.realm, client);
+    let (realm, default) = (pass.realm, pass.read::<Realm>("").await?.default_role);
+    for (client, wanted) in realm.full.roles.iter() {
         let is_built_in = client.is_some_and(|client| super::clients::is_built_in(pass, client));
-        if !section.is_mentioned() || is_built_in {
+        if !realm.file.roles.of(client).is_present() || is_built_in {
             continue;
         }
         let Some(path) = container(pass, client).await? else { continue };
-        for role in pass.cached_list(&path).await?.to_vec() {
-            let name = text(&role, "name");
-            let is_kept =
-                [section.full, section.stock].iter().any(|roles| find(list(roles), "name", name).is_some())
-                    || pass.catalog.used_roles.contains(&(client.map(str::to_owned), name.to_owned()))
-                    || role["id"] == realm["defaultRole"]["id"]
-                    || client.is_some() && name == "uma_protection";
+        for Role { id, name, .. } in pass.cached_list(&path).await? {
+            let is_kept = find(wanted, &name).or(find(realm.stock.roles.of(client), &name)).is_some()
+                || pass.catalog.used_roles.contains(&(client.map(str::to_owned), name.clone()))
+                || default.as_ref().is_some_and(|default| default.id == id)
+                || client.is_some() && name == "uma_protection";
             if !is_kept {
-                pass.delete(&title(client, name), &path_of("roles-by-id", &role)).await?;
+                pass.delete(&title(client, &name), &path_of("roles-by-id", &id)).await?;
             }
         }
     }

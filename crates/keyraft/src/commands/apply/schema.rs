@@ -1,48 +1,57 @@
 //! Converts JSON to the shape that the admin API accepts. An import keeps unknown fields, but a request with one is
 //! rejected.
 
-use std::sync::LazyLock;
+use std::{collections::HashMap, sync::LazyLock};
 
-use keyraft_core::admin::realms::MASKED;
-use serde_json::{Map, Value, json};
+use keyraft_core::{
+    admin::realms::MASKED,
+    representation::json::shape::{Members, Shape, classes},
+};
+use serde_json::{Value, json};
 
 /// The class of a realm.
 pub(super) const REALM: &str = "RealmRepresentation";
 
-static SCHEMAS: LazyLock<Value> = LazyLock::new(|| keyraft_admin::body_schemas().into());
+static CLASSES: LazyLock<HashMap<&str, &Members>> =
+    LazyLock::new(|| classes().map(|(class, fields)| (*class, fields)).collect());
 
 /// Whether a class has that field.
 pub(super) fn has_field(class: &str, name: &str) -> bool {
-    SCHEMAS[class]["properties"].get(name).is_some()
+    CLASSES.get(class).is_some_and(|fields| fields.contains_key(name))
 }
 
 /// Removes `null` and unknown fields, and gives scalars the type of their field. Returns the paths of the unknown fields.
-pub(super) fn conform(value: &mut Value, class: &str) -> Vec<String> {
+pub(super) fn conform(value: &mut Value, class: &'static str) -> Vec<String> {
     let mut unknown = Vec::new();
-    visit(value, &SCHEMAS[class], "$", &mut unknown);
+    visit(value, &Shape::Class(class), "$", &mut unknown);
     unknown.sort();
     unknown.dedup();
     unknown
 }
 
-fn visit(value: &mut Value, schema: &Value, path: &str, unknown: &mut Vec<String>) {
-    let class = schema["$ref"].as_str().and_then(|reference| reference.rsplit('/').next());
-    let schema = class.map_or(schema, |class| &SCHEMAS[class]);
-    match (schema["type"].as_str(), &mut *value) {
-        (Some("object"), Value::Object(fields)) => visit_fields(fields, schema, path, unknown),
-        (Some("array"), Value::Array(items)) => {
-            items.retain(|item| !item.is_null());
-            let path = format!("{path}[]");
-            for item in items {
-                visit(item, &schema["items"], &path, unknown);
-            }
+fn visit(value: &mut Value, shape: &Shape, path: &str, unknown: &mut Vec<String>) {
+    match (shape, &mut *value) {
+        (Shape::OrNothing(inner), _) => visit(value, inner, path, unknown),
+        (Shape::Class(class), Value::Object(fields)) => {
+            let Some(shapes) = CLASSES.get(class) else { return };
+            fields.retain(|name, value| {
+                visit_field(value, shapes.get(name.as_str()), format!("{path}.{name}"), unknown)
+            });
         }
-        (Some("array"), Value::String(_) | Value::Bool(_) | Value::Number(_)) => {
+        (Shape::Map(inner), Value::Object(fields)) => {
+            fields.retain(|name, value| visit_field(value, Some(inner), format!("{path}.{name}"), unknown));
+        }
+        (Shape::List(inner) | Shape::OneOrMany(inner), Value::Array(items)) => {
+            items.retain_mut(|item| visit_field(item, Some(inner), format!("{path}[]"), unknown));
+        }
+        (Shape::List(_) | Shape::OneOrMany(_), Value::String(_) | Value::Bool(_) | Value::Number(_)) => {
             *value = json!([value.take()]);
-            visit(value, schema, path, unknown);
+            visit(value, shape, path, unknown);
         }
-        (Some("string"), Value::Bool(_) | Value::Number(_)) => *value = value.to_string().into(),
-        (Some("boolean" | "integer"), Value::String(text)) => {
+        (Shape::Text | Shape::Word(_), Value::Bool(_) | Value::Number(_)) => {
+            *value = value.to_string().into();
+        }
+        (Shape::Bool | Shape::Int | Shape::Long, Value::String(text)) => {
             if let Ok(parsed @ (Value::Bool(_) | Value::Number(_))) = serde_json::from_str(text) {
                 *value = parsed;
             }
@@ -51,20 +60,14 @@ fn visit(value: &mut Value, schema: &Value, path: &str, unknown: &mut Vec<String
     }
 }
 
-fn visit_fields(fields: &mut Map<String, Value>, schema: &Value, path: &str, unknown: &mut Vec<String>) {
-    fields.retain(|name, value| {
-        if value.is_null() {
-            return false;
-        }
-        let path = format!("{path}.{name}");
-        let field = schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]);
-        if *field == false {
-            unknown.push(path);
-            return false;
-        }
-        visit(value, field, &path, unknown);
-        true
-    });
+/// Returns whether a field or element stays. An unknown field has no shape.
+fn visit_field(value: &mut Value, shape: Option<&Shape>, path: String, unknown: &mut Vec<String>) -> bool {
+    match shape {
+        _ if value.is_null() => return false,
+        Some(shape) => visit(value, shape, &path, unknown),
+        None => unknown.push(path),
+    }
+    shape.is_some()
 }
 
 /// Removes masked secrets, so that the mask never becomes a password. Returns their number.

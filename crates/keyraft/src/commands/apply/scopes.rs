@@ -4,113 +4,117 @@ use std::collections::BTreeMap;
 
 use anyhow::ensure;
 use http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
     catalog::path_of,
-    desired::{Node, fields, find, list, strings, text, without},
+    desired::without,
     mappers,
-    pass::{PLANNED, Pass},
+    objects::{List, Realm, Scope, ScopeMapping, find},
+    pass::{Mode, PLANNED, Pass},
     roles::{self, Grants},
 };
 
 const SCOPES: &str = "client-scopes";
 
+type RealmList = fn(&Realm) -> &List<String>;
+/// The realm's default lists, each with its title and path.
+const REALM_LISTS: [(&str, &str, RealmList); 2] = [
+    ("defaultDefaultClientScopes", "default-default-client-scopes", |all| &all.default_default_client_scopes),
+    ("defaultOptionalClientScopes", "default-optional-client-scopes", |all| {
+        &all.default_optional_client_scopes
+    }),
+];
+
 /// One of the two scope lists of a realm or client.
-pub(super) struct Assignment<'a> {
+pub(super) struct Assignment {
     pub(super) title: String,
     pub(super) path: String,
     /// The scopes that the file lists; `None` if it has no such list.
-    pub(super) wanted: Option<Vec<&'a str>>,
+    pub(super) wanted: Option<Vec<String>>,
     pub(super) has: Vec<String>,
 }
 
 /// Applies the client scopes and the realm's default lists.
 pub(super) async fn definitions(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let section = pass.realm.at("clientScopes");
-    for scope in section.objects("name") {
-        let title = format!("client scope {}", scope.text("name"));
-        let Some(has) = pass.lookup(SCOPES, "name", scope.text("name")).await? else {
-            create(pass, scope).await?;
+    for scope in pass.realm.objects(|realm| &realm.client_scopes) {
+        let (file, full) = (scope.file, scope.full);
+        let Some(has) = pass.lookup::<Scope>(SCOPES, &full.name).await? else {
+            create(pass, full).await?;
             continue;
         };
-        let path = path_of(SCOPES, &has);
-        if let Some(body) = pass.changed(&title, &scope.wanted(&["id", "protocolMappers"]), &has) {
+        let (title, path) = (format!("client scope {}", full.name), path_of(SCOPES, &has.id));
+        if let Some(body) = pass.changed(&title, &scope.wanted(&["id", "protocolMappers"]), &has.json) {
             pass.put(&path, "ClientScopeRepresentation", without(&body, &["protocolMappers"])).await?;
         }
-        mappers::reconcile(pass, &title, &path, scope, &has).await?;
+        let mappers = mappers::of(&full.protocol_mappers, full.protocol.as_deref());
+        mappers::reconcile(pass, &title, &path, &mappers, &file.protocol_mappers, &has.protocol_mappers)
+            .await?;
     }
     realm_defaults(pass).await?;
-    if pass.prunes && section.is_mentioned() {
+    if pass.prunes && pass.realm.file.client_scopes.is_present() {
         prune(pass).await?;
     }
     Ok(())
 }
 
-async fn create(pass: &mut Pass<'_>, scope: Node<'_>) -> anyhow::Result<Value> {
-    let name = scope.text("name");
+async fn create(pass: &mut Pass<'_>, scope: &Scope) -> anyhow::Result<Scope> {
+    let (name, protocol) = (&scope.name, scope.protocol.as_deref());
     let title = format!("client scope {name}");
     ensure!(
         !pass.validates() || name.chars().all(|c| c.is_ascii_graphic() && c != '"' && c != '\\'),
         "{title}: the admin API accepts only names that can be part of a scope parameter"
     );
-    let mut body = without(scope.full, &["id"]);
-    body["protocol"] = scope.full["protocol"].as_str().unwrap_or("openid-connect").into();
-    body["protocolMappers"] = mappers::of(scope).into();
+    let mut body = without(&scope.json, &["id"]);
+    body["protocol"] = protocol.unwrap_or(mappers::OIDC).into();
+    body["protocolMappers"] = mappers::request(&scope.protocol_mappers, protocol);
     body["id"] = pass.create(&title, SCOPES, &body).await?.into();
-    mappers::announce(pass, &title, scope);
+    mappers::announce(pass, &title, &scope.protocol_mappers);
     pass.remember(SCOPES, body.clone());
-    Ok(body)
+    Ok(serde_json::from_value(body)?)
 }
 
 /// Finds a scope that the file refers to, and creates it if it is a built-in one that the realm lacks.
-pub(super) async fn resolve(pass: &mut Pass<'_>, title: &str, name: &str) -> anyhow::Result<Option<Value>> {
-    if let Some(scope) = pass.lookup(SCOPES, "name", name).await? {
+pub(super) async fn resolve(pass: &mut Pass<'_>, title: &str, name: &str) -> anyhow::Result<Option<Scope>> {
+    if let Some(scope) = pass.lookup(SCOPES, name).await? {
         return Ok(Some(scope));
     }
-    let Some(full) = find(list(&pass.realm.full["clientScopes"]), "name", name) else {
+    let Some(full) = find(&pass.realm.full.client_scopes, name) else {
         pass.skip(&format!("{title} {name}"), "the scope is neither in the file nor in the realm");
         return Ok(None);
     };
-    if pass.mode == super::pass::Mode::Describe {
-        return Ok(Some(json!({ "id": PLANNED, "name": name, "protocol": full["protocol"] })));
+    if pass.mode == Mode::Describe {
+        return Ok(Some(Scope { id: PLANNED.to_owned(), ..full.clone() }));
     }
-    create(pass, Node { file: full, full, unmigrated: full, stock: full }).await.map(Some)
+    create(pass, full).await.map(Some)
 }
 
 async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let realm = pass.realm;
-    let clients = list(&realm.file["clients"]).iter();
+    let (realm, file) = (pass.realm, &pass.realm.file);
     let assigned =
-        clients.flat_map(|client| [&client["defaultClientScopes"], &client["optionalClientScopes"]]);
-    let defaults = [&realm.file["defaultDefaultClientScopes"], &realm.file["defaultOptionalClientScopes"]];
-    let used: Vec<&str> = assigned.chain(defaults).flat_map(strings).collect();
-    for scope in pass.cached_list(SCOPES).await?.to_vec() {
-        let name = text(&scope, "name");
-        let is_in = |form: &Value| find(list(&form["clientScopes"]), "name", name).is_some();
-        if !is_in(realm.full) && !is_in(realm.stock) && !used.contains(&name) {
-            pass.delete_last(format!("client scope {name}"), path_of(SCOPES, &scope));
+        file.clients.iter().flat_map(|one| [&one.default_client_scopes, &one.optional_client_scopes]);
+    let used: Vec<_> = assigned.chain(REALM_LISTS.map(|(.., list)| list(file))).collect();
+    for Scope { id, name, .. } in pass.cached_list(SCOPES).await? {
+        let is_in = |form: &Realm| find(&form.client_scopes, &name).is_some();
+        if !is_in(&realm.full) && !is_in(&realm.stock) && !used.iter().any(|list| list.contains(&name)) {
+            pass.delete_last(format!("client scope {name}"), path_of(SCOPES, &id));
         }
     }
     Ok(())
 }
 
 async fn realm_defaults(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let names = [
-        ("defaultDefaultClientScopes", "default-default-client-scopes"),
-        ("defaultOptionalClientScopes", "default-optional-client-scopes"),
-    ];
-    if names.iter().all(|(name, _)| !pass.realm.at(name).is_mentioned()) {
+    let file = &pass.realm.file;
+    if REALM_LISTS.iter().all(|(.., list)| !list(file).is_present()) {
         return Ok(());
     }
+    // Without `clientScopes`, completion adds every built-in scope to the lists.
+    let source = if file.client_scopes.is_present() { &pass.realm.full } else { file };
     let mut lists = Vec::new();
-    for (name, path) in names {
-        let node = pass.realm.at(name);
-        // Without `clientScopes`, completion adds every built-in scope to the lists.
-        let wanted = if pass.realm.at("clientScopes").is_mentioned() { node.full } else { node.file };
-        let has = pass.list(path).await?.iter().map(|scope| text(scope, "name").to_owned()).collect();
-        let wanted = node.is_mentioned().then(|| strings(wanted));
-        lists.push(Assignment { title: name.to_owned(), path: path.to_owned(), wanted, has });
+    for (title, path, list) in REALM_LISTS {
+        let has = pass.list(path).await?.into_iter().map(|scope: Scope| scope.name).collect();
+        let wanted = list(file).is_present().then(|| list(source).to_vec());
+        lists.push(Assignment { title: title.to_owned(), path: path.to_owned(), wanted, has });
     }
     assign(pass, &lists[0], &lists[1], None).await
 }
@@ -118,86 +122,92 @@ async fn realm_defaults(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 /// Applies the default and the optional list. A scope can be on only one of them, and must have a client's `protocol`.
 pub(super) async fn assign(
     pass: &mut Pass<'_>,
-    default: &Assignment<'_>,
-    optional: &Assignment<'_>,
+    default: &Assignment,
+    optional: &Assignment,
     protocol: Option<&str>,
 ) -> anyhow::Result<()> {
-    let wants =
-        |list: &Assignment<'_>, name: &str| list.wanted.as_ref().is_some_and(|all| all.contains(&name));
-    let has = |list: &Assignment<'_>, name: &str| list.has.iter().any(|has| has == name);
+    let wants = |list: &Assignment, name: &str| list.wanted.iter().flatten().any(|one| one == name);
+    let has = |list: &Assignment, name: &str| list.has.iter().any(|has| has == name);
     for (this, other, is_default) in [(default, optional, true), (optional, default, false)] {
         let Some(wanted) = &this.wanted else { continue };
-        for (index, name) in wanted.iter().copied().enumerate() {
+        for (index, name) in wanted.iter().enumerate() {
             let is_on_both = wants(other, name) && (has(other, name) || !is_default);
-            if has(this, name) || is_on_both || wanted[..index].contains(&name) {
+            if has(this, name) || is_on_both || wanted[..index].contains(name) {
                 continue;
             }
             let Some(scope) = resolve(pass, &this.title, name).await? else { continue };
             let title = format!("{} {name}", this.title);
-            if protocol.is_some_and(|protocol| scope["protocol"].as_str().unwrap_or(protocol) != protocol) {
+            if protocol.zip(scope.protocol.as_deref()).is_some_and(|(wanted, own)| wanted != own) {
                 continue;
             }
             if has(other, name) {
-                pass.delete(&format!("{} {name}", other.title), &path_of(&other.path, &scope)).await?;
+                pass.delete(&format!("{} {name}", other.title), &path_of(&other.path, &scope.id)).await?;
             }
             pass.announce(&title);
-            pass.write(Method::PUT, &path_of(&this.path, &scope), &json!({})).await?;
+            pass.write(Method::PUT, &path_of(&this.path, &scope.id), &json!({})).await?;
         }
         let prunes = pass.prunes;
         for name in this.has.iter().filter(|name| prunes && !wants(this, name) && !wants(other, name)) {
-            if let Some(scope) = pass.lookup(SCOPES, "name", name).await? {
-                pass.delete(&format!("{} {name}", this.title), &path_of(&this.path, &scope)).await?;
+            if let Some(scope) = pass.lookup::<Scope>(SCOPES, name).await? {
+                pass.delete(&format!("{} {name}", this.title), &path_of(&this.path, &scope.id)).await?;
             }
         }
     }
     Ok(())
 }
 
+/// The client or client scope of a scope mapping.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder<'a> {
+    Client(&'a str),
+    Scope(&'a str),
+}
+
+fn holders_of(entry: &ScopeMapping) -> impl Iterator<Item = Holder<'_>> {
+    let client = entry.client.as_deref().map(Holder::Client);
+    client.into_iter().chain(entry.client_scope.as_deref().map(Holder::Scope))
+}
+
 /// Applies `scopeMappings` and `clientScopeMappings`: the roles that tokens of a client or scope may carry.
 pub(super) async fn mappings(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let of_clients = pass.realm.at("clientScopeMappings");
-    let mut sections = vec![(None, pass.realm.at("scopeMappings"))];
-    sections
-        .extend(fields(of_clients.full).map(|(client, _)| (Some(client.as_str()), of_clients.at(client))));
-    let mut holders: BTreeMap<(&str, &str), Grants<'_>> = BTreeMap::new();
-    for (container, section) in sections {
-        for (key, objects, name) in
-            [("client", "clients", "clientId"), ("clientScope", "clientScopes", "name")]
-        {
-            if pass.prunes && section.is_mentioned() {
-                for holder in pass.realm.at(objects).objects(name) {
-                    holders.entry((key, holder.text(name))).or_default().list(container, &Value::Null, true);
-                }
-            }
-            for entry in list(section.full).iter().filter(|entry| entry[key].is_string()) {
-                let holder = (key, text(entry, key));
-                let is_in = |form: &Value| find(list(form), key, holder.1).is_some();
-                if is_in(section.file)
-                    || !is_in(section.stock)
-                    || holders.contains_key(&holder) && pass.prunes
-                {
-                    holders.entry(holder).or_default().list(
-                        container,
-                        &entry["roles"],
-                        section.is_mentioned(),
-                    );
+    let realm = pass.realm;
+    let clients =
+        realm.objects(|realm| &realm.clients).into_iter().map(|one| Holder::Client(&one.full.client_id));
+    let scopes =
+        realm.objects(|realm| &realm.client_scopes).into_iter().map(|one| Holder::Scope(&one.full.name));
+    let mentioned: Vec<_> = clients.chain(scopes).collect();
+    let mut holders: BTreeMap<Holder<'_>, Grants<'_>> = BTreeMap::new();
+    let containers = realm.full.client_scope_mappings.iter().map(|(client, _)| Some(client));
+    for container in std::iter::once(None).chain(containers) {
+        let [file, full, stock] = [&realm.file, &realm.full, &realm.stock]
+            .map(|form| container.map_or(&form.scope_mappings, |id| form.client_scope_mappings.get(id)));
+        for holder in mentioned.iter().filter(|_| pass.prunes && file.is_present()) {
+            holders.entry(*holder).or_default().list(container, &[], true);
+        }
+        for entry in full.iter() {
+            for holder in holders_of(entry) {
+                let is_in = |form: &[ScopeMapping]| form.iter().flat_map(holders_of).any(|one| one == holder);
+                if is_in(file) || !is_in(stock) || holders.contains_key(&holder) && pass.prunes {
+                    holders.entry(holder).or_default().list(container, &entry.roles, file.is_present());
                 }
             }
         }
     }
-    for ((key, name), grants) in holders {
-        let (title, path) = if key == "client" {
-            if pass.is_management(name) {
-                continue;
+    for (holder, grants) in holders {
+        let (title, path) = match holder {
+            Holder::Client(name) if pass.is_management(name) => continue,
+            Holder::Client(name) => {
+                let path = pass.client_path(name).await?;
+                if path.is_none() {
+                    pass.missing("scope mappings", &format!("the client {name}"))?;
+                }
+                (format!("scope mappings of client {name}"), path)
             }
-            let path = pass.client_path(name).await?;
-            if path.is_none() {
-                pass.missing("scope mappings", &format!("the client {name}"))?;
+            Holder::Scope(name) => {
+                let title = "scope mappings of client scope";
+                let scope = resolve(pass, title, name).await?;
+                (format!("{title} {name}"), scope.map(|scope| path_of(SCOPES, &scope.id)))
             }
-            (format!("scope mappings of client {name}"), path)
-        } else {
-            let scope = resolve(pass, "scope mappings of client scope", name).await?;
-            (format!("scope mappings of client scope {name}"), scope.map(|scope| path_of(SCOPES, &scope)))
         };
         if let Some(path) = path {
             roles::map(pass, &title, &format!("{path}/scope-mappings"), &grants).await?;

@@ -6,7 +6,10 @@ use anyhow::{Context as _, bail};
 use http::{Method, StatusCode};
 use keyraft_crypto::Secret;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::objects::Realm;
 
 /// The age at which a token is replaced. Admin tokens are valid for a minute by default.
 const TOKEN_AGE: Duration = Duration::from_secs(20);
@@ -28,6 +31,16 @@ pub(super) struct Login {
     pub(super) secret: Secret,
     /// Whether `name` is a client ID instead of a username.
     pub(super) is_client: bool,
+}
+
+/// The body of a token response or of an error response.
+#[derive(Default, Deserialize)]
+struct Reply {
+    access_token: Option<String>,
+    error: Option<String>,
+    error_description: Option<String>,
+    #[serde(rename = "errorMessage")]
+    error_message: Option<String>,
 }
 
 /// An error response.
@@ -102,13 +115,13 @@ impl Server {
         let response = self.http.post(&url).form(&form).send().await;
         let response = response.with_context(|| format!("no response from {}; check --server", self.base))?;
         let status = response.status();
-        let said: Value = response.json().await.unwrap_or_default();
-        let Some(token) = said["access_token"].as_str() else {
-            let why = said["error_description"].as_str().or(said["error"].as_str()).unwrap_or("no reason");
+        let reply: Reply = response.json().await.unwrap_or_default();
+        let Some(token) = reply.access_token else {
+            let why = reply.error_description.or(reply.error).unwrap_or_else(|| "no reason".to_owned());
             bail!("{name} cannot sign in at the realm {realm}: {status}, {why}");
         };
-        self.token = Some((token.to_owned(), Instant::now()));
-        Ok(token.to_owned())
+        self.token = Some((token.clone(), Instant::now()));
+        Ok(token)
     }
 
     /// Sends a request. `path` is relative to the realm unless it begins with `/`.
@@ -178,7 +191,7 @@ impl Server {
     }
 
     /// Reads the selected realm's settings and flows in export format. This is a POST that changes nothing.
-    pub(super) async fn export(&mut self) -> anyhow::Result<Value> {
+    pub(super) async fn export(&mut self) -> anyhow::Result<Realm> {
         let response = self.send(Method::POST, "partial-export", None).await?;
         Ok(accepted(response, "POST", "partial-export").await?.json().await?)
     }
@@ -199,8 +212,8 @@ async fn accepted(
     if status.is_success() {
         return Ok(response);
     }
-    let said: Value = response.json().await.unwrap_or_else(|_| json!({}));
-    let why = ["errorMessage", "error_description", "error"].iter().find_map(|name| said[*name].as_str());
-    let reason = why.unwrap_or("no reason given").to_owned();
+    let reply: Reply = response.json().await.unwrap_or_default();
+    let reason = reply.error_message.or(reply.error_description).or(reply.error);
+    let reason = reason.unwrap_or_else(|| "no reason given".to_owned());
     Err(Rejected { request: format!("{method} {path}"), status, reason }.into())
 }

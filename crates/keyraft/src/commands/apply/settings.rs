@@ -2,16 +2,18 @@
 
 use anyhow::Context as _;
 use keyraft_core::realm::policies::password::PasswordPolicy;
-use keyraft_model::{branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
+use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
 use serde_json::{Value, json};
 
 use super::{
-    desired::{Node, fields, retain, text, without},
-    diff,
-    flows::FLOWS,
+    desired::{Desired, fields, retain, text, without},
+    diff, flows,
+    objects::{Entry, List, Realm, find},
     pass::{Mode, Pass},
     schema::{self, REALM},
 };
+
+const SMTP: &str = "smtpServer";
 
 /// The settings that name flows.
 pub(super) const BINDINGS: [&str; 7] = [
@@ -78,10 +80,10 @@ const NOT_SETTINGS: [&str; 48] = [
 
 /// Settings that servers store as attributes once a request has them, even if they are zero.
 const CLIENT_TIMEOUTS: [&str; 4] = [
-    "clientSessionIdleTimeout",
-    "clientSessionMaxLifespan",
-    "clientOfflineSessionIdleTimeout",
-    "clientOfflineSessionMaxLifespan",
+    realm_attribute::CLIENT_SESSION_IDLE_TIMEOUT,
+    realm_attribute::CLIENT_SESSION_MAX_LIFESPAN,
+    realm_attribute::CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT,
+    realm_attribute::CLIENT_OFFLINE_SESSION_MAX_LIFESPAN,
 ];
 
 /// Applies all settings, except that a disabled realm stays disabled until [`enable`].
@@ -90,20 +92,17 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         return Ok(());
     }
     for section in ["federatedUsers", "protocolMappers"] {
-        if !diff::is_unset(&pass.realm.file[section]) {
+        if !diff::is_unset(&pass.realm.file.json[section]) {
             pass.skip(section, "the admin API takes it only with a new realm");
         }
     }
     Box::pin(add_images(pass)).await?;
-    let has = pass.read("").await?;
+    let has: Value = pass.read("").await?;
     let mut wanted = wanted(pass.realm, &has);
-    let enables = wanted["enabled"] == true;
-    retain(Some(&mut wanted), |name| !(enables && name == "enabled"));
+    retain(Some(&mut wanted), |name| !(pass.realm.full.enabled && name == "enabled"));
     for binding in BINDINGS {
-        if let Some(alias) = wanted[binding].as_str().filter(|alias| has[binding] != *alias)
-            && pass.lookup(FLOWS, "alias", alias).await?.is_none()
-        {
-            pass.missing(binding, &format!("the flow {alias}"))?;
+        if let Some(alias) = wanted[binding].as_str().filter(|alias| has[binding] != *alias) {
+            flows::ensure_exists(pass, binding, alias).await?;
         }
     }
     if pass.changed("realm settings", &wanted, &has).is_some() {
@@ -116,14 +115,12 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 ///
 /// Keyraft moves such an attribute into its table of images, and Keycloak keeps it.
 async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let realm = pass.realm;
-    for (name, url) in fields(&realm.file["attributes"]) {
+    for (name, url) in fields(&pass.realm.file.attributes) {
         let Some(id) = name.strip_prefix(IMAGE_DATA_PREFIX) else { continue };
-        let (has, stored) = (pass.read("").await?, pass.read("branding/images").await?);
-        let is_stored = stored.as_array().into_iter().flatten().any(|image| image["id"] == id);
-        if !is_stored && has["attributes"].get(name).is_none() {
+        let (has, stored): (Realm, List<Entry>) = (pass.read("").await?, pass.read("branding/images").await?);
+        if find(&stored, id).is_none() && has.attributes.get(name).is_none() {
             pass.announce(&format!("branding image {id}"));
-            update(pass, &json!({"attributes": {name: url}}), &has).await?;
+            update(pass, &json!({"attributes": {name: url}}), &has.json).await?;
         }
     }
     Ok(())
@@ -131,7 +128,7 @@ async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 /// Enables the realm, which is the last step of a pass.
 pub(super) async fn enable(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    if pass.mode != Mode::Describe && pass.realm.file["enabled"] == true {
+    if pass.mode != Mode::Describe && pass.realm.file.enabled {
         let (wanted, has) = (json!({ "enabled": true }), pass.read("").await?);
         if pass.changed("realm settings", &wanted, &has).is_some() {
             update(pass, &wanted, &has).await?;
@@ -145,7 +142,7 @@ pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) ->
     let mut body = diff::merged(&without(has, &NOT_SETTINGS), changes);
     let is_unchanged = |name: &str| diff::satisfies(&changes[name], &has[name]);
     retain(Some(&mut body), |name| {
-        let is_optional = matches!(name, "smtpServer" | "scimApiEnabled")
+        let is_optional = matches!(name, SMTP | realm_attribute::SCIM_API_ENABLED)
             || CLIENT_TIMEOUTS.contains(&name) && has[name] == 0;
         !(is_optional && is_unchanged(name))
     });
@@ -155,24 +152,23 @@ pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) ->
     pass.put("", REALM, body).await
 }
 
-/// Returns the value that a setting has after the pass.
-pub(super) async fn effective(pass: &mut Pass<'_>, name: &str) -> anyhow::Result<Value> {
+/// Returns the settings that the realm has after the pass.
+pub(super) async fn effective(pass: &mut Pass<'_>) -> anyhow::Result<Realm> {
     let has = pass.read("").await?;
-    let wanted = wanted(pass.realm, &has);
-    Ok(wanted.get(name).unwrap_or(&has[name]).clone())
+    Ok(serde_json::from_value(diff::merged(&has, &wanted(pass.realm, &has)))?)
 }
 
 /// Returns the file's settings, spelled as the server returns them.
-fn wanted(realm: Node<'_>, has: &Value) -> Value {
-    let mut wanted = realm.wanted(&NOT_SETTINGS);
+fn wanted(realm: &Desired, has: &Value) -> Value {
+    let mut wanted = realm.realm().wanted(&NOT_SETTINGS);
     // An attribute can be another way to set a field.
-    for (attribute, value) in fields(&realm.file["attributes"]).filter(|(_, value)| *value != "") {
+    for (attribute, value) in fields(&realm.file.attributes).filter(|(_, value)| *value != "") {
         let field =
             if attribute == realm_attribute::REUSABLE_OTP_CODE { "otpPolicyCodeReusable" } else { attribute };
         if field.starts_with("oauth2Device") && schema::has_field(REALM, field) {
             wanted[field] = value.clone();
-        } else if let Some(value) = realm.full.get(field).filter(|_| !NOT_SETTINGS.contains(&field))
-            && value != &realm.stock[field]
+        } else if let Some(value) = realm.full.json.get(field).filter(|_| !NOT_SETTINGS.contains(&field))
+            && value != &realm.stock.json[field]
         {
             wanted[field] = value.clone();
         }
@@ -183,7 +179,7 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
             IMAGE_DATA_PREFIX,
             keyraft_core::realm::webhooks::attributes::PREFIX,
             "client-policies.",
-            "webAuthnPolicy",
+            WebAuthnPolicy::FIELD_PREFIX,
             realm_attribute::REUSABLE_OTP_CODE,
         ];
         !schema::has_field(REALM, name) && !prefixes.iter().any(|prefix| name.starts_with(prefix))
@@ -191,8 +187,9 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
     if let Some(Value::String(level)) = wanted.get_mut("sslRequired") {
         level.make_ascii_lowercase();
     }
-    if !smtp_config::AUTH.parse(diff::merged(&has["smtpServer"], &wanted["smtpServer"])["auth"].as_str()) {
-        retain(wanted.get_mut("smtpServer"), |name| {
+    let smtp = diff::merged(&has[SMTP], &wanted[SMTP]);
+    if !smtp_config::AUTH.parse(smtp[smtp_config::AUTH.key].as_str()) {
+        retain(wanted.get_mut(SMTP), |name| {
             !matches!(name, "user" | "password" | "authType") && !name.starts_with("authToken")
         });
     }
@@ -201,7 +198,8 @@ fn wanted(realm: Node<'_>, has: &Value) -> Value {
     if let Value::Object(settings) = &mut wanted {
         settings.retain(|name, value| {
             // Servers replace an empty value of these by its default.
-            let has_default = name.starts_with("webAuthnPolicy") && !diff::is_unset(&realm.stock[name]);
+            let has_default =
+                name.starts_with(WebAuthnPolicy::FIELD_PREFIX) && !diff::is_unset(&realm.stock.json[name]);
             !(has_default && diff::is_unset(value) || name == "passwordPolicy" && is_same_policy)
         });
     }

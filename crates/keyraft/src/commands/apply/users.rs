@@ -1,10 +1,13 @@
 //! Users and service accounts. Credentials and consents are set only when a user is created.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
-use keyraft_core::transfer::import::preview::check_passwords;
+use keyraft_core::{
+    realm::user_profile::{ROOT, Unmanaged, input::UserProfileInput},
+    transfer::import::preview::check_passwords,
+};
 use keyraft_model::{action_id, user_attribute};
 use serde_json::{Value, json};
 
@@ -12,10 +15,11 @@ use super::{
     actions::ACTIONS,
     catalog::path_of,
     creation,
-    desired::{fields, find, list, retain, strings, text, without},
+    desired::{retain, text, without},
     diff, groups,
+    objects::{Action, Client, FederatedIdentity, List, User, find},
     pass::{Mode, PLANNED, Pass},
-    providers::PROVIDERS,
+    providers,
     roles::{self, Grants},
     server::{has_status, segment},
     settings,
@@ -24,44 +28,43 @@ use super::{
 /// The number of users that one request creates.
 const BATCH: usize = 100;
 /// The user profile's attributes that are fields of a user.
-const NAMES: [&str; 3] = ["email", "firstName", "lastName"];
+const NAMES: [&str; 3] = [user_attribute::EMAIL, user_attribute::FIRST_NAME, user_attribute::LAST_NAME];
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let section = pass.realm.at("users");
-    if !section.is_mentioned() {
+    let users = &pass.realm.users;
+    if pass.realm.file.users.is_none() {
         return Ok(());
     }
     if pass.mode == (Mode::Complete { has_all_users: true }) {
         // Pruning must still keep the roles that only users refer to.
-        for user in list(section.full) {
-            let grants = Grants::of(user);
+        for user in users.iter() {
+            let grants = grants(user);
             let used = grants.roles().map(|(client, name)| (client.map(str::to_owned), name.to_owned()));
             pass.catalog.used_roles.extend(used);
         }
         return Ok(());
     }
-    let email_is_username = settings::effective(pass, "registrationEmailAsUsername").await? == true;
+    let email_is_username = settings::effective(pass).await?.registration_email_as_username;
     let (mut existing, mut new) = (Vec::new(), Vec::new());
-    for user in list(section.full) {
+    for user in users.iter() {
         match current(pass, user, email_is_username).await? {
             Some(has) => existing.push((user, has)),
-            None if user["serviceAccountClientId"].is_string() => {
+            None if user.service_account_client_id.is_some() => {
                 pass.skip(&title(user), "its client has no service account");
             }
             None => new.push(user),
         }
     }
-    let kept: HashSet<&str> = existing.iter().map(|(_, has)| text(has, "id")).collect();
+    let kept: HashSet<&str> = existing.iter().map(|(_, has)| has.id.as_str()).collect();
     // Pruning and updates come first, because they may free an email address.
     // A partial export lists only service accounts, which says nothing about the other users.
-    let users = list(section.full);
     let is_partial_export =
-        !users.is_empty() && users.iter().all(|user| user["serviceAccountClientId"].is_string());
+        !users.is_empty() && users.iter().all(|user| user.service_account_client_id.is_some());
     if pass.prunes && !is_partial_export {
         prune(pass, &kept).await?;
     }
     for (user, has) in &existing {
-        pass.catalog.users.insert(text(user, "username").to_lowercase(), text(has, "id").to_owned());
+        pass.catalog.users.insert(user.username.to_lowercase(), has.id.clone());
         update(pass, user, has).await?;
     }
     if !pass.writes() {
@@ -73,93 +76,91 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn title(user: &Value) -> String {
-    format!("user {}", text(user, "username"))
+fn title(user: &User) -> String {
+    format!("user {}", user.username)
+}
+
+fn grants(user: &User) -> Grants<'_> {
+    Grants::of(&user.realm_roles, user.client_roles.iter().chain(user.application_roles.iter()))
 }
 
 /// Finds the user whose `username` or `email` has the given value.
-pub(super) async fn search(pass: &mut Pass<'_>, field: &str, value: &str) -> anyhow::Result<Option<Value>> {
+pub(super) async fn search(pass: &mut Pass<'_>, field: &str, value: &str) -> anyhow::Result<Option<User>> {
     if value.is_empty() {
         return Ok(None);
     }
     let value = value.to_lowercase();
-    let found = pass.read(&format!("users?exact=true&{field}={}", segment(&value))).await?;
-    Ok(list(&found)
-        .iter()
-        .find(|user| text(user, field).to_lowercase() == value)
-        .or(list(&found).first())
-        .cloned())
+    let found: List<User> = pass.read(&format!("users?exact=true&{field}={}", segment(&value))).await?;
+    Ok(found.iter().find(|user| text(&user.json, field).to_lowercase() == value).or(found.first()).cloned())
 }
 
-async fn current(
-    pass: &mut Pass<'_>,
-    user: &Value,
-    email_is_username: bool,
-) -> anyhow::Result<Option<Value>> {
-    let Some(client) = user["serviceAccountClientId"].as_str() else {
-        let found = search(pass, "username", text(user, "username")).await?;
-        // With that setting, an update renames the user.
-        return if found.is_none() && email_is_username {
-            search(pass, "username", text(user, "email")).await
-        } else {
-            Ok(found)
+async fn current(pass: &mut Pass<'_>, user: &User, email_is_username: bool) -> anyhow::Result<Option<User>> {
+    let Some(client) = &user.service_account_client_id else {
+        return match search(pass, "username", &user.username).await? {
+            // With that setting, an update renames the user.
+            None if email_is_username => search(pass, "username", &user.email).await,
+            found => Ok(found),
         };
     };
-    let Some(has) = pass.lookup("clients", "clientId", client).await? else {
+    let Some(has) = pass.lookup::<Client>("clients", client).await? else {
         pass.missing(&title(user), &format!("the client {client}"))?;
         return Ok(None);
     };
-    let in_file = find(list(&pass.realm.full["clients"]), "clientId", client).unwrap_or(&Value::Null);
-    if diff::merged(&has, in_file)["serviceAccountsEnabled"] != true
-        && !in_file["authorizationSettings"].is_object()
-    {
+    let in_file = find(&pass.realm.full.clients, client);
+    let is_enabled =
+        in_file.and_then(|client| client.service_accounts_enabled).or(has.service_accounts_enabled);
+    if is_enabled != Some(true) && in_file.is_none_or(|client| client.authorization_settings.is_none()) {
         return Ok(None);
     }
-    if !pass.writes() && has["serviceAccountsEnabled"] != true {
-        return Ok(Some(json!({ "id": PLANNED })));
+    if !pass.writes() && has.service_accounts_enabled != Some(true) {
+        return Ok(Some(User { id: PLANNED.to_owned(), ..User::default() }));
     }
-    let account = pass.read(&format!("{}/service-account-user", path_of("clients", &has))).await?;
-    Ok(Some(account).filter(Value::is_object))
+    pass.read(&format!("{}/service-account-user", path_of("clients", &has.id))).await
+}
+
+/// Whether a user belongs to no federation provider.
+fn is_local(user: &User) -> bool {
+    user.federation_link.as_deref().is_none_or(str::is_empty)
 }
 
 async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> {
-    for user in pass.list("users?briefRepresentation=true").await? {
-        let name = text(&user, "username");
+    for user in pass.list::<User>("users?briefRepresentation=true").await? {
+        let name = &user.username;
         // The list includes a directory's users, and deleting one deletes their entry in a `WRITABLE` directory.
-        let is_spared = !text(&user, "federationLink").is_empty()
-            || name.starts_with("service-account-")
-            || pass.server.signs_in_as(name, false);
-        if !is_spared && !kept.contains(text(&user, "id")) {
-            pass.delete(&title(&user), &path_of("users", &user)).await?;
+        let is_spared =
+            !is_local(&user) || name.starts_with("service-account-") || pass.server.signs_in_as(name, false);
+        if !is_spared && !kept.contains(user.id.as_str()) {
+            pass.delete(&title(&user), &path_of("users", &user.id)).await?;
         }
     }
     Ok(())
 }
 
-async fn update(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::Result<()> {
-    let (title, path) = (title(user), path_of("users", has));
-    if text(has, "id") != PLANNED {
+async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<()> {
+    let (title, path) = (title(user), path_of("users", &has.id));
+    if has.id != PLANNED {
         let wanted = comparable(pass, user, has).await?;
-        if let Some(body) = pass.changed(&title, &wanted, has) {
+        if let Some(body) = pass.changed(&title, &wanted, &has.json) {
             let mut body = without(&body, &["access", "userProfileMetadata"]);
-            retain(Some(&mut body), |name| name != "enabled" || !diff::satisfies(&wanted[name], &has[name]));
+            retain(Some(&mut body), |name| {
+                name != "enabled" || !diff::satisfies(&wanted[name], &has.json[name])
+            });
             pass.put(&path, "UserRepresentation", body).await?;
         }
     }
-    roles::map(pass, &title, &format!("{path}/role-mappings"), &Grants::of(user)).await?;
-    if user["groups"].is_array() {
-        groups::memberships(pass, &format!("{title}: group"), &format!("{path}/groups"), &user["groups"])
+    roles::map(pass, &title, &format!("{path}/role-mappings"), &grants(user)).await?;
+    if user.groups.is_present() {
+        groups::memberships(pass, &format!("{title}: group"), &format!("{path}/groups"), &user.groups)
             .await?;
     }
     identities(pass, user, &format!("{path}/federated-identity")).await
 }
 
 /// Returns the file's fields that an administrator can change.
-async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::Result<Value> {
-    let mut wanted = user.clone();
+async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<Value> {
+    let mut wanted = user.json.clone();
     // A user of a disabled federation provider or organization is shown as disabled.
-    let is_shown_disabled =
-        user["enabled"] == true && (has["federationLink"].is_string() || is_blocked_member(pass, user));
+    let is_shown_disabled = user.enabled && (has.federation_link.is_some() || is_blocked_member(pass, user));
     retain(Some(&mut wanted), |name| {
         NAMES.contains(&name)
             || matches!(name, "attributes" | "emailVerified" | "requiredActions")
@@ -168,33 +169,26 @@ async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::R
     if let Some(Value::String(email)) = wanted.get_mut("email") {
         *email = email.to_lowercase();
     }
-    if !diff::satisfies(&wanted["requiredActions"], &has["requiredActions"]) {
-        let registered = pass.cached_list(ACTIONS).await?;
-        let current = strings(&has["requiredActions"]);
-        let mut actions = strings(&user["requiredActions"]);
-        actions.retain(|alias| current.contains(alias) || find(registered, "alias", alias).is_some());
+    if !diff::satisfies(&json!(user.required_actions.as_option()), &json!(*has.required_actions)) {
+        let (registered, current) = (pass.cached_list::<Action>(ACTIONS).await?, &has.required_actions);
+        let mut actions = user.required_actions.to_vec();
+        actions.retain(|alias| current.contains(alias) || find(&registered, alias).is_some());
         // The action that a temporary password implies stays until the user has changed the password.
-        let is_temporary =
-            list(&user["credentials"]).iter().any(|credential| credential["temporary"] == true);
-        actions.extend(current.iter().filter(|alias| is_temporary && **alias == action_id::UPDATE_PASSWORD));
-        wanted["requiredActions"] = json!(actions);
+        if user.credentials.iter().any(|credential| credential.temporary == Some(true)) {
+            actions.extend(current.iter().filter(|alias| *alias == action_id::UPDATE_PASSWORD).cloned());
+        }
+        wanted["requiredActions"] = actions.into();
     }
-    if !diff::satisfies(&wanted, has) {
-        let profile = pass.read("users/profile").await?;
+    if !diff::satisfies(&wanted, &has.json) {
+        let profile = pass.read::<Option<_>>("users/profile").await?.unwrap_or_default();
         let mut hidden = Vec::new();
         let mut keep = |name: &str| {
-            let is_editable = match find(list(&profile["attributes"]), "name", name) {
-                Some(attribute) => strings(&attribute["permissions"]["edit"]).contains(&"admin"),
-                None => matches!(text(&profile, "unmanagedAttributePolicy"), "ENABLED" | "ADMIN_EDIT"),
-            };
-            let is_kept =
-                is_editable || name == user_attribute::LOCALE && has["attributes"].get(name).is_some();
+            let is_kept = is_editable(&profile, name)
+                || name == user_attribute::LOCALE && has.attributes.get(name).is_some();
             hidden.extend((!is_kept).then(|| name.to_owned()));
             is_kept
         };
-        retain(wanted.get_mut("attributes"), |name| {
-            !NAMES.contains(&name) && name != "username" && keep(name)
-        });
+        retain(wanted.get_mut("attributes"), |name| !ROOT.contains(&name) && keep(name));
         retain(Some(&mut wanted), |name| !NAMES.contains(&name) || keep(name));
         for name in hidden {
             let title = format!("attribute {name} of existing users");
@@ -204,58 +198,55 @@ async fn comparable(pass: &mut Pass<'_>, user: &Value, has: &Value) -> anyhow::R
     Ok(wanted)
 }
 
-fn is_blocked_member(pass: &Pass<'_>, user: &Value) -> bool {
-    let realm = pass.realm.full;
-    let disabled = list(&realm["organizations"]).iter();
-    let disabled = disabled.filter(|one| one["enabled"] == false || realm["organizationsEnabled"] != true);
-    let mut members = disabled.flat_map(|organization| list(&organization["members"]));
-    members.any(|member| member["membershipType"] == "MANAGED" && member["username"] == user["username"])
+/// Whether administrators may edit an attribute.
+fn is_editable(profile: &UserProfileInput, name: &str) -> bool {
+    let mut attributes = profile.attributes.iter().flatten().flatten();
+    let Some(attribute) = attributes.find(|attribute| attribute.name.as_deref() == Some(name)) else {
+        return matches!(profile.unmanaged_attribute_policy, Some(Unmanaged::Enabled | Unmanaged::AdminEdit));
+    };
+    let editors = attribute.permissions.as_ref().and_then(|permissions| permissions.edit.as_ref());
+    editors.is_some_and(|editors| editors.iter().flatten().any(|editor| editor == "admin"))
 }
 
-async fn identities(pass: &mut Pass<'_>, user: &Value, path: &str) -> anyhow::Result<()> {
-    let Some(wanted) = user["federatedIdentities"].as_array() else { return Ok(()) };
-    let has = pass.list(path).await?;
-    let describe = |link: &Value| {
-        let alias = text(link, "identityProvider");
-        (format!("{}: link to {alias}", title(user)), format!("{path}/{}", segment(alias)))
-    };
-    for link in &has {
-        let in_file = find(wanted, "identityProvider", text(link, "identityProvider"));
-        if in_file.map_or(pass.prunes, |in_file| in_file["userId"] != link["userId"]) {
-            let (title, path) = describe(link);
-            pass.delete(&title, &path).await?;
+fn is_blocked_member(pass: &Pass<'_>, user: &User) -> bool {
+    let realm = &pass.realm.full;
+    let disabled =
+        realm.organizations.iter().filter(|one| one.enabled == Some(false) || !realm.organizations_enabled);
+    let mut members = disabled.flat_map(|organization| organization.members.iter());
+    members.any(|member| member.membership_type == "MANAGED" && member.username == user.username)
+}
+
+async fn identities(pass: &mut Pass<'_>, user: &User, path: &str) -> anyhow::Result<()> {
+    let Some(wanted) = user.federated_identities.as_option() else { return Ok(()) };
+    let has: Vec<FederatedIdentity> = pass.list(path).await?;
+    let title = |alias: &str| format!("{}: link to {alias}", title(user));
+    for FederatedIdentity { identity_provider: alias, user_id, .. } in &has {
+        if find(wanted, alias).map_or(pass.prunes, |in_file| in_file.user_id != *user_id) {
+            pass.delete(&title(alias), &path_of(path, alias)).await?;
         }
     }
-    for link in wanted {
-        let (alias, (title, path)) = (text(link, "identityProvider"), describe(link));
-        if find(&has, "identityProvider", alias).is_some_and(|has| has["userId"] == link["userId"]) {
-            continue;
-        }
-        let is_in_file = find(list(&pass.realm.full["identityProviders"]), "alias", alias).is_some();
-        if is_in_file || pass.lookup(PROVIDERS, "alias", alias).await?.is_some() {
-            pass.create(&title, &path, link).await?;
-        } else {
-            pass.skip(&title, "the identity provider is neither in the file nor in the realm");
+    for FederatedIdentity { identity_provider: alias, user_id, json } in wanted {
+        if find(&has, alias).is_none_or(|has| has.user_id != *user_id) {
+            providers::link(pass, &title(alias), alias, &path_of(path, alias), json).await?;
         }
     }
     Ok(())
 }
 
 /// Finds new users that the server would reject. `kept` has the IDs of the users that the file describes.
-async fn check_new(pass: &mut Pass<'_>, new: &[&Value], kept: &HashSet<&str>) -> anyhow::Result<()> {
-    let policy = settings::effective(pass, "passwordPolicy").await?;
-    let needs_unique_email =
-        pass.validates() && settings::effective(pass, "duplicateEmailsAllowed").await? != true;
+async fn check_new(pass: &mut Pass<'_>, new: &[&User], kept: &HashSet<&str>) -> anyhow::Result<()> {
+    let settings = settings::effective(pass).await?;
+    let needs_unique_email = pass.validates() && !settings.duplicate_emails_allowed;
     let mut emails = HashSet::new();
     for user in new {
-        if let (Some(policy), Some(fields)) = (policy.as_str(), user.as_object()) {
+        if let (Some(policy), Some(fields)) = (&settings.password_policy, user.json.as_object()) {
             check_passwords(policy, fields).await.with_context(|| title(user))?;
         }
-        let email = text(user, "email").to_lowercase();
+        let email = user.email.to_lowercase();
         if needs_unique_email && !email.is_empty() {
             let owner = search(pass, "email", &email).await?;
-            let is_pruned = |owner: &Value| pass.prunes && text(owner, "federationLink").is_empty();
-            let is_free = owner.is_none_or(|owner| is_pruned(&owner) || kept.contains(text(&owner, "id")));
+            let is_free =
+                owner.is_none_or(|owner| pass.prunes && is_local(&owner) || kept.contains(&*owner.id));
             ensure!(
                 is_free && emails.insert(email),
                 "{}: another user has the same email address",
@@ -267,29 +258,34 @@ async fn check_new(pass: &mut Pass<'_>, new: &[&Value], kept: &HashSet<&str>) ->
 }
 
 /// Creates users by a partial import, which keeps their IDs, hashes and attributes and includes their roles and groups.
-async fn create(pass: &mut Pass<'_>, users: &[&Value]) -> anyhow::Result<()> {
-    let mut bodies = Vec::new();
+async fn create(pass: &mut Pass<'_>, users: &[&User]) -> anyhow::Result<()> {
+    let (mut bodies, mut mappings) = (Vec::new(), Vec::new());
     for user in users {
         let title = title(user);
         pass.announce(&title);
-        let mut body = without(user, &["realmRoles", "clientRoles", "applicationRoles"]);
-        for (client, name) in Grants::of(user).roles() {
-            let Some(role) = roles::resolve(pass, (client, name), false).await? else { continue };
+        let mut granted: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (client, name) in grants(user).roles() {
+            let Some(role) = roles::resolve(pass, client, name, false).await? else { continue };
             pass.announce(&format!("{title}: role {name}"));
-            let names = match client {
-                Some(client) => &mut body["clientRoles"][client],
-                None => &mut body["realmRoles"],
-            };
-            *names = list(names).iter().chain([&role["name"]]).cloned().collect();
+            granted.entry(client).or_default().push(role);
         }
-        for group in strings(&user["groups"]) {
+        let mut body = without(&user.json, &["realmRoles", "clientRoles", "applicationRoles"]);
+        for (client, roles) in &granted {
+            let names = roles.iter().map(|role| role.name.as_str()).collect();
+            match client {
+                Some(client) => body["clientRoles"][client] = names,
+                None => body["realmRoles"] = names,
+            }
+        }
+        for group in user.groups.iter() {
             groups::resolve(pass, &title, group).await?;
             pass.announce(&format!("{title}: group {group}"));
         }
         if !pass.writes() {
-            pass.catalog.users.insert(text(user, "username").to_lowercase(), PLANNED.to_owned());
+            pass.catalog.users.insert(user.username.to_lowercase(), PLANNED.to_owned());
         }
         bodies.push(body);
+        mappings.push(granted);
     }
     if !pass.writes() {
         return Ok(());
@@ -300,21 +296,15 @@ async fn create(pass: &mut Pass<'_>, users: &[&Value]) -> anyhow::Result<()> {
         return result;
     }
     // A partial import needs `manage-realm`.
-    for body in bodies {
-        let id = pass.write(Method::POST, "users", &without(&body, &["id"])).await?;
+    for (body, granted) in bodies.iter().zip(mappings) {
+        let id = pass.write(Method::POST, "users", &without(body, &["id"])).await?;
         let path = format!("users/{}/role-mappings", segment(&id));
-        let realm_roles = std::iter::once((None, &body["realmRoles"]));
-        let client_roles = fields(&body["clientRoles"]).map(|(client, names)| (Some(client.as_str()), names));
-        for (client, names) in realm_roles.chain(client_roles).filter(|(_, names)| names.is_array()) {
-            let mut roles = Vec::new();
-            for name in strings(names) {
-                roles.extend(roles::resolve(pass, (client, name), false).await?);
-            }
+        for (client, roles) in granted {
             let container = match client {
                 Some(client) => pass.client_path(client).await?.unwrap_or_default(),
                 None => "realm".to_owned(),
             };
-            pass.write(Method::POST, &format!("{path}/{container}"), &roles.into()).await?;
+            pass.write(Method::POST, &format!("{path}/{container}"), &json!(roles)).await?;
         }
     }
     Ok(())

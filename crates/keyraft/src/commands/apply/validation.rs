@@ -13,8 +13,9 @@ use keyraft_crypto::password::Hasher;
 use serde_json::{Value, json};
 
 use super::{
-    desired::{Desired, fields, find, list, strings, text},
+    desired::{Desired, fields, only},
     diff,
+    objects::{Group, Object, Realm, Roles, find},
     settings::BINDINGS,
 };
 use crate::commands::offline;
@@ -31,11 +32,10 @@ pub(super) async fn preview(
     let mut file = file.clone();
     if let Some(current) = current {
         let desired = Desired::of(file.clone())?;
-        let references = References::of(desired.realm().full);
         let mut amended = Value::Object(file);
-        references.add_stand_ins(&mut amended, desired.realm().full);
+        References::of(&desired).add_stand_ins(&mut amended, &desired.full);
         // The rules for identity providers and mail settings depend on these.
-        let inherited = json!({ "sslRequired": current["sslRequired"], "smtpServer": current["smtpServer"] });
+        let inherited = only(current, &["sslRequired", "smtpServer"]);
         file = diff::merged(&inherited, &amended).as_object().cloned().unwrap_or_default();
         file.retain(|_, value| !value.is_null());
     }
@@ -53,83 +53,82 @@ struct References<'a> {
 }
 
 impl<'a> References<'a> {
-    fn of(realm: &'a Value) -> Self {
-        let mut all = Self::default();
-        all.clients.extend(fields(&realm["roles"]["client"]).map(|(client, _)| client.as_str()));
-        let client_roles = fields(&realm["roles"]["client"]).flat_map(|(_, roles)| list(roles));
-        for role in list(&realm["roles"]["realm"]).iter().chain(client_roles) {
-            all.roles.extend(strings(&role["composites"]["realm"]).into_iter().map(|name| (None, name)));
-            for (client, names) in fields(&role["composites"]["client"]) {
-                all.clients.insert(client);
-                all.roles.extend(strings(names).into_iter().map(|name| (Some(client.as_str()), name)));
+    fn of(desired: &'a Desired) -> Self {
+        let (mut all, realm) = (Self::default(), &desired.full);
+        for (client, roles) in realm.roles.iter() {
+            all.clients.extend(client);
+            for (client, names) in
+                roles.iter().filter_map(|role| role.composites.as_ref()).flat_map(Roles::iter)
+            {
+                all.clients.extend(client);
+                all.roles.extend(names.iter().map(|name| (client, name.as_str())));
             }
         }
-        let mut holders: Vec<&Value> =
-            ["users", "groups", "organizations"].iter().flat_map(|section| list(&realm[section])).collect();
-        while let Some(holder) = holders.pop() {
-            all.clients.extend(fields(&holder["clientRoles"]).map(|(client, _)| client.as_str()));
-            all.clients.extend(holder["serviceAccountClientId"].as_str());
-            all.clients.extend(list(&holder["clientConsents"]).iter().map(|one| text(one, "clientId")));
-            all.groups.extend(strings(&holder["groups"]));
-            let children = list(&holder["subGroups"]).iter().chain(list(&holder["groups"]));
-            holders.extend(children.filter(|child| child.is_object()));
+        for user in desired.users.iter() {
+            all.clients.extend(user.client_roles.iter().map(|(client, _)| client));
+            all.clients.extend(user.service_account_client_id.as_deref());
+            all.clients.extend(user.client_consents.iter().map(|consent| consent.client_id.as_str()));
+            all.groups.extend(user.groups.iter().map(String::as_str));
         }
-        all.groups.extend(strings(&realm["defaultGroups"]));
-        all.clients.extend(fields(&realm["clientScopeMappings"]).map(|(client, _)| client.as_str()));
-        let client_mappings = fields(&realm["clientScopeMappings"]).flat_map(|(_, entries)| list(entries));
-        let mappings = list(&realm["scopeMappings"]).iter().chain(client_mappings);
-        all.clients.extend(mappings.filter_map(|entry| entry["client"].as_str()));
-        all.flows.extend(BINDINGS.iter().filter_map(|binding| realm[binding].as_str()));
-        let flows = list(&realm["authenticationFlows"]).iter();
-        let steps = flows.flat_map(|flow| list(&flow["authenticationExecutions"]));
-        all.flows.extend(steps.filter_map(|step| step["flowAlias"].as_str()));
-        let clients = list(&realm["clients"]).iter();
-        let overrides = clients.flat_map(|client| fields(&client["authenticationFlowBindingOverrides"]));
+        let mut groups: Vec<&Group> = realm.organizations.iter().flat_map(|one| one.groups.iter()).collect();
+        groups.extend(realm.groups.iter());
+        while let Some(group) = groups.pop() {
+            all.clients.extend(group.client_roles.iter().map(|(client, _)| client));
+            groups.extend(group.sub_groups.iter());
+        }
+        all.groups.extend(realm.default_groups.iter().map(String::as_str));
+        all.clients.extend(realm.client_scope_mappings.iter().map(|(client, _)| client));
+        let client_mappings = realm.client_scope_mappings.iter().flat_map(|(_, entries)| entries.iter());
+        let mappings = realm.scope_mappings.iter().chain(client_mappings);
+        all.clients.extend(mappings.filter_map(|entry| entry.client.as_deref()));
+        all.flows.extend(BINDINGS.iter().filter_map(|binding| realm.json[binding].as_str()));
+        let steps = realm.authentication_flows.iter().flat_map(|flow| flow.authentication_executions.iter());
+        all.flows.extend(steps.filter_map(|step| step.flow_alias.as_deref()));
+        let overrides = realm.clients.iter().flat_map(|client| fields(&client.overrides));
         all.flows.extend(overrides.filter_map(|(_, flow)| flow.as_str()));
         all
     }
 
     /// Adds to `file` the objects that are referred to and that its completed form lacks.
-    fn add_stand_ins(&self, file: &mut Value, full: &Value) {
-        let lacks = |objects: &Value, key: &str, name: &str| {
-            !name.is_empty() && find(list(objects), key, name).is_none()
-        };
-        for client in self.clients.iter().filter(|client| lacks(&full["clients"], "clientId", client)) {
-            let is_realm = full["realm"] == MASTER && client.ends_with("-realm");
+    fn add_stand_ins(&self, file: &mut Value, full: &Realm) {
+        fn lacks(objects: &[impl Object], key: &str) -> bool {
+            !key.is_empty() && find(objects, key).is_none()
+        }
+        for client in self.clients.iter().filter(|client| lacks(&full.clients, client)) {
+            let is_realm = full.key() == MASTER && client.ends_with("-realm");
             push(file, &["clients"], json!({ "clientId": client, "bearerOnly": is_realm }));
         }
         for (client, name) in &self.roles {
-            let (path, defined) = match client {
-                Some(client) => (vec!["roles", "client", client], &full["roles"]["client"][client]),
-                None => (vec!["roles", "realm"], &full["roles"]["realm"]),
-            };
-            if lacks(defined, "name", name) {
+            let path = client.map_or(vec!["roles", "realm"], |client| vec!["roles", "client", client]);
+            let defined = full.roles.of(*client);
+            if lacks(defined, name) {
                 // A list in the file may take the place of the built-in roles.
                 if at(file, &path).is_some_and(|roles| roles.is_null()) {
-                    for role in list(defined) {
-                        push(file, &path, role.clone());
+                    for role in defined.iter() {
+                        push(file, &path, role.json.clone());
                     }
                 }
                 push(file, &path, json!({ "name": name }));
             }
         }
         for alias in &self.flows {
-            if ["alias", "id"].iter().all(|key| lacks(&full["authenticationFlows"], key, alias)) {
+            let flows = &full.authentication_flows;
+            if lacks(flows, alias) && flows.iter().all(|flow| flow.id != *alias) {
                 let flow = json!({ "alias": alias, "providerId": "basic-flow", "topLevel": true });
                 push(file, &["authenticationFlows"], flow);
             }
         }
-        for path in self.groups.iter().filter(|path| !has_group(&full["groups"], "", path)) {
+        for path in self.groups.iter().filter(|path| !has_group(&full.groups, "", path)) {
             // One name with slashes has the path of a nested group.
             push(file, &["groups"], json!({ "name": path.trim_start_matches('/'), "path": path }));
         }
     }
 }
 
-fn has_group(groups: &Value, parent: &str, wanted: &str) -> bool {
-    list(groups).iter().any(|group| {
-        let path = format!("{parent}/{}", text(group, "name"));
-        path == super::groups::normalized(wanted) || has_group(&group["subGroups"], &path, wanted)
+fn has_group(groups: &[Group], parent: &str, wanted: &str) -> bool {
+    groups.iter().any(|group| {
+        let path = format!("{parent}/{}", group.name);
+        path == super::groups::normalized(wanted) || has_group(&group.sub_groups, &path, wanted)
     })
 }
 

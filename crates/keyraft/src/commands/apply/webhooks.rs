@@ -6,14 +6,15 @@ use keyraft_model::Attributes;
 use serde_json::Value;
 
 use super::{
-    desired::{fields, list, text},
+    catalog::path_of,
+    desired::{fields, without},
+    objects::{Entry, List, find},
     pass::Pass,
-    server::segment,
 };
 
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let as_text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let mut in_file: Attributes = fields(&pass.realm.file["attributes"])
+    let mut in_file: Attributes = fields(&pass.realm.file.attributes)
         .filter(|(_, value)| !value.is_null())
         .map(|(name, value)| (name.clone(), as_text(value)))
         .collect();
@@ -22,32 +23,27 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     if webhooks.is_empty() || pass.is_new() {
         return Ok(());
     }
-    let stored = pass.read("webhooks").await?;
-    if stored.is_null() {
+    let stored: List<Entry> = pass.read("webhooks").await?;
+    if !stored.is_present() {
         pass.skip("webhooks", "the server has none");
         return Ok(());
     }
     for webhook in &webhooks {
-        let (title, mut wanted) = (format!("webhook {}", webhook.name), webhook.representation());
-        if let Value::Object(settings) = &mut wanted {
-            settings.shift_remove("previousSecretExpires");
-        }
-        let Some(has) = list(&stored).iter().find(|has| has["id"] == webhook.id.as_str()) else {
+        let title = format!("webhook {}", webhook.name);
+        let mut wanted = without(&webhook.representation(), &["previousSecretExpires"]);
+        let Some(has) = find(&stored, &webhook.id) else {
             wanted["secret"] = webhook.secret.as_str().into();
             pass.create(&title, "webhooks", &wanted).await?;
             continue;
         };
         // The secret is masked in both, so a rotation on the server is not undone.
-        if let Some(body) = pass.changed(&title, &wanted, has) {
+        if let Some(body) = pass.changed(&title, &wanted, &has.json) {
             pass.put(&format!("webhooks/{}", webhook.id), "WebhookRepresentation", body).await?;
         }
     }
-    for has in list(&stored) {
-        if pass.prunes && webhooks.iter().all(|webhook| has["id"] != webhook.id.as_str()) {
-            pass.delete_last(
-                format!("webhook {}", text(has, "name")),
-                format!("webhooks/{}", segment(text(has, "id"))),
-            );
+    for has in stored.iter() {
+        if pass.prunes && webhooks.iter().all(|webhook| has.id != webhook.id) {
+            pass.delete_last(format!("webhook {}", has.name), path_of("webhooks", &has.id));
         }
     }
     Ok(())

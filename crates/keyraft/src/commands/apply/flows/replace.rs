@@ -16,23 +16,29 @@ use super::{
     super::{
         catalog::path_of,
         clients::{self, OVERRIDES},
-        desired::{fields, text, without},
+        desired::{fields, only},
+        diff,
+        objects::{Client, Config, IdentityProvider},
         pass::Pass,
         providers::{self, FLOW_FIELDS, PROVIDERS},
         server::{has_status, segment},
         settings::{self, BINDINGS},
     },
-    FLOWS, read,
+    CONFIGS, FLOWS, read,
     tree::{Differences, Flow, Step},
 };
 
 /// The suffix of a top-level flow that is being built.
-pub(super) const DRAFT: &str = "~draft";
+const DRAFT: &str = "~draft";
 /// The suffix of a complete flow, sub-flow or configuration whose alias the old version still has.
-pub(super) const NEXT: &str = "~next";
+const NEXT: &str = "~next";
+
+pub(super) fn is_temporary(flow: &Flow) -> bool {
+    flow.alias.ends_with(DRAFT) || flow.alias.ends_with(NEXT)
+}
 
 pub(super) fn flow_path(flow: &Flow) -> String {
-    format!("{FLOWS}/{}", segment(&flow.id))
+    path_of(FLOWS, &flow.id)
 }
 
 /// Builds a flow under a temporary alias. `taken` has the aliases of the server's flows.
@@ -54,12 +60,11 @@ pub(super) async fn stage(
             lowest = step.priority.saturating_add(1);
         }
     });
-    let mut head = flow.body(true);
-    head["builtIn"] = false.into();
-    flow.id = pass.write(Method::POST, FLOWS, &head).await?;
+    let draft = |flow: &Flow| Flow { built_in: Some(false), ..flow.clone() };
+    flow.id = pass.write(Method::POST, FLOWS, &draft(&flow).body(true)).await?;
     add_steps(pass, &mut flow).await?;
-    head["id"] = flow.id.clone().into();
-    let built = read::one(pass, &head).await?.context("the server does not list the steps of a new flow")?;
+    let built =
+        read::one(pass, draft(&flow)).await?.context("the server does not list the steps of a new flow")?;
     for (wanted, has) in flow.all_steps().into_iter().zip(built.all_steps()) {
         if wanted.requirement != has.requirement {
             require(pass, &flow.alias, has, &wanted.requirement).await?;
@@ -68,8 +73,9 @@ pub(super) async fn stage(
     for below in flow.flows().into_iter().skip(1).filter(|below| below.built_in == Some(true)) {
         pass.write(Method::PUT, &flow_path(below), &below.body(false)).await?;
     }
-    let built = read::one(pass, &head).await?.context("the server does not list the steps of a new flow")?;
-    let differences = Differences::between(&Flow { built_in: Some(false), ..flow.clone() }, &built).lines;
+    let built =
+        read::one(pass, draft(&flow)).await?.context("the server does not list the steps of a new flow")?;
+    let differences = Differences::between(&draft(&flow), &built).lines;
     ensure!(
         differences.is_empty(),
         "the server built the flow {} differently: {differences:?}",
@@ -83,14 +89,16 @@ pub(super) async fn stage(
 async fn add_steps(pass: &mut Pass<'_>, flow: &mut Flow) -> anyhow::Result<()> {
     let path = read::steps_path(&flow.alias);
     for step in &mut flow.steps {
-        let mut body = json!({ "provider": step.authenticator, "priority": step.priority });
+        let (provider, priority) = (&step.authenticator, step.priority);
         if let Some(below) = &mut step.flow {
-            body["alias"] = below.alias.clone().into();
-            body["description"] = below.description.clone().unwrap_or_default().into();
-            body["type"] = below.provider.clone().into();
+            let body = json!({
+                "provider": provider, "priority": priority, "alias": below.alias,
+                "description": below.description.as_deref().unwrap_or_default(), "type": below.provider,
+            });
             below.id = pass.write(Method::POST, &format!("{path}/flow"), &body).await?;
             Box::pin(add_steps(pass, below)).await?;
         } else {
+            let body = json!({ "provider": provider, "priority": priority });
             let id = pass.write(Method::POST, &format!("{path}/execution"), &body).await?;
             if let Some(config) = &mut step.config {
                 configure(pass, &id, config).await?;
@@ -101,17 +109,22 @@ async fn add_steps(pass: &mut Pass<'_>, flow: &mut Flow) -> anyhow::Result<()> {
 }
 
 /// Gives a step a new configuration, under a temporary alias if another one has the alias.
-pub(super) async fn configure(pass: &mut Pass<'_>, step: &str, config: &mut Value) -> anyhow::Result<String> {
+pub(super) async fn configure(
+    pass: &mut Pass<'_>,
+    step: &str,
+    config: &mut Config,
+) -> anyhow::Result<String> {
     /// The number of steps that may share one configuration.
     const ATTEMPTS: usize = 20;
     let path = format!("authentication/executions/{}/config", segment(step));
-    let mut result = pass.write(Method::POST, &path, &without(config, &["id"])).await;
+    let body = |config: &Config| json!(Config { id: String::new(), ..config.clone() });
+    let mut result = pass.write(Method::POST, &path, &body(config)).await;
     for _ in 0..ATTEMPTS {
         if !has_status(&result, StatusCode::CONFLICT) {
             break;
         }
-        config["alias"] = format!("{}{NEXT}", text(config, "alias")).into();
-        result = pass.write(Method::POST, &path, &without(config, &["id"])).await;
+        config.alias.push_str(NEXT);
+        result = pass.write(Method::POST, &path, &body(config)).await;
     }
     result
 }
@@ -155,12 +168,9 @@ pub(super) async fn activate(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let remaining = flows.iter().filter(|flow| !replaced.iter().any(|old| old.id == flow.id));
     let mut taken: HashSet<&str> = remaining.flat_map(Flow::flows).map(|flow| flow.alias.as_str()).collect();
     for top in flows.iter().filter(|flow| flow.alias.ends_with(NEXT)) {
-        for config in top.all_steps().iter().filter_map(|step| step.config.as_ref()) {
-            if text(config, "alias").ends_with(NEXT) {
-                let mut renamed = config.clone();
-                renamed["alias"] = text(config, "alias").trim_end_matches(NEXT).into();
-                pass.write(Method::PUT, &path_of("authentication/config", config), &renamed).await?;
-            }
+        for config in top.configs().filter(|config| config.alias.ends_with(NEXT)) {
+            let renamed = Config { alias: config.alias.trim_end_matches(NEXT).to_owned(), ..config.clone() };
+            pass.write(Method::PUT, &path_of(CONFIGS, &config.id), &json!(renamed)).await?;
         }
         // The top-level flow is renamed last, because its suffix marks the replacement as unfinished.
         for flow in top.flows().into_iter().rev() {
@@ -179,24 +189,23 @@ pub(super) async fn activate(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 /// Rebinds everything that uses one flow to another.
 pub(super) async fn rebind(pass: &mut Pass<'_>, old: &Flow, new: &Flow) -> anyhow::Result<()> {
-    let moved = |object: &Value, names: &[&str], (old, new): (&str, &str)| -> Option<Value> {
-        let bound = fields(object)
-            .filter(|(name, flow)| *flow == old && (names.is_empty() || names.contains(&name.as_str())));
+    let moved = |bindings: &Value, old: &str, new: &str| -> Option<Value> {
+        let bound = fields(bindings).filter(|(_, flow)| *flow == old);
         let changes: serde_json::Map<_, _> = bound.map(|(name, _)| (name.clone(), new.into())).collect();
         (!changes.is_empty()).then(|| changes.into())
     };
     let realm = pass.read("").await?;
-    if let Some(changes) = moved(&realm, &BINDINGS, (&old.alias, &new.alias)) {
+    if let Some(changes) = moved(&only(&realm, &BINDINGS), &old.alias, &new.alias) {
         settings::update(pass, &changes, &realm).await?;
     }
-    for client in pass.list("clients").await? {
-        if let Some(changes) = moved(&client[OVERRIDES], &[], (&old.id, &new.id)) {
+    for client in pass.list::<Client>("clients").await? {
+        if let Some(changes) = moved(&client.overrides, &old.id, &new.id) {
             clients::put(pass, &client, &json!({ OVERRIDES: changes })).await?;
         }
     }
-    for provider in pass.list(PROVIDERS).await? {
-        if let Some(changes) = moved(&provider, &FLOW_FIELDS, (&old.alias, &new.alias)) {
-            providers::put(pass, super::super::diff::merged(&provider, &changes)).await?;
+    for IdentityProvider { alias, json, .. } in pass.list(PROVIDERS).await? {
+        if let Some(changes) = moved(&only(&json, &FLOW_FIELDS), &old.alias, &new.alias) {
+            providers::put(pass, &alias, diff::merged(&json, &changes)).await?;
         }
     }
     Ok(())

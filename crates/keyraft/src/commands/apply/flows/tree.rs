@@ -4,15 +4,15 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
 use super::super::{
-    desired::{find, list, text},
     diff,
+    objects::{Config, FlowDefinition, Realm, find},
 };
 
 /// The deepest nesting of sub-flows.
 const MAX_DEPTH: usize = 32;
 
 /// A flow. IDs are empty where the source has none.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Flow {
     pub(super) id: String,
     pub(super) alias: String,
@@ -24,34 +24,33 @@ pub(super) struct Flow {
 }
 
 /// An execution: an authenticator or a sub-flow.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Step {
     pub(super) id: String,
     /// Empty for a sub-flow that is not a form.
     pub(super) authenticator: String,
     pub(super) requirement: String,
     pub(super) priority: i64,
-    /// An `AuthenticatorConfigRepresentation`.
-    pub(super) config: Option<Value>,
+    pub(super) config: Option<Config>,
     pub(super) flow: Option<Flow>,
 }
 
 impl Flow {
     /// Reads a flow's own fields, without its steps.
-    pub(super) fn head(flow: &Value) -> Self {
+    pub(super) fn head(flow: &FlowDefinition) -> Self {
         Self {
-            id: text(flow, "id").to_owned(),
-            alias: text(flow, "alias").to_owned(),
-            description: flow["description"].as_str().map(str::to_owned),
-            provider: flow["providerId"].as_str().unwrap_or("basic-flow").to_owned(),
-            built_in: flow["builtIn"].as_bool(),
+            id: flow.id.clone(),
+            alias: flow.alias.clone(),
+            description: flow.description.clone(),
+            provider: flow.provider_id.as_deref().unwrap_or("basic-flow").to_owned(),
+            built_in: flow.built_in,
             steps: Vec::new(),
         }
     }
 
     /// Reads a flow from a realm in export format. `existing` may supply a flow in place of the realm's definition.
     pub(super) fn parse(
-        realm: &Value,
+        realm: &Realm,
         alias: &str,
         existing: &dyn Fn(&str) -> Option<Self>,
         depth: usize,
@@ -64,27 +63,26 @@ impl Flow {
             }
             return Ok(flow);
         }
-        let definition = find(list(&realm["authenticationFlows"]), "alias", alias)
+        let definition = find(&realm.authentication_flows, alias)
             .with_context(|| format!("the flow {alias} is neither in the file nor in the realm"))?;
         let mut flow = Self::head(definition);
-        for step in list(&definition["authenticationExecutions"]) {
+        for step in definition.authentication_executions.iter() {
             let sub_flow =
-                step["flowAlias"].as_str().filter(|alias| !alias.is_empty()).map(below).transpose()?;
+                step.flow_alias.as_deref().filter(|alias| !alias.is_empty()).map(below).transpose()?;
             let authenticator = match &sub_flow {
                 Some(flow) if flow.provider != "form-flow" => "",
-                Some(_) => step["authenticator"].as_str().unwrap_or("registration-page-form"),
-                None => text(step, "authenticator"),
+                Some(_) => step.authenticator.as_deref().unwrap_or("registration-page-form"),
+                None => step.authenticator.as_deref().unwrap_or_default(),
             };
-            let config = step["authenticatorConfig"].as_str().filter(|_| sub_flow.is_none()).map(|alias| {
-                let defined =
-                    list(&realm["authenticatorConfig"]).iter().rfind(|config| config["alias"] == alias);
-                defined.cloned().unwrap_or_else(|| json!({ "alias": alias }))
+            let config = step.authenticator_config.as_deref().filter(|_| sub_flow.is_none()).map(|alias| {
+                let defined = realm.authenticator_config.iter().rfind(|config| config.alias == alias);
+                defined.cloned().unwrap_or_else(|| Config { alias: alias.to_owned(), ..Config::default() })
             });
             flow.steps.push(Step {
                 id: String::new(),
                 authenticator: authenticator.to_owned(),
-                requirement: step["requirement"].as_str().unwrap_or("DISABLED").to_owned(),
-                priority: step["priority"].as_i64().unwrap_or_default(),
+                requirement: step.requirement.as_deref().unwrap_or("DISABLED").to_owned(),
+                priority: step.priority,
                 config,
                 flow: sub_flow,
             });
@@ -103,6 +101,11 @@ impl Flow {
     pub(super) fn all_steps(&self) -> Vec<&Step> {
         let with_children = self.steps.iter().map(|step| (step, step.flow.iter().flat_map(Self::all_steps)));
         with_children.flat_map(|(step, below)| std::iter::once(step).chain(below)).collect()
+    }
+
+    /// Returns the configurations of all steps.
+    pub(super) fn configs(&self) -> impl Iterator<Item = &Config> {
+        self.all_steps().into_iter().filter_map(|step| step.config.as_ref())
     }
 
     /// Calls `change` on this flow and on all flows below it.
@@ -196,7 +199,7 @@ impl<'a> Differences<'a> {
             self.edits.push(Edit::Requirement { wanted, has });
         }
         let config = |step: &Step| {
-            step.config.as_ref().map(|config| json!({ "alias": config["alias"], "config": config["config"] }))
+            step.config.as_ref().map(|config| json!({ "alias": config.alias, "config": config.values }))
         };
         let lines = match (config(wanted), config(has)) {
             (Some(wanted), has) => diff::lines(&wanted, &has.unwrap_or_default()),
