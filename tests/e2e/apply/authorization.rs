@@ -1,9 +1,11 @@
 //! `keyraft apply` creates, changes and prunes the entities of a resource server.
 
 use anyhow::Result;
-use serde_json::json;
+use http::Method;
+use serde_json::{Value, json};
 
 use super::apply;
+use crate::eligibility::admin;
 
 #[tokio::test]
 async fn authorization_settings_are_applied_after_the_users_and_groups_that_they_name() -> Result<()> {
@@ -31,5 +33,35 @@ async fn authorization_settings_are_applied_after_the_users_and_groups_that_they
     assert!(good && said.contains("- authorization of client api: policy ada"), "{said}");
     let (said, good) = apply(&keyraft, &file, &["--prune"]).await?;
     assert!(good && said.trim() == "Nothing to change.", "{said}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn clients_whose_policies_name_each_others_roles_are_pruned_in_any_order() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let roles = r#"[{"id":"aaa/banned","required":true},{"id":"zzz/banned","required":true}]"#;
+    let policies = json!([
+        { "name": "clean", "type": "role", "logic": "NEGATIVE", "config": { "roles": roles } },
+        { "name": "page", "type": "resource", "config": { "resources": r#"["page"]"#, "applyPolicies": r#"["clean"]"# } },
+    ]);
+    let mid = json!({
+        "clientId": "mid", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true,
+        "authorizationSettings": { "resources": [{ "name": "page" }], "policies": policies },
+    });
+    let banned = json!([{ "name": "banned" }]);
+    let settings = json!({
+        "clients": [{ "clientId": "aaa" }, mid, { "id": "zzz", "clientId": "zzz" }],
+        "roles": { "client": { "aaa": banned, "zzz": banned } },
+    });
+    let realm = keyraft.realm("pruned-rules", settings).await?;
+    assert_eq!(admin(&realm, Method::DELETE, "/clients/zzz", Value::Null).await?.status, 400);
+
+    let (said, good) =
+        apply(&keyraft, &json!({ "realm": realm.name(), "clients": [] }), &["--prune"]).await?;
+
+    assert!(
+        good && ["aaa", "mid", "zzz"].iter().all(|name| said.contains(&format!("- client {name}"))),
+        "{said}"
+    );
     Ok(())
 }

@@ -1,7 +1,9 @@
 //! One pass over a realm: the order of its stages, and the reads and writes that they share.
 
+use std::collections::VecDeque;
+
 use anyhow::Context as _;
-use http::Method;
+use http::{Method, StatusCode};
 use keyraft_core::transfer::import::preview::Preview;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -14,7 +16,7 @@ use super::{
     diff, flows, groups, localization, organizations,
     plan::Plan,
     policies, providers, roles, schema, scopes,
-    server::{Server, segment},
+    server::{Server, has_status, segment},
     settings, users, webhooks,
 };
 
@@ -70,14 +72,32 @@ impl<'a> Pass<'a> {
         }
         Box::pin(self.policy_stages()).await?;
         Box::pin(self.content_stages()).await?;
-        // A group cannot be deleted before a client whose rule names it.
-        self.deletions.sort_by_key(|(title, _)| !title.starts_with("group "));
-        for (title, path) in std::mem::take(&mut self.deletions).into_iter().rev() {
-            self.delete(&title, &path).await?;
-        }
+        self.delete_marked().await?;
         roles::prune(self).await?;
         Box::pin(flows::prune(self)).await?;
         settings::enable(self).await
+    }
+
+    /// Deletes the objects of [`Self::delete_last`]. The server refuses one while the rule of another names it, so refused
+    /// ones are tried again as long as any deletion succeeds.
+    async fn delete_marked(&mut self) -> anyhow::Result<()> {
+        let mut marked = std::mem::take(&mut self.deletions);
+        // Clients come first, because their rules usually name the groups.
+        marked.sort_by_key(|(title, _)| !title.starts_with("group "));
+        let mut pending: VecDeque<_> = marked.into_iter().rev().collect();
+        let mut refusals = 0;
+        while let Some((title, path)) = pending.pop_front() {
+            let result = self.write(Method::DELETE, &path, &Value::Null).await;
+            if has_status(&result, StatusCode::BAD_REQUEST) && refusals < pending.len() {
+                refusals += 1;
+                pending.push_back((title, path));
+                continue;
+            }
+            self.plan.delete(&title);
+            result?;
+            refusals = 0;
+        }
+        Ok(())
     }
 
     async fn policy_stages(&mut self) -> anyhow::Result<()> {
