@@ -213,6 +213,15 @@ async fn a_token_for_a_resource_server_has_only_its_roles_at_the_admin_api() -> 
             legacy_exchange::exchange(&spa, &[("subject_token", rpt.text("access_token")?)]).await?;
         assert_eq!(regained.status, 403, "{regained:?}");
     }
+
+    let management = keyraft.read(&realm.path("/clients?clientId=realm-management")).await?;
+    let management = management[0]["id"].as_str().unwrap_or_default();
+    let role = keyraft.read(&realm.path(&format!("/clients/{management}/roles/query-groups"))).await?;
+    let scope = realm.path(&format!("{api}/scope-mappings/clients/{management}"));
+    keyraft.admin(Method::POST, &scope, Some(json!([role]))).await?;
+    let narrow = rpt(&realm, own, "api").await?;
+    let groups = call(&realm, narrow.text("access_token")?, Method::GET, "/groups", Value::Null).await?;
+    assert_eq!((groups.status, lists_users(&realm, &narrow).await?), (200, 403));
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
     identity::actor::{Actor, RequestInfo, Resource},
-    realm::admin_roles::{Permission, Principal},
+    realm::admin_roles::Permission,
 };
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
 use keyraft_oidc::{
@@ -100,8 +100,7 @@ async fn dispatch(
         _ => Arc::clone(&bearer.realm),
     };
     bearer.require_administration_of(oidc, &realm).await?;
-    let principal =
-        Principal { realm: bearer.realm, user: bearer.user, client: bearer.client, scopes: bearer.scopes };
+    let principal = bearer.principal(oidc).await?;
     let request = RequestInfo {
         ip: origin.client_ip.to_string(),
         issuer: Some(origin.issuer(&realm.settings)),

@@ -128,6 +128,7 @@ impl Core {
             user: account.unwrap_or_else(|| Arc::clone(&caller.user)),
             client: Arc::clone(&caller.client),
             scopes: Vec::new(),
+            token_roles: None,
         };
         let request = RequestInfo { ip: caller.ip.clone(), ..RequestInfo::default() };
         Ok(Box::pin(self.administrator(&principal, realm)).await?.with_request(request))

@@ -10,7 +10,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     auth::admission::SecondFactor,
-    realm::admin_roles::{ADMIN, CREATE_REALM, MASTER, REALM_MANAGEMENT},
+    realm::admin_roles::{MASTER, Principal, REALM_MANAGEMENT},
 };
 use keyraft_crypto::jose;
 use keyraft_web::RequestOrigin;
@@ -23,7 +23,7 @@ use crate::{
     realm_request::RealmRequest,
     tokens::{
         Restrictions,
-        restrictions::is_made_without,
+        restrictions::may_have_foreign_roles,
         verify::{Kind, Token},
         web_origins,
     },
@@ -65,17 +65,20 @@ impl Bearer {
         }
     }
 
-    /// Whether the token may be used at the server's own API that has the roles of this client.
-    pub(crate) fn may_call(&self, client_id: &str) -> bool {
-        self.restrictions.allows(client_id)
-            && (!is_made_without(&self.token, client_id) || self.has_master_role())
-    }
-
-    /// Whether the token has one of the admin roles of `master` that belong to no client.
-    fn has_master_role(&self) -> bool {
-        let roles = self.token.claims.get("realm_access").and_then(|access| access.get("roles")?.as_array());
-        self.realm.name == MASTER
-            && roles.into_iter().flatten().any(|role| role == ADMIN || role == CREATE_REALM)
+    /// Returns the user and client whose roles the server's own APIs read.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn principal(&self, oidc: &Oidc) -> Result<Principal, Error> {
+        let Self { realm, user, client, scopes, token, .. } = self.clone();
+        // Prevents privilege escalation: the party that a token was made for must not gain the other roles of `azp`.
+        let token_roles = if may_have_foreign_roles(&token) {
+            let stated = Box::pin(oidc.core.roles_of_token(&realm, &token.claims)).await?;
+            Some(realm.roles.effective(&stated).into_iter().map(|role| role.id.clone()).collect())
+        } else {
+            None
+        };
+        Ok(Principal { realm, user, client, scopes, token_roles })
     }
 
     /// Checks that the token may be used to administer a realm.
@@ -83,7 +86,7 @@ impl Bearer {
     /// # Errors
     /// [`Error::Denied`] if it was narrowed to other audiences; as [`Self::require_second_factor_of`] the admin console.
     pub async fn require_administration_of(&self, oidc: &Oidc, realm: &RealmView) -> Result<(), Error> {
-        if !self.may_call(&admin_audience(&self.realm, realm)) {
+        if !self.restrictions.allows(&admin_audience(&self.realm, realm)) {
             return Err(Error::Denied("the token was narrowed to another audience"));
         }
         self.require_second_factor_of(oidc, "security-admin-console").await

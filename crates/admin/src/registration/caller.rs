@@ -1,10 +1,7 @@
 //! Authenticates the caller of the client registration endpoint.
 
 use http::{StatusCode, header};
-use keyraft_core::{
-    identity::actor::{Actor, RequestInfo, registration::RegistrationToken},
-    realm::admin_roles::Principal,
-};
+use keyraft_core::identity::actor::{Actor, RequestInfo, registration::RegistrationToken};
 use keyraft_oidc::{
     Oidc,
     bearer::{self, BearerError},
@@ -71,8 +68,7 @@ async fn administrator(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Acto
         return Err(undecodable());
     }
     found.require_administration_of(oidc, &found.realm).await?;
-    let principal =
-        Principal { realm: found.realm, user: found.user, client: found.client, scopes: found.scopes };
+    let principal = found.principal(oidc).await?;
     Ok(oidc.core.administrator(&principal, &realm_request.realm).await?)
 }
 

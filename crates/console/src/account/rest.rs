@@ -16,7 +16,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
-use keyraft_core::{Error, realm::admin_roles::Principal};
+use keyraft_core::Error;
 use keyraft_oidc::{
     Oidc,
     bearer::{self, Bearer, BearerError},
@@ -140,13 +140,7 @@ async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, Ap
     let account = oidc.core.client(&realm, ACCOUNT).await?.filter(|client| client.client.enabled);
     let account =
         account.ok_or_else(|| ApiError::Plain(StatusCode::NOT_FOUND, DISABLED_MESSAGE.to_owned()))?;
-    let principal = Principal {
-        realm: bearer.realm.clone(),
-        user: bearer.user.clone(),
-        client: bearer.client.clone(),
-        scopes: bearer.scopes.clone(),
-    };
-    let roles = principal.roles();
+    let roles = bearer.principal(oidc).await?.roles();
     let held = roles.iter().filter_map(|id| realm.roles.find(id));
     let account = Account::new(&oidc.core, bearer.realm.clone(), bearer.user.clone(), &request.origin)
         .with_roles(&account.client, held);

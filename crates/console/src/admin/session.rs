@@ -73,6 +73,7 @@ impl Session {
             user: Arc::clone(&active.user),
             client: active.client,
             scopes: Vec::new(),
+            token_roles: None,
         };
         Ok(Some(Self { ticket, principal, now: active.now }))
     }

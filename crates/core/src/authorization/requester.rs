@@ -77,15 +77,7 @@ impl Core {
         // A service account acts as its client.
         let own_client = user.user.service_account_client.clone();
         requester.service_account_of = own_client.filter(|own| requester.client.as_ref() == Some(own));
-        requester.token_roles = roles_in(realm, None, claims.get("realm_access"));
-        let no_clients = JsonObject::new();
-        for (client_id, access) in
-            claims.get("resource_access").and_then(Value::as_object).unwrap_or(&no_clients)
-        {
-            if let Some(owner) = self.client(realm, client_id).await? {
-                requester.token_roles.extend(roles_in(realm, Some(&owner.client.id), Some(access)));
-            }
-        }
+        requester.token_roles = self.roles_of_token(realm, claims).await?;
         let scope = claims.get("scope").and_then(Value::as_str).unwrap_or_default();
         requester.client_scopes = scope_ids(realm, scope.split(' '));
         requester.claims = Requester::attributes_of(claims);
@@ -102,6 +94,27 @@ impl Core {
         requester.context.extend(pushed.map(|(name, values)| (name.clone(), values.clone())));
         requester.context.extend(single_values(reserved));
         Ok(requester)
+    }
+
+    /// Returns the existing roles that a token with these claims names.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn roles_of_token(
+        &self,
+        realm: &RealmView,
+        claims: &JsonObject,
+    ) -> Result<HashSet<RoleId>, Error> {
+        let mut roles = roles_in(realm, None, claims.get("realm_access"));
+        let no_clients = JsonObject::new();
+        for (client_id, access) in
+            claims.get("resource_access").and_then(Value::as_object).unwrap_or(&no_clients)
+        {
+            if let Some(owner) = self.client(realm, client_id).await? {
+                roles.extend(roles_in(realm, Some(&owner.client.id), Some(access)));
+            }
+        }
+        Ok(roles)
     }
 
     /// The requester of an administrator's trial evaluation, whose attributes may also set the time, client and IP address.

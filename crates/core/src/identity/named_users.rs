@@ -29,6 +29,7 @@ impl Core {
             user: Arc::new(user.clone()),
             client: Arc::clone(client),
             scopes: Vec::new(),
+            token_roles: None,
         };
         let actor = self.administrator(&principal, realm).await?;
         match self.require_user_or_self(&actor, realm, Permission::ViewUsers, &named.user.id).await {

@@ -92,7 +92,9 @@ pub(crate) async fn refusal(cx: &AuthContext, user: &UserRecord) -> Result<Optio
 async fn has_role(cx: &AuthContext) -> Result<bool, Error> {
     let Some(user) = cx.user.clone() else { return Ok(false) };
     let (realm, client) = (Arc::clone(&cx.browser.realm), Arc::clone(&cx.browser.client));
-    cx.core().may_link_accounts(&Principal { realm, user, client, scopes: cx.scope_names() }).await
+    cx.core()
+        .may_link_accounts(&Principal { realm, user, client, scopes: cx.scope_names(), token_roles: None })
+        .await
 }
 
 async fn needs_step_up(cx: &AuthContext) -> Result<bool, Error> {

@@ -99,7 +99,11 @@ async fn check(
     };
     let url = action_url(req, &client.client, uri, &held.scope, alias);
     let scopes = held.scope.split(' ').map(str::to_owned).collect();
-    if !oidc.core.may_link_accounts(&Principal { realm: req.realm.clone(), user, client, scopes }).await? {
+    if !oidc
+        .core
+        .may_link_accounts(&Principal { realm: req.realm.clone(), user, client, scopes, token_roles: None })
+        .await?
+    {
         return Ok(Outcome::Return("not_allowed"));
     }
     Ok(match links::linkable(&req.realm, alias) {

@@ -191,14 +191,9 @@ pub(crate) fn is_narrowed_id_token(token: &Token) -> bool {
     token.text("jti").and_then(|uuid| uuid.get(NARROWED.0)) == Some(NARROWED.1)
 }
 
-/// Whether a token was made for another party and names neither this client nor one of its roles.
-///
-/// The server's own APIs read the roles that `azp` could get. An RPT or an exchanged token may have been given those of
-/// a resource server instead, which must not gain the difference.
-pub(crate) fn is_made_without(token: &Token, client_id: &str) -> bool {
-    let is_named = token.texts("aud").contains(&client_id)
-        || token.claims.get("resource_access").is_some_and(|roles| roles.get(client_id).is_some());
-    !is_named && (token.is_rpt() || (token.is_from_token_exchange() && !token.is_lightweight()))
+/// Whether a token may have the roles of a resource server or an audience instead of those of its `azp`.
+pub(crate) fn may_have_foreign_roles(token: &Token) -> bool {
+    token.is_rpt() || (token.is_from_token_exchange() && !token.is_lightweight())
 }
 
 /// Whether this word of a scope names an optional scope of the client that its token would show, and does not.

@@ -129,6 +129,7 @@ impl Core {
             user: self.service_account(realm, &client.client.id).await?.unwrap_or_default(),
             client: Arc::clone(client),
             scopes: Vec::new(),
+            token_roles: None,
         };
         Ok(self.administrator(&principal, realm).await?.has_all_permissions_of_user(realm, user))
     }

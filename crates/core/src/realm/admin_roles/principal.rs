@@ -17,10 +17,12 @@ pub struct Principal {
     pub client: Arc<ClientView>,
     /// The names of the optional client scopes that were granted.
     pub scopes: Vec<String>,
+    /// The roles in the token, if it may have fewer than the client's scope allows.
+    pub token_roles: Option<HashSet<RoleId>>,
 }
 
 impl Principal {
-    /// The user's roles that are within the client's scope.
+    /// The user's roles that are within the client's scope, and within [`Self::token_roles`].
     pub fn roles(&self) -> HashSet<RoleId> {
         let defaults = self.realm.scopes_of(&self.client.client.default_client_scopes);
         let optional = self.realm.scopes_of(&self.client.client.optional_client_scopes);
@@ -29,6 +31,7 @@ impl Principal {
         authz::granted_roles(&self.realm, &self.client, &self.user, &scopes)
             .iter()
             .map(|role| role.id.clone())
+            .filter(|id| self.token_roles.as_ref().is_none_or(|stated| stated.contains(id)))
             .collect()
     }
 }

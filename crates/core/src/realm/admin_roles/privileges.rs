@@ -1,11 +1,11 @@
 //! The privileges that a caller holds over all realms.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     sync::{Arc, Mutex, PoisonError},
 };
 
-use keyraft_model::RealmId;
+use keyraft_model::{RealmId, RoleId};
 
 use super::{AdminRole, AdminRoles, Permission, Principal};
 use crate::{ClientView, UserRecord};
@@ -97,6 +97,7 @@ struct Caller {
     user: Arc<UserRecord>,
     client: Arc<ClientView>,
     scopes: Vec<String>,
+    token_roles: Option<HashSet<RoleId>>,
     permissions: Privileges,
 }
 
@@ -109,6 +110,7 @@ impl Recent {
             Arc::ptr_eq(&known.user, &principal.user)
                 && Arc::ptr_eq(&known.client, &principal.client)
                 && known.scopes == principal.scopes
+                && known.token_roles == principal.token_roles
         };
         if let Some(known) = callers().iter().find(is_same) {
             return known.permissions.clone();
@@ -120,6 +122,7 @@ impl Recent {
             user: Arc::clone(&principal.user),
             client: Arc::clone(&principal.client),
             scopes: principal.scopes.clone(),
+            token_roles: principal.token_roles.clone(),
             permissions: permissions.clone(),
         });
         permissions

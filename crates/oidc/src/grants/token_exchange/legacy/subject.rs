@@ -11,7 +11,6 @@ use keyraft_core::{
         exchange::{BrokeredIdentity, ExternalToken},
     },
     directory::Purpose,
-    realm::admin_roles::Principal,
 };
 use keyraft_crypto::jose;
 use keyraft_model::{EventType, IdentityProvider, UserId, text};
@@ -145,19 +144,16 @@ async fn impersonated(
     let user = core.current_user(realm, &id, Purpose::SignIn).await?;
     let user = user.filter(|user| user.user.service_account_client.is_none() && cx.is_eligible(user));
     let user = user.ok_or(Refusal::NotAllowed("requested_subject not found"))?;
-    let bearer = presented.map(|Presented { token, live }| {
-        Bearer::new(cx.oidc, Arc::clone(realm), Arc::clone(token), live.clone())
-    });
-    // Impersonation is an administrative operation, so the token must be one that the admin API accepts.
-    let is_accepted = match &bearer {
-        Some(bearer) => match bearer.require_administration_of(cx.oidc, realm).await {
-            Err(Error::Denied(_)) => false,
-            other => other.map(|()| true)?,
-        },
-        None => true,
-    };
-    let impersonator =
-        bearer.map(|Bearer { realm, user, client, scopes, .. }| Principal { realm, user, client, scopes });
+    let (mut impersonator, mut is_accepted) = (None, true);
+    if let Some(Presented { token, live }) = presented {
+        let bearer = Bearer::new(cx.oidc, Arc::clone(realm), Arc::clone(token), live.clone());
+        // Impersonation is an administrative operation, so the token must be one that the admin API accepts.
+        match bearer.require_administration_of(cx.oidc, realm).await {
+            Err(Error::Denied(_)) => is_accepted = false,
+            other => other?,
+        }
+        impersonator = Some(bearer.principal(cx.oidc).await?);
+    }
     if is_accepted && core.may_impersonate_by_exchange(realm, impersonator.as_ref(), cx.client, &user).await?
     {
         let evidence = presented.map(|impersonator| impersonator.live.user.evidence()).unwrap_or_default();
