@@ -140,7 +140,9 @@ async fn in_process_servers_share_no_data_clock_or_log() -> Result<()> {
     one.advance(Duration::from_hours(2)).await?;
 
     assert!(other.read(&realm.path("")).await.is_err());
-    assert!((3_600..=7_200).contains(&(issued_at(&one).await? - issued_at(&other).await?)));
+    // The tokens are not issued at the same moment, so the difference can be a little more or less.
+    let ahead = issued_at(&one).await? - issued_at(&other).await?;
+    assert!(ahead.abs_diff(7_200) < 600, "{ahead}");
     assert!(one.whole_log().contains("unknown-client"), "{}", one.whole_log());
     assert!(!other.whole_log().contains("unknown-client"));
     Ok(())
