@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use keyraft_authz::PolicySet;
-use keyraft_core::{ClientView, Error as CoreError, realm::admin_roles::Permission};
+use keyraft_core::{ClientView, Error as CoreError, Field, realm::admin_roles::Permission};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -40,13 +40,15 @@ async fn server_for(cx: &Context, is_write: bool) -> Result<(Arc<ClientView>, Ar
 fn refusal(error: CoreError) -> Error {
     match error {
         CoreError::NotFound(_) => Error::no_path(),
-        CoreError::Invalid { field, rule } => match field.as_str() {
-            "uris" | "owner" => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),
-            "scope" => Error::message(rule),
+        CoreError::Invalid { field, rule } => match field {
+            Field::Uris | Field::Owner => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),
+            Field::Scope => Error::message(rule),
             // Keycloak writes the reason for these only to its log.
-            "client" | "scopes" | "resources" | "resourceType" | "decisionStrategy" => {
-                Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule)
-            }
+            Field::Client
+            | Field::Scopes
+            | Field::Resources
+            | Field::ResourceType
+            | Field::DecisionStrategy => Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule),
             _ => Error::plain(rule),
         },
         other => other.into(),

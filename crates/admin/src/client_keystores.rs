@@ -1,7 +1,7 @@
 //! `clients/{id}/certificates/{attr}/download` and `…/generate-and-download`: a client's key as a Java keystore.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, admin::clients::KeystoreInput, representation::input::Input};
+use keyraft_core::{Error as CoreError, Field, admin::clients::KeystoreInput, representation::input::Input};
 use keyraft_model::EntityKind;
 
 use crate::{context::Context, error::Error, json, reply::Reply};
@@ -38,13 +38,13 @@ fn input(cx: &Context) -> Result<KeystoreInput, Error> {
 fn refused(error: CoreError) -> Error {
     match error {
         CoreError::NotFound(EntityKind::KeyPair) => Error::not_found("keypair not generated for client"),
-        CoreError::Invalid { field, rule } if field == "password" => {
+        CoreError::Invalid { field: Field::Password, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "password-missing", rule)
         }
-        CoreError::Invalid { field, rule } if field == "format" => {
+        CoreError::Invalid { field: Field::Format, rule } => {
             Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", rule)
         }
-        CoreError::Invalid { field, .. } if field == "keystore" => Error::malformed(),
+        CoreError::Invalid { field: Field::Keystore, .. } => Error::malformed(),
         other => other.into(),
     }
 }

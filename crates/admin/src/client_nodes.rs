@@ -1,6 +1,6 @@
 //! `clients/{id}/nodes`: a client's registered cluster nodes. These operations contact none of them.
 
-use keyraft_core::Error as CoreError;
+use keyraft_core::{Error as CoreError, Field};
 use keyraft_model::EntityKind;
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 
 fn refused(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule } if field == "host" => Error::plain(rule),
+        CoreError::Invalid { field: Field::Host, rule } => Error::plain(rule),
         CoreError::NotFound(EntityKind::Node) => Error::not_found("Client does not have node "),
         other => other.into(),
     }

@@ -1,7 +1,7 @@
 //! `components`: a realm's configured providers, including key providers.
 
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::components::{self, AdaptedProvider, AdaptedSetting, ComponentInput},
     realm::{federation, settings::directories::synchronized_by},
 };
@@ -82,7 +82,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 
 fn map_core_error(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule } if field == "providerId" => Error::plain(rule),
+        CoreError::Invalid { field: Field::ProviderId, rule } => Error::plain(rule),
         other => other.into(),
     }
 }

@@ -2,13 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    Error as CoreError,
-    admin::{
-        credentials::MISSING_LABEL,
-        users::{CredentialInput, SERVICE_ACCOUNT_FIELD},
-    },
-    auth::passwords::NewPassword,
-    realm::federation,
+    Error as CoreError, Field, admin::users::CredentialInput, auth::passwords::NewPassword, realm::federation,
 };
 use keyraft_crypto::Secret;
 use keyraft_model::CredentialId;
@@ -78,13 +72,13 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
 /// Maps the validation errors of credentials to Keycloak's response bodies.
 pub(crate) fn refused(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule } if field == SERVICE_ACCOUNT_FIELD => {
+        CoreError::Invalid { field: Field::ServiceAccount, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "You can not manage credentials for this user", rule)
         }
-        CoreError::Invalid { field, rule } if field == MISSING_LABEL => {
-            Error::Described(StatusCode::BAD_REQUEST, MISSING_LABEL, rule)
+        CoreError::Invalid { field: Field::MissingLabel, rule } => {
+            Error::Described(StatusCode::BAD_REQUEST, "missingCredentialLabel", rule)
         }
-        CoreError::Invalid { field, rule } if field == "password" => Error::plain(rule),
+        CoreError::Invalid { field: Field::Password, rule } => Error::plain(rule),
         other => other.into(),
     }
 }

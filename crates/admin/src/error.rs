@@ -5,7 +5,7 @@
 
 use axum::{body::Body, response::Response};
 use http::{HeaderValue, StatusCode, header};
-use keyraft_core::realm::user_profile::Fault as ProfileFault;
+use keyraft_core::{Field, realm::user_profile::Fault as ProfileFault};
 use keyraft_model::Conflict;
 use serde_json::{Value, json};
 
@@ -142,7 +142,7 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
         E::NotFound(what) => (StatusCode::NOT_FOUND, json!({"error": format!("Could not find {what}")})),
         E::Conflict { what, name } => (StatusCode::CONFLICT, conflict(*what, name)),
         E::Denied(_) => (StatusCode::FORBIDDEN, json!({"error": "HTTP 403 Forbidden"})),
-        E::Invalid { field, rule } if field == keyraft_core::directory::MEMBERSHIP_FIELD => {
+        E::Invalid { field: Field::DirectoryMembership, rule } => {
             (StatusCode::BAD_REQUEST, json!({"error": rule, "error_description": rule}))
         }
         E::Invalid { rule, .. } => (StatusCode::BAD_REQUEST, json!({"errorMessage": rule})),

@@ -1,7 +1,7 @@
 //! `events`, `admin-events` and the realm's event configuration.
 
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::events::{AdminFilter, LONGEST_PAGE},
     services::events::{Filter, represent},
 };
@@ -20,7 +20,7 @@ pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
     let input = cx.input()?;
     cx.core.admin().update_event_settings(&cx.actor, &cx.realm, &input).await.map_err(
         |error| match error {
-            CoreError::Invalid { field, rule } if field == "eventsListeners" => Error::plain(rule),
+            CoreError::Invalid { field: Field::EventsListeners, rule } => Error::plain(rule),
             other => other.into(),
         },
     )?;

@@ -6,7 +6,7 @@ mod mappers;
 pub(crate) use configs::{import, upload_certificate};
 use http::StatusCode;
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::identity_providers::{self, IdentityProviderInput},
 };
 use keyraft_model::IdentityProvider;
@@ -94,7 +94,7 @@ fn read_body(cx: &Context) -> Result<IdentityProviderInput, Error> {
 
 fn map_core_error(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule } if field == "reserved" => Error::plain(rule),
+        CoreError::Invalid { field: Field::ReservedAlias, rule } => Error::plain(rule),
         CoreError::Internal(_) => Error::malformed(),
         CoreError::Conflict { name, .. } => {
             Error::Message(StatusCode::CONFLICT, format!("Identity Provider {name} already exists"))

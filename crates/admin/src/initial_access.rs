@@ -1,7 +1,7 @@
 //! `clients-initial-access`, and a client's registration access token.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, admin::clients};
+use keyraft_core::{Error as CoreError, Field, admin::clients};
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -16,10 +16,10 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input = cx.input().map_err(|error| error.on_empty_body(Error::malformed))?;
     let made = cx.core.admin().create_initial_access(&cx.actor, &cx.realm, &input).await;
     let (entry, token) = made.map_err(|error| match error {
-        CoreError::Invalid { field, rule } if field == "count" => {
+        CoreError::Invalid { field: Field::Count, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "Invalid value for count", rule)
         }
-        CoreError::Invalid { field, rule } if field == "expiration" => {
+        CoreError::Invalid { field: Field::Expiration, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "Invalid value for expiration", rule)
         }
         other => other.into(),

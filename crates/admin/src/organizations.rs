@@ -20,7 +20,8 @@ pub(crate) use invitations::{
     resend as resend_invitation,
 };
 use keyraft_core::{
-    Error as CoreError, admin::organizations, identity::actor::Resource, realm::admin_roles::Permission,
+    Error as CoreError, Field, admin::organizations, identity::actor::Resource,
+    realm::admin_roles::Permission,
 };
 use keyraft_model::{Organization, OrganizationId, text};
 pub(crate) use members::{
@@ -93,7 +94,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 
 fn map_core_error(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule } if field == "reserved" => Error::plain(rule),
+        CoreError::Invalid { field: Field::ReservedAlias, rule } => Error::plain(rule),
         other => other.into(),
     }
 }

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     transfer::{
         export::PartialExport,
         import::partial::{Action, IfExists, ImportResult, PartialImport},
@@ -68,7 +68,7 @@ fn map_core_error(error: CoreError) -> Error {
         CoreError::Conflict { what: Conflict::PartialImport, name } => {
             Error::Message(StatusCode::CONFLICT, name)
         }
-        CoreError::Invalid { field, rule } if field == "roles.client" => {
+        CoreError::Invalid { field: Field::ClientRoles, rule } => {
             Error::Message(StatusCode::PRECONDITION_FAILED, rule)
         }
         CoreError::Invalid { field, rule } => Error::message(format!("{field}: {rule}")),

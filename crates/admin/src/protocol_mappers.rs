@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::mappers::{MapperInput, MapperOwner},
     representation::input::Input,
 };
@@ -57,7 +57,7 @@ fn refused(error: CoreError) -> Error {
         CoreError::NotFound(EntityKind::ProtocolMapperProvider) => {
             Error::not_found("ProtocolMapper provider not found")
         }
-        CoreError::Invalid { field, .. } if field == "name" || field == "protocol" => Error::duplicate(),
+        CoreError::Invalid { field: Field::Name | Field::Protocol, .. } => Error::duplicate(),
         other => other.into(),
     }
 }
@@ -89,7 +89,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     }
     cx.core.admin().update_mapper(&cx.actor, &cx.realm, &owner, id, &cx.input()?).await.map_err(|error| {
         match error {
-            CoreError::Invalid { field, rule } if field == "id" => Error::plain(rule),
+            CoreError::Invalid { field: Field::Id, rule } => Error::plain(rule),
             other => refused(other),
         }
     })?;

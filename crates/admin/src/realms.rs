@@ -3,7 +3,7 @@
 mod list;
 
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::realms::{Cache, RealmDocument, RealmPatch},
     realm::admin_roles::Permission,
 };
@@ -25,7 +25,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let report =
         cx.core.transfer().create_realm(&cx.actor, RealmDocument(representation)).await.map_err(|error| {
             match error {
-                CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
+                CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
                 CoreError::Invalid { rule, .. } => Error::message(rule),
                 other => other.into(),
             }

@@ -15,7 +15,7 @@ use axum::{
 use caller::Caller;
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::{
         client_registration,
         client_registration::{RegisteredClient, Registration, RegistrationError},
@@ -24,7 +24,7 @@ use keyraft_core::{
     },
     representation::input::Input,
 };
-use keyraft_model::{JsonObject, client_attribute};
+use keyraft_model::JsonObject;
 use keyraft_oidc::{Oidc, bearer, client_auth, client_metadata, installation, realm_request::RealmRequest};
 use metadata::ResponseExtras;
 use serde_json::{Value, json};
@@ -294,9 +294,7 @@ impl From<RegistrationError> for Error {
 /// Maps a validation error to a registration error (RFC 7591 section 3.2.2).
 fn invalid(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule }
-            if field == "redirectUris" || field == client_attribute::POST_LOGOUT_REDIRECT_URIS =>
-        {
+        CoreError::Invalid { field: Field::RedirectUris | Field::PostLogoutRedirectUris, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "invalid_redirect_uri", rule)
         }
         CoreError::Invalid { rule, .. } => invalid_metadata(&rule),

@@ -1,7 +1,7 @@
 //! Role mappings of users and groups.
 
 use keyraft_core::{
-    Error as CoreError, RolesOf,
+    Error as CoreError, Field, RolesOf,
     admin::{role_lists::RoleList, roles::RoleInput},
     identity::actor::Resource,
     realm::{admin_roles::Permission, authz},
@@ -176,7 +176,7 @@ pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleInput>, Error> {
 fn refused(error: CoreError) -> Error {
     match error {
         CoreError::NotFound(EntityKind::Role) => Error::not_found("Role not found"),
-        CoreError::Invalid { field, rule } if field == keyraft_core::directory::MEMBERSHIP_FIELD => {
+        CoreError::Invalid { field: Field::DirectoryMembership, rule } => {
             Error::Described(http::StatusCode::BAD_REQUEST, "invalid_request", rule)
         }
         other => other.into(),

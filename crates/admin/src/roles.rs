@@ -1,7 +1,7 @@
 //! Roles of a realm or a client, by name, and any role by id.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, identity::actor::Resource, realm::admin_roles::Permission};
+use keyraft_core::{Error as CoreError, Field, identity::actor::Resource, realm::admin_roles::Permission};
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 use serde_json::Value;
 
@@ -72,12 +72,10 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let representation = cx.input()?;
     let made = cx.core.admin().create_role(&cx.actor, &cx.realm, container.as_ref(), &representation).await;
     let role = made.map_err(|error| match error {
-        CoreError::Invalid { field, rule } if field == "name" && representation.name.is_none() => {
+        CoreError::Invalid { field: Field::Name, rule } if representation.name.is_none() => {
             Error::plain(rule)
         }
-        CoreError::Invalid { field, rule } if field == "composites" => {
-            Error::Message(StatusCode::NOT_FOUND, rule)
-        }
+        CoreError::Invalid { field: Field::Composites, rule } => Error::Message(StatusCode::NOT_FOUND, rule),
         other => other.into(),
     })?;
     Ok(cx.created(&role.name))
@@ -95,7 +93,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let role = find_role(&cx, true).await?;
     cx.core.admin().update_role(&cx.actor, &cx.realm, &role, &representation).await.map_err(|error| {
         match error {
-            CoreError::Invalid { field, rule } if field == "name" => Error::plain(rule),
+            CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
             other => other.into(),
         }
     })?;

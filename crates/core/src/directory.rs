@@ -22,6 +22,3 @@ pub use self::{
     revalidate::Purpose,
     sync::{StartedSync, SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus},
 };
-
-/// The field of the [`crate::Error::Invalid`] with which a mapper refuses a change of a user's groups or roles.
-pub const MEMBERSHIP_FIELD: &str = "membership";

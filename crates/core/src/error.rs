@@ -24,9 +24,9 @@ pub enum Error {
     /// A field violates a rule.
     #[error("{field}: {rule}")]
     Invalid {
-        /// The field's name.
-        field: String,
-        /// The message that describes the rule.
+        /// The field.
+        field: Field,
+        /// The message that describes the rule. It is only shown, never matched.
         rule: String,
     },
     /// A password violates the realm's password policy.
@@ -54,6 +54,91 @@ pub enum Error {
     /// An internal error (500).
     #[error("internal: {0}")]
     Internal(String),
+}
+
+macro_rules! fields {
+    ($($variant:ident = $name:literal,)*) => {
+        /// The subject of an [`Error::Invalid`]. A field by which a caller chooses its response has a variant.
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        pub enum Field {
+            $(#[doc = concat!("`", $name, "`.")] $variant,)*
+            /// Any other name or JSON path. Build it with `From`, which returns the variant if the name has one.
+            Other(String),
+        }
+
+        impl Field {
+            /// The field's name or path.
+            pub fn as_str(&self) -> &str {
+                match self {
+                    $(Self::$variant => $name,)*
+                    Self::Other(name) => name,
+                }
+            }
+        }
+
+        impl From<&str> for Field {
+            fn from(name: &str) -> Self {
+                match name {
+                    $($name => Self::$variant,)*
+                    _ => Self::Other(name.to_owned()),
+                }
+            }
+        }
+    };
+}
+
+fields! {
+    AuthorizationUrl = "authorization_url",
+    Client = "client",
+    ClientRoles = "roles.client",
+    Composites = "composites",
+    Count = "count",
+    DecisionStrategy = "decisionStrategy",
+    DirectoryMembership = "membership",
+    EventsListeners = "eventsListeners",
+    Expiration = "expiration",
+    Format = "format",
+    GrantedScopes = "grantedScopes",
+    Host = "host",
+    Id = "id",
+    IntrospectionUrl = "introspection_url",
+    JwksUrl = "jwks_url",
+    Keystore = "keystore",
+    LogoutUrl = "logout_url",
+    Metadata = "metadata",
+    MissingLabel = "missingCredentialLabel",
+    Name = "name",
+    Owner = "owner",
+    Password = "password",
+    PostLogoutRedirectUris = "post.logout.redirect.uris",
+    Protocol = "protocol",
+    ProviderId = "providerId",
+    RedirectUris = "redirectUris",
+    ReservedAlias = "reserved",
+    ResourceType = "resourceType",
+    Resources = "resources",
+    SamlMetadata = "samlMetadata",
+    Scope = "scope",
+    Scopes = "scopes",
+    ServiceAccount = "serviceAccountClientId",
+    SingleLogoutServiceUrl = "singleLogoutServiceUrl",
+    SingleSignOnServiceUrl = "singleSignOnServiceUrl",
+    SmtpServer = "smtpServer",
+    TokenUrl = "token_url",
+    Uris = "uris",
+    UserInfoUrl = "userinfo_url",
+}
+
+impl From<&String> for Field {
+    fn from(name: &String) -> Self {
+        name.as_str().into()
+    }
+}
+
+impl std::fmt::Display for Field {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.as_str())
+    }
 }
 
 impl From<keyraft_cluster::Error> for Error {
@@ -87,3 +172,23 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
 
 /// The `error` of an event about a request that a limit refused.
 pub const RATE_LIMITED: &str = "rate_limited";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_field_name_converts_to_its_variant_and_back() {
+        for (name, field) in [
+            ("name", Field::Name),
+            (keyraft_model::client_attribute::POST_LOGOUT_REDIRECT_URIS, Field::PostLogoutRedirectUris),
+            ("$.clients[0].name", Field::Other("$.clients[0].name".to_owned())),
+        ] {
+            assert_eq!(Field::from(name), field);
+            assert_eq!(
+                Error::Invalid { field, rule: "is wrong".into() }.to_string(),
+                format!("{name}: is wrong")
+            );
+        }
+    }
+}

@@ -27,7 +27,7 @@ pub mod transfer;
 
 use std::{fmt, ops::Deref, sync::Arc};
 
-pub use error::Error;
+pub use error::{Error, Field};
 use keyraft_cluster::Cluster;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::ErasedArc;

@@ -115,5 +115,5 @@ impl Core {
 
 /// The error for a peer's URL that gave no usable answer.
 fn peer_failure(reason: &dyn std::fmt::Display) -> Error {
-    Error::Invalid { field: "url".to_owned(), rule: reason.to_string() }
+    Error::Invalid { field: "url".into(), rule: reason.to_string() }
 }

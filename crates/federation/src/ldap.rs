@@ -46,6 +46,9 @@ pub enum LdapError {
     /// A name, a filter or an entry is malformed or exceeds a limit.
     #[error("invalid LDAP data: {0}")]
     Invalid(String),
+    /// The directory's groups do not form a tree.
+    #[error("invalid LDAP data: group inheritance cannot be preserved: {0}")]
+    NotATree(String),
 }
 
 /// The result codes of RFC 4511 that decide something here.

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::identity_providers::{self, discovery},
 };
 
@@ -35,10 +35,10 @@ fn known(kind: &str) -> Result<(), Error> {
 /// Keycloak answers 500 if the metadata cannot be fetched or parsed.
 fn import_error(error: CoreError) -> Error {
     match error {
-        CoreError::Invalid { field, rule } if field == "metadata" => {
+        CoreError::Invalid { field: Field::Metadata, rule } => {
             Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "invalid_request", rule)
         }
-        CoreError::Invalid { field, rule } if field == "samlMetadata" => {
+        CoreError::Invalid { field: Field::SamlMetadata, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule)
         }
         CoreError::Invalid { .. } => Error::malformed(),

@@ -5,7 +5,7 @@
 
 use http::StatusCode;
 use keyraft_core::{
-    Error as CoreError,
+    Error as CoreError, Field,
     admin::organizations::{InvitationInput, Invitations},
     services::mail::MailError,
 };
@@ -35,7 +35,7 @@ fn refused(error: CoreError) -> Error {
         CoreError::NotFound(EntityKind::Invitation) => {
             Error::Message(StatusCode::NOT_FOUND, "Invitation not found".to_owned())
         }
-        CoreError::Invalid { field, rule } if field == "id" => Error::plain(rule),
+        CoreError::Invalid { field: Field::Id, rule } => Error::plain(rule),
         other => other.into(),
     }
 }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Administration, linked_users::Users};
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     directory::kerberos::executions as spnego,
     identity::{
         actor::{Actor, Resource},
@@ -44,7 +44,7 @@ const SECRET_DESTINATIONS: [&str; 4] = ["connectionUrl", "bindDn", "startTls", "
 
 /// Returns Keycloak's error for an unknown provider type or id.
 fn unknown() -> Error {
-    invalid("providerId", "Invalid provider type or no such provider")
+    invalid(Field::ProviderId, "Invalid provider type or no such provider")
 }
 
 /// The input for creating or changing a component.

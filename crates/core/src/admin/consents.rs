@@ -6,7 +6,8 @@ use keyraft_store::consents;
 
 use super::Administration;
 use crate::{
-    Error, RealmView, identity::actor::Actor, realm::admin_roles::Permission, representation::merge::invalid,
+    Error, Field, RealmView, identity::actor::Actor, realm::admin_roles::Permission,
+    representation::merge::invalid,
 };
 
 impl Administration<'_> {
@@ -42,7 +43,7 @@ impl Administration<'_> {
                 client.default_client_scopes.contains(id) || client.optional_client_scopes.contains(id);
             if !is_assigned || !realm.scopes.contains_key(id) {
                 let rule = format!("Scope id {id} does not exist for client {}.", client.client_id);
-                return Err(invalid("grantedScopes", rule));
+                return Err(invalid(Field::GrantedScopes, rule));
             }
         }
         let (of, now) = (&realm.id, self.sessions.view().await?.now());

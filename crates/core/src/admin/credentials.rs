@@ -5,15 +5,12 @@ use keyraft_store::credentials;
 
 use super::Administration;
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     auth::trusted_devices,
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
     representation::merge::invalid,
 };
-
-/// The `field` of the [`Error::Invalid`] that refuses an empty label, and Keycloak's error code for it.
-pub const MISSING_LABEL: &str = "missingCredentialLabel";
 
 /// Whether users may delete their own credentials of this type.
 pub fn is_removable_by_owner(kind: &str) -> bool {
@@ -116,7 +113,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.require_user_or_self(actor, realm, Permission::ResetPassword, user).await?;
         if label.is_empty() && !actor.is_self(realm, user) {
-            return Err(invalid(MISSING_LABEL, "Credential label must not be empty"));
+            return Err(invalid(Field::MissingLabel, "Credential label must not be empty"));
         }
         crate::representation::merge::fits("userLabel", label, 255)?;
         let of = &realm.id;

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{Administration, clients, clients::ClientInput};
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     identity::{
         actor::{
             Actor, Resource,
@@ -141,10 +141,10 @@ impl Administration<'_> {
         clients::service_accounts::require_may_add_any(actor, realm)?;
         let (count, expiration) = (input.count.unwrap_or(1), input.expiration.unwrap_or(0));
         if expiration < 0 {
-            return Err(invalid("expiration", "The expiration time interval cannot be less than 0"));
+            return Err(invalid(Field::Expiration, "The expiration time interval cannot be less than 0"));
         }
         if count < 0 {
-            return Err(invalid("count", "The count cannot be less than 0"));
+            return Err(invalid(Field::Count, "The count cannot be less than 0"));
         }
         let (issuer, now) = (issuer(actor)?, self.sessions.view().await?.now().secs());
         let entry = InitialAccess {
@@ -171,7 +171,10 @@ impl Administration<'_> {
             let mut tokens = realm.initial_access_tokens();
             tokens.retain(|token| !token.is_spent(now));
             if tokens.len() >= MAX_TOKENS {
-                return Err(invalid("count", "The realm has too many initial access tokens: delete some"));
+                return Err(invalid(
+                    Field::Count,
+                    "The realm has too many initial access tokens: delete some",
+                ));
             }
             tokens.push(entry.clone());
             realm.set_initial_access_tokens(&tokens);

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Administration;
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -125,17 +125,18 @@ impl MapperInput {
     /// # Errors
     /// [`Error::Invalid`] without a name, a protocol or a type.
     fn to_mapper(&self) -> Result<ProtocolMapper, Error> {
-        let missing = |field: &str| invalid(field, format!("Protocol mapper has no {field}"));
+        let missing =
+            |field: Field| Error::Invalid { rule: format!("Protocol mapper has no {field}"), field };
         let filled = |value: &Option<String>| value.clone().filter(|value| !value.is_empty());
         let mut mapper = ProtocolMapper {
             id: filled(&self.id).unwrap_or_else(|| keyraft_model::ComponentId::random().to_string()),
-            name: self.name.clone().ok_or_else(|| missing("name"))?,
-            protocol: filled(&self.protocol).ok_or_else(|| missing("protocol"))?,
-            protocol_mapper: filled(&self.protocol_mapper).ok_or_else(|| missing("protocolMapper"))?,
+            name: self.name.clone().ok_or_else(|| missing(Field::Name))?,
+            protocol: filled(&self.protocol).ok_or_else(|| missing(Field::Protocol))?,
+            protocol_mapper: filled(&self.protocol_mapper).ok_or_else(|| missing("protocolMapper".into()))?,
             ..ProtocolMapper::default()
         };
-        fits("id", &mapper.id, 36)?;
-        fits("name", &mapper.name, 255)?;
+        fits(Field::Id, &mapper.id, 36)?;
+        fits(Field::Name, &mapper.name, 255)?;
         if let Some(config) = &self.config {
             config.merge_dropping_empty(&mut mapper.config);
         }
@@ -266,7 +267,7 @@ impl Administration<'_> {
             .ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
         input.known_type()?.clone_into(&mut mapper.protocol_mapper);
         if input.id.as_deref() != Some(id) {
-            return Err(invalid("id", "The mapper's id does not match the path"));
+            return Err(invalid(Field::Id, "The mapper's id does not match the path"));
         }
         let was = std::mem::take(&mut mapper.config);
         if let Some(config) = &input.config {

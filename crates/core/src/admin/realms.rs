@@ -15,7 +15,7 @@ use settings::changed;
 
 use super::{Administration, roles::taken};
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -249,7 +249,7 @@ pub(crate) fn validate_name(name: &str) -> Result<(), Error> {
     if name.trim().is_empty() {
         return Err(invalid("realm", "Realm name cannot be empty"));
     }
-    no_reserved("name", name)?;
+    no_reserved(Field::Name, name)?;
     // An import rejects these, so a realm with such a name could not be restored from its backup.
     let is_unfit = |character: char| character.is_control() || "%\"'<>".contains(character);
     if name.chars().any(is_unfit) || name == "." || name == ".." {

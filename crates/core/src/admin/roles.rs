@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::Administration;
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     directory::groups::maps_roles,
     identity::{
         actor::{Actor, Resource},
@@ -107,8 +107,8 @@ impl Administration<'_> {
     ) -> Result<Role, Error> {
         self.require_manage_roles(actor, realm, client, client.map_or(Resource::Realm, Resource::Client))
             .await?;
-        let name = input.name.as_deref().ok_or_else(|| invalid("name", "role has no name"))?;
-        fits("name", name, MAX_NAME)?;
+        let name = input.name.as_deref().ok_or_else(|| invalid(Field::Name, "role has no name"))?;
+        fits(Field::Name, name, MAX_NAME)?;
         fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
         let composites = self.named_composites(realm, input).await?;
         if !composites.iter().all(|role| actor.may_include(realm, client, role)) {
@@ -148,7 +148,7 @@ impl Administration<'_> {
         let (Some(true), Some(named)) = (input.composite, &input.composites) else { return Ok(vec![]) };
         let mut found = Vec::new();
         let unknown = |of: &str, name: &str| {
-            invalid("composites", format!("{of} Role with name {name} does not exist"))
+            invalid(Field::Composites, format!("{of} Role with name {name} does not exist"))
         };
         for name in named.realm.as_deref().unwrap_or_default() {
             let role = realm.roles.find_by_name(None, name);
@@ -179,8 +179,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
         let name = input.name.as_deref().filter(|name| !name.is_empty());
-        let name = name.ok_or_else(|| invalid("name", "role has no name"))?;
-        fits("name", name, MAX_NAME)?;
+        let name = name.ok_or_else(|| invalid(Field::Name, "role has no name"))?;
+        fits(Field::Name, name, MAX_NAME)?;
         fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
         if name != role.name && actor.is_admin_role(&role.id) {
             return Err(Error::Denied("an admin role keeps its name"));
@@ -243,7 +243,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         if role.id == realm.default_role {
             let message = format!("{} is default role of the realm and cannot be removed.", role.name);
-            return Err(invalid("name", message));
+            return Err(invalid(Field::Name, message));
         }
         // Also for a composite role: its holders would lose permissions, and could then be taken over.
         if !actor.may_grant(realm, &role.id) {

@@ -26,7 +26,7 @@ use serde_json::json;
 pub use self::input::{CredentialInput, UserInput, UserPatch};
 use super::{Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput};
 use crate::{
-    Error, RealmView, UserRecord,
+    Error, Field, RealmView, UserRecord,
     auth::{
         attempts, eligibility,
         new_user::Origin,
@@ -54,9 +54,6 @@ use crate::{
         merge::invalid,
     },
 };
-
-/// The `field` of the [`Error::Invalid`] that refuses a credential for a service account.
-pub const SERVICE_ACCOUNT_FIELD: &str = "serviceAccountClientId";
 
 /// A password or hash in a user's representation.
 struct NewCredential {
@@ -257,12 +254,12 @@ impl Administration<'_> {
         let (user, ip) = (&record.user, &actor.request().ip);
         actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
         if new.password.expose().trim().is_empty() {
-            return Err(invalid("password", "Empty password not allowed"));
+            return Err(invalid(Field::Password, "Empty password not allowed"));
         }
         may_have_credentials(user)?;
         actor.require_permissions_of_user(realm, record)?;
         if federation::edit_mode(realm, user) == Some(federation::EditMode::ReadOnly) {
-            return Err(invalid("password", "Can't reset password as account is read only"));
+            return Err(invalid(Field::Password, "Can't reset password as account is read only"));
         }
         self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
         let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
@@ -339,7 +336,7 @@ impl Actor {
 /// Refuses credentials for a service account, which authenticates through its client.
 fn may_have_credentials(user: &User) -> Result<(), Error> {
     match user.service_account_client {
-        Some(_) => Err(invalid(SERVICE_ACCOUNT_FIELD, "You can not manage credentials for this user")),
+        Some(_) => Err(invalid(Field::ServiceAccount, "You can not manage credentials for this user")),
         None => Ok(()),
     }
 }

@@ -59,7 +59,7 @@ impl Core {
         let checked = realm.profile().check(&change);
         let mut faults = checked.as_ref().err().cloned().unwrap_or_default();
         for fault in &mut faults {
-            if fault.field == user_attribute::EMAIL && fault.message == "error-user-attribute-required" {
+            if fault.field == user_attribute::EMAIL && fault.message == Fault::REQUIRED {
                 fault.message = "missingEmailMessage".into();
             }
         }
@@ -73,10 +73,10 @@ impl Core {
             match self.is_free(realm, values, None).await {
                 Ok(()) => {}
                 Err(Error::Conflict { what: Conflict::Email, .. }) => {
-                    faults.push(fault(user_attribute::EMAIL, "emailExistsMessage"));
+                    faults.push(fault(user_attribute::EMAIL, Fault::EMAIL_EXISTS));
                 }
                 Err(Error::Conflict { .. }) => {
-                    faults.push(fault(user_attribute::USERNAME, "usernameExistsMessage"));
+                    faults.push(fault(user_attribute::USERNAME, Fault::USERNAME_EXISTS));
                 }
                 Err(error) => return Err(error),
             }

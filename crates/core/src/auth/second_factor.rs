@@ -45,7 +45,7 @@ impl<'a> Requirement<'a> {
     /// [`Error::Invalid`] at the attribute that is malformed.
     pub fn parse(attributes: &'a Attributes) -> Result<Self, Error> {
         let value = |key: &str| attributes.get(key).map(String::as_str).filter(|text| !text.is_empty());
-        let invalid = |key: &str, rule: &str| Error::Invalid { field: key.to_owned(), rule: rule.to_owned() };
+        let invalid = |key: &str, rule: &str| Error::Invalid { field: key.into(), rule: rule.to_owned() };
         let mode = client_attribute::SECOND_FACTOR;
         match value(mode) {
             None | Some("nobody") => return Ok(Self::Nobody),

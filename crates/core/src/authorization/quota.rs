@@ -67,5 +67,5 @@ fn weight<'a>(texts: impl Iterator<Item = &'a String>, scopes: usize) -> usize {
 }
 
 fn exceeded(rule: String) -> Error {
-    Error::Invalid { field: "resourceServer".to_owned(), rule }
+    Error::Invalid { field: "resourceServer".into(), rule }
 }

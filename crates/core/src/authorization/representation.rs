@@ -25,11 +25,7 @@ pub use self::{
     search::{PolicyQuery, ResourceQuery, ScopeQuery, search_policies, search_resources, search_scopes},
     transfer::{ImportMode, Problem, export, import},
 };
-use crate::Error;
-
-fn invalid(field: &str, rule: impl Into<String>) -> Error {
-    Error::Invalid { field: field.to_owned(), rule: rule.into() }
-}
+use crate::representation::merge::invalid;
 
 /// Returns a text unless it is missing or blank.
 fn filled(text: Option<&String>) -> Option<&str> {

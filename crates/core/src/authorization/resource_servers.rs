@@ -31,7 +31,7 @@ impl From<EditError> for Error {
     fn from(error: EditError) -> Self {
         match error {
             EditError::Duplicate { what, name } => Self::Conflict { what, name },
-            EditError::Invalid { field, rule } => Self::Invalid { field: field.to_owned(), rule },
+            EditError::Invalid { field, rule } => Self::Invalid { field: field.into(), rule },
         }
     }
 }

@@ -20,7 +20,6 @@ pub(crate) use self::{
     changes::{Edit, maps_groups, maps_roles},
     mapper::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER, user_attributes},
     origins::{local_memberships, release},
-    tree::NOT_A_TREE,
 };
 use self::{
     mapper::{Mode, Target},

@@ -181,6 +181,13 @@ pub struct Fault {
 }
 
 impl Fault {
+    /// The message key for a required attribute without a value.
+    pub const REQUIRED: &str = "error-user-attribute-required";
+    /// The message key for an email address that another user has.
+    pub const EMAIL_EXISTS: &str = "emailExistsMessage";
+    /// The message key for a username that another user has.
+    pub const USERNAME_EXISTS: &str = "usernameExistsMessage";
+
     fn new(field: &str, message: &str, params: Vec<Value>) -> Self {
         Self { field: field.to_owned(), message: message.to_owned(), params }
     }
@@ -339,7 +346,7 @@ impl UserProfile {
         change: &Change<'_>,
     ) -> Vec<Fault> {
         if name == EMAIL && change.email_as_username && value.is_empty() {
-            return vec![Fault::new(name, "error-user-attribute-required", vec![])];
+            return vec![Fault::new(name, Fault::REQUIRED, vec![])];
         }
         let Some(attribute) = self.attribute(name) else {
             let is_for_admin = change.editor == Editor::Admin && is_persistent_name(name);
@@ -350,7 +357,7 @@ impl UserProfile {
         };
         let required = attribute.is_required(change.editor, change.scopes);
         if required && value.is_empty() {
-            return vec![Fault::new(name, "error-user-attribute-required", vec![])];
+            return vec![Fault::new(name, Fault::REQUIRED, vec![])];
         }
         let mut faults = validators::faults(attribute, required, value);
         if faults.is_empty() && stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value) {

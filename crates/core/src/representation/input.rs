@@ -22,7 +22,7 @@ pub trait Input: Serialize + DeserializeOwned {
     /// [`Error::Invalid`] for a field of the wrong type.
     fn from_object(object: JsonObject) -> Result<Self, Error> {
         serde_json::from_value(Value::Object(object))
-            .map_err(|error| Error::Invalid { field: "representation".to_owned(), rule: error.to_string() })
+            .map_err(|error| Error::Invalid { field: "representation".into(), rule: error.to_string() })
     }
 
     /// The fields that are set, as a JSON object.

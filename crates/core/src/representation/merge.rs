@@ -4,7 +4,7 @@ use keyraft_model::JsonObject;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::Error;
+use crate::{Error, Field};
 
 /// Returns `entity` with the non-null fields of `representation`, except those in `except`.
 ///
@@ -28,7 +28,7 @@ pub(crate) fn merge<T: Serialize + DeserializeOwned>(
         }
     }
     serde_json::from_value(value)
-        .map_err(|error| Error::Invalid { field: "representation".to_owned(), rule: error.to_string() })
+        .map_err(|error| Error::Invalid { field: "representation".into(), rule: error.to_string() })
 }
 
 /// Returns a string field, unless it is null.
@@ -56,17 +56,19 @@ pub(crate) fn objects<'a>(
 }
 
 /// Returns the error for an invalid field, with Keycloak's message.
-pub(crate) fn invalid(field: &str, rule: impl Into<String>) -> Error {
-    Error::Invalid { field: field.to_owned(), rule: rule.into() }
+pub(crate) fn invalid(field: impl Into<Field>, rule: impl Into<String>) -> Error {
+    Error::Invalid { field: field.into(), rule: rule.into() }
 }
 
 /// Rejects a string that does not fit Keycloak's database column.
-pub(crate) fn fits(field: &str, text: &str, max_length: usize) -> Result<(), Error> {
-    if text.chars().count() > max_length {
-        return Err(invalid(field, format!("{field} is longer than {max_length} characters")));
-    }
-    if text.contains('\0') {
-        return Err(invalid(field, format!("{field} has a character that is not allowed")));
-    }
-    Ok(())
+pub(crate) fn fits(field: impl Into<Field>, text: &str, max_length: usize) -> Result<(), Error> {
+    let rule = if text.chars().count() > max_length {
+        format!("is longer than {max_length} characters")
+    } else if text.contains('\0') {
+        "has a character that is not allowed".to_owned()
+    } else {
+        return Ok(());
+    };
+    let field = field.into();
+    Err(Error::Invalid { rule: format!("{field} {rule}"), field })
 }

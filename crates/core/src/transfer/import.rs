@@ -187,12 +187,12 @@ pub(crate) async fn hash_password(
 ) -> Result<(), Error> {
     let Some(password) = entry.password.take() else { return Ok(()) };
     let policy = PasswordPolicy::of(policy);
-    let refused = |rule: String| Error::Invalid {
-        field: match &entry.place {
+    let refused = |rule: String| {
+        let path = match &entry.place {
             Some(place) => format!("{place}.credentials (user {:?})", entry.user.username),
             None => format!("$.users[{:?}].credentials", entry.user.username),
-        },
-        rule,
+        };
+        shape::invalid_at(&path, &rule)
     };
     passwords::check_new(&policy, &entry.user, &password).await.map_err(|violation| {
         refused(format!("the realm's password policy refuses it ({})", violation.key))

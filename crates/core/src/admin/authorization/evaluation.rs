@@ -17,7 +17,7 @@ use keyraft_model::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClientView, Error, RealmView, UserRecord,
+    ClientView, Error, Field, RealmView, UserRecord,
     admin::Administration,
     authorization::{
         representation::{Mentioned, ResourceInput},
@@ -168,7 +168,7 @@ fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<Access<'a>
     let mut scopes: Vec<&Scope> = Vec::new();
     for name in entry.scope_list().iter().map(|scope| scope.name.as_deref().unwrap_or_default()) {
         let scope = set.scope_by_name(name);
-        scopes.push(scope.ok_or_else(|| invalid("scopes", format!("Scope [{name}] does not exist.")))?);
+        scopes.push(scope.ok_or_else(|| invalid(Field::Scopes, format!("Scope [{name}] does not exist.")))?);
     }
     scopes.sort_by_key(|scope| &scope.name);
     scopes.dedup();
@@ -193,7 +193,7 @@ fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<Access<'a>
 }
 
 fn explain(context: Context<'_>, entries: &[ResourceInput]) -> Result<Vec<Verdict>, Error> {
-    let refused = |error: evaluation::Error| invalid("resources", error.to_string());
+    let refused = |error: evaluation::Error| invalid(Field::Resources, error.to_string());
     let mut all = Vec::new();
     for entry in entries {
         all.extend(asked(context.set, entry)?);
@@ -251,13 +251,13 @@ impl Administration<'_> {
         let entries = input.resources.as_deref().unwrap_or_default();
         if entries.len() > MAX_RESOURCES {
             return Err(invalid(
-                "resources",
+                Field::Resources,
                 format!("An evaluation can list at most {MAX_RESOURCES} resources."),
             ));
         }
         let requester = self.requester_of_trial(realm, user, &claims, origin).await?;
         let results = if self.has_authorization_schema(realm, &client.client.id) {
-            let entry = entries.first().ok_or_else(|| invalid("resources", "No resources provided"))?;
+            let entry = entries.first().ok_or_else(|| invalid(Field::Resources, "No resources provided"))?;
             let kind = input.resource_type.as_deref();
             let entity = entry.id.as_deref().or(entry.name.as_deref()).or(kind).unwrap_or_default();
             let scopes: Vec<String> =

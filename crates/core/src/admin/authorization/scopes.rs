@@ -4,7 +4,7 @@ use keyraft_model::{AuthzScopeId, EntityKind, Operation, ResourceType::Authoriza
 
 use super::{audit, policies::summaries};
 use crate::{
-    ClientView, Error, RealmView,
+    ClientView, Error, Field, RealmView,
     admin::Administration,
     authorization::representation::{
         PolicyInput, ResourceInput, ScopeInput, ScopeQuery, put_scope, search_scopes, show_scope,
@@ -153,7 +153,7 @@ impl Administration<'_> {
             let shown = edit.scope(id).map(show_scope).ok_or(MISSING)?;
             if edit.resources_with_scope(id).next().is_some() {
                 let rule = "Scopes can not be removed while associated with resources.".to_owned();
-                return Err(Error::Invalid { field: "scope".to_owned(), rule });
+                return Err(Error::Invalid { field: Field::Scope, rule });
             }
             edit.remove_scope(id);
             Ok(((), audit(actor, realm, client, Operation::Delete, AuthorizationScope, &path).input(&shown)))

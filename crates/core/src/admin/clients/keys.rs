@@ -19,7 +19,7 @@ use super::{
     protocol_defaults::{KEY_LIFETIME, new_key},
 };
 use crate::{
-    ClientView, Error, RealmView,
+    ClientView, Error, Field, RealmView,
     admin::{Administration, realms::MASKED},
     identity::{
         actor::{Actor, Resource},
@@ -91,7 +91,8 @@ impl KeystoreInput {
     /// The passwords of the key and of the file. `purpose` names the operation in the error.
     fn passwords(&self, has_key: bool, purpose: &str) -> Result<(Secret, Secret), Error> {
         let required = |password: &Option<String>, kind: &str| {
-            let missing = || invalid("password", format!("Need to specify a {kind} password for {purpose}"));
+            let missing =
+                || invalid(Field::Password, format!("Need to specify a {kind} password for {purpose}"));
             password.as_deref().map(Secret::new).ok_or_else(missing)
         };
         let key = if has_key { required(&self.key_password, "key")? } else { Secret::default() };
@@ -256,11 +257,11 @@ impl Administration<'_> {
         let store = Keystore { own, trusted, password: &password, now_ms };
         match input.format.as_deref() {
             None | Some("JKS") => Ok(store.to_jks()),
-            Some("PKCS12") => {
-                store.to_pkcs12().map_err(|_| invalid("keystore", "The keys cannot be written as PKCS12"))
-            }
+            Some("PKCS12") => store
+                .to_pkcs12()
+                .map_err(|_| invalid(Field::Keystore, "The keys cannot be written as PKCS12")),
             Some(other) => Err(invalid(
-                "format",
+                Field::Format,
                 format!("Writing {other} keystores is not part of this release: ask for PKCS12 or JKS"),
             )),
         }

@@ -3,7 +3,7 @@
 use keyraft_model::{Client, EntityKind, Operation, ResourceType};
 
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     admin::Administration,
     identity::actor::Actor,
     representation::merge::{fits, invalid},
@@ -27,7 +27,7 @@ impl Administration<'_> {
         let id = &client.id;
         self.require_configure_client(actor, realm, id).await?;
         if let Some(character) = host.chars().find(|character| RESERVED.contains(*character)) {
-            return Err(invalid("host", format!("Character '{character}' not allowed.")));
+            return Err(invalid(Field::Host, format!("Character '{character}' not allowed.")));
         }
         fits("node", host, 255)?;
         let now = self.sessions.view().await?.now().secs();

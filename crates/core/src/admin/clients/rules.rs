@@ -8,7 +8,7 @@ use url::Url;
 
 use super::saml;
 use crate::{
-    Error,
+    Error, Field,
     representation::merge::{fits, invalid},
 };
 
@@ -56,12 +56,19 @@ const ORDER: [&str; 31] = [
 /// The result of checking one rule.
 pub(super) type RuleResult = Result<(), Error>;
 
+/// The rules that apply to a client's URLs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checks {
+    All,
+    SchemesOnly,
+}
+
 /// Combines the results of several rules into one error that lists every violation.
 ///
 /// # Errors
 /// [`Error::Invalid`].
 fn combine(results: impl IntoIterator<Item = RuleResult>) -> RuleResult {
-    let mut broken: Vec<(String, String)> = Vec::new();
+    let mut broken: Vec<(Field, String)> = Vec::new();
     for error in results.into_iter().filter_map(Result::err) {
         let Error::Invalid { field, rule } = error else { return Err(error) };
         if broken.iter().all(|(_, known)| *known != rule) {
@@ -73,7 +80,7 @@ fn combine(results: impl IntoIterator<Item = RuleResult>) -> RuleResult {
     });
     let Some((field, _)) = broken.first() else { return Ok(()) };
     let rules: Vec<_> = broken.iter().map(|(_, rule)| rule.as_str()).collect();
-    Err(invalid(field, rules.join("; ")))
+    Err(invalid(field.clone(), rules.join("; ")))
 }
 
 /// Validates a client by all rules, then checks the lengths of its names.
@@ -103,8 +110,8 @@ fn validate(client: &Client) -> Vec<RuleResult> {
         },
         sector(client),
     ];
-    results.extend(urls(client));
-    results.extend(redirects(client));
+    results.extend(urls(client, Checks::All));
+    results.extend(redirects(client, Checks::All));
     results
 }
 
@@ -122,10 +129,8 @@ pub(crate) fn check_imported_urls(client: &Client) -> RuleResult {
     let attributes = client.attributes.iter().filter(|(name, _)| is_url(name));
     let mut all = fields.chain(&client.redirect_uris).chain(attributes.map(|(_, value)| value));
     let schemes_only = super::is_built_in(&client.client_id) || all.any(|url| url.contains("${"));
-    combine(urls(client).into_iter().chain(redirects(client)).filter(|results| {
-        !schemes_only
-            || matches!(results, Err(Error::Invalid { rule, .. }) if rule.ends_with("illegal scheme"))
-    }))
+    let checks = if schemes_only { Checks::SchemesOnly } else { Checks::All };
+    combine(urls(client, checks).into_iter().chain(redirects(client, checks)))
 }
 
 /// The attributes that [`urls`] and [`redirects`] check for every protocol.
@@ -140,26 +145,36 @@ const URL_ATTRIBUTES: [&str; 8] = [
     client_attribute::POST_LOGOUT_REDIRECT_URIS,
 ];
 
-fn redirects(client: &Client) -> Vec<RuleResult> {
-    let mut results: Vec<_> =
-        client.redirect_uris.iter().map(|uri| redirect("redirectUris", uri, "A redirect URI")).collect();
+fn redirects(client: &Client, checks: Checks) -> Vec<RuleResult> {
+    let check = if checks == Checks::All { redirect } else { scheme };
+    let mut results: Vec<_> = client
+        .redirect_uris
+        .iter()
+        .map(|uri| check(Field::RedirectUris.as_str(), uri, "A redirect URI"))
+        .collect();
     let after_logout = client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or_default();
     let after_logout = after_logout.split("##").filter(|uri| !matches!(*uri, "" | "+" | "-"));
     results.extend(
-        after_logout.map(|uri| {
-            redirect(client_attribute::POST_LOGOUT_REDIRECT_URIS, uri, "A post-logout redirect URI")
-        }),
+        after_logout
+            .map(|uri| check(Field::PostLogoutRedirectUris.as_str(), uri, "A post-logout redirect URI")),
     );
     results
 }
 
-fn urls(client: &Client) -> Vec<RuleResult> {
+fn urls(client: &Client, checks: Checks) -> Vec<RuleResult> {
+    let checks_syntax = checks == Checks::All;
+    let url = |field, text: &str, name, may_be_relative| match checks {
+        Checks::All => url(field, text, name, may_be_relative),
+        Checks::SchemesOnly => scheme(field, text, name),
+    };
     let text = |url: &Option<String>| url.clone().unwrap_or_default();
     let root = text(&client.root_url);
     let admin_url = if client.is_saml() { "Master SAML Processing URL" } else { "Admin URL" };
     let mut results = vec![
         match url("rootUrl", &root, "Root URL", false) {
-            Ok(()) if root.contains('#') => refuse("rootUrl", "Root URL must not contain an URL fragment"),
+            Ok(()) if checks_syntax && root.contains('#') => {
+                refuse("rootUrl", "Root URL must not contain an URL fragment")
+            }
             results => results,
         },
         url("baseUrl", &text(&client.base_url), "Base URL", true),
@@ -188,13 +203,13 @@ fn urls(client: &Client) -> Vec<RuleResult> {
     // SAML metadata often embeds its logo, and an image element runs no script.
     if is_illegal(logo) && !logo.starts_with("data:image/") {
         results.push(refuse("logoUri", "Logo URL uses an illegal scheme"));
-    } else if !is_uri(logo) {
+    } else if checks_syntax && !is_uri(logo) {
         results.push(refuse("logoUri", "Logo URL is not a valid URL"));
     }
     for uri in client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default().split("##") {
         if is_illegal(uri) {
             results.push(refuse("request.uris", "Valid request URIs has a value with illegal scheme"));
-        } else if !is_uri(uri) {
+        } else if checks_syntax && !is_uri(uri) {
             results.push(refuse("request.uris", "Valid request URIs has an invalid value"));
         }
     }
@@ -204,13 +219,15 @@ fn urls(client: &Client) -> Vec<RuleResult> {
 /// The placeholders for the server's own URL in built-in clients.
 const PLACEHOLDERS: [&str; 2] = ["${authBaseUrl}", "${authAdminUrl}"];
 
+fn scheme(field: &str, uri: &str, name: &str) -> RuleResult {
+    if is_illegal(uri) { refuse(field, &format!("{name} uses an illegal scheme")) } else { Ok(()) }
+}
+
 fn url(field: &str, text: &str, name: &str, may_be_relative: bool) -> Result<(), Error> {
     if text.is_empty() || PLACEHOLDERS.contains(&text) {
         return Ok(());
     }
-    if is_illegal(text) {
-        return refuse(field, &format!("{name} uses an illegal scheme"));
-    }
+    scheme(field, text, name)?;
     let is_relative = may_be_relative && text.starts_with('/');
     let parsed = Url::parse(text);
     if !is_uri(text) || (!is_relative && !parsed.is_ok_and(|url| url.has_host())) {
@@ -223,12 +240,10 @@ fn url(field: &str, text: &str, name: &str, may_be_relative: bool) -> Result<(),
 }
 
 fn redirect(field: &str, uri: &str, name: &str) -> Result<(), Error> {
-    if is_illegal(uri) {
-        return refuse(field, &format!("{name} uses an illegal scheme"));
-    }
+    scheme(field, uri, name)?;
     // A path is resolved against the client's root URL, which is validated separately.
     if uri.starts_with('/') {
-        return fits("redirectUris", uri, 2000);
+        return fits(Field::RedirectUris, uri, 2000);
     }
     if uri.contains('#') {
         return refuse(field, &format!("{name} must not contain an URL fragment"));
@@ -244,7 +259,7 @@ fn redirect(field: &str, uri: &str, name: &str) -> Result<(), Error> {
     {
         return refuse(field, &format!("{name} is not a valid URI"));
     }
-    fits("redirectUris", uri, 2000)
+    fits(Field::RedirectUris, uri, 2000)
 }
 
 /// Whether a URL has a scheme that must never be sent to a browser. Whitespace and control characters are ignored,
@@ -310,14 +325,14 @@ fn sector(client: &Client) -> Result<(), Error> {
     match hosts {
         Some(hosts) if hosts.len() == 1 => Ok(()),
         Some(hosts) if hosts.len() > 1 => refuse(
-            "redirectUris",
+            Field::RedirectUris,
             "Without a configured Sector Identifier URI, client redirect URIs must not contain multiple host components.",
         ),
-        _ => refuse("redirectUris", "Client redirect URIs must contain a valid host component."),
+        _ => refuse(Field::RedirectUris, "Client redirect URIs must contain a valid host component."),
     }
 }
 
-pub(super) fn refuse(field: &str, message: &str) -> Result<(), Error> {
+pub(super) fn refuse(field: impl Into<Field>, message: &str) -> Result<(), Error> {
     Err(invalid(field, message))
 }
 
@@ -413,6 +428,19 @@ mod tests {
         ] {
             assert_eq!(redirect(wrong).as_deref(), Some("A redirect URI is not a valid URI"), "{wrong}");
         }
+    }
+
+    #[test]
+    fn an_imported_client_with_a_placeholder_has_only_its_schemes_checked() {
+        let is_accepted = |root: &str, redirect: &str| {
+            let (root_url, redirect_uris) = (Some(root.to_owned()), vec![redirect.to_owned()]);
+            check_imported_urls(&Client { root_url, redirect_uris, ..Client::default() }).is_ok()
+        };
+
+        assert!(is_accepted("${ROOT}#a", "http://a b"));
+        assert!(!is_accepted("http://a", "http://a b"));
+        assert!(!is_accepted("${ROOT}", "javascript:x"));
+        assert!(!is_accepted("javascript:x", "${URI}"));
     }
 
     #[test]

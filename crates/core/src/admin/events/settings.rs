@@ -4,7 +4,7 @@ use keyraft_model::{Operation, ResourceType};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     admin::{Administration, realms::RealmInput},
     identity::{
         actor::{Actor, Resource},
@@ -56,7 +56,7 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
         let known = |id: &Option<String>| {
             let id = id.clone().filter(|id| LISTENERS.contains(&id.as_str()));
-            id.ok_or_else(|| invalid("eventsListeners", "Unknown event listener"))
+            id.ok_or_else(|| invalid(Field::EventsListeners, "Unknown event listener"))
         };
         let update = RealmInput {
             events_enabled: Some(input.events_enabled.unwrap_or(false)),

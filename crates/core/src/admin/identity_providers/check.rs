@@ -12,7 +12,7 @@ use url::{Host, Url};
 
 use super::{IdentityProviderInput, provider};
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     representation::merge::{fits, invalid},
 };
 
@@ -20,15 +20,15 @@ use crate::{
 const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
 /// The configuration keys that hold URLs, with their names in Keycloak's messages.
-const URLS: [(&str, &str); 8] = [
-    ("authorizationUrl", "authorization_url"),
-    ("tokenUrl", "token_url"),
-    ("logoutUrl", "logout_url"),
-    ("userInfoUrl", "userinfo_url"),
-    ("jwksUrl", "jwks_url"),
-    ("tokenIntrospectionUrl", "introspection_url"),
-    ("singleSignOnServiceUrl", "singleSignOnServiceUrl"),
-    ("singleLogoutServiceUrl", "singleLogoutServiceUrl"),
+const URLS: [(&str, Field); 8] = [
+    ("authorizationUrl", Field::AuthorizationUrl),
+    ("tokenUrl", Field::TokenUrl),
+    ("logoutUrl", Field::LogoutUrl),
+    ("userInfoUrl", Field::UserInfoUrl),
+    ("jwksUrl", Field::JwksUrl),
+    ("tokenIntrospectionUrl", Field::IntrospectionUrl),
+    ("singleSignOnServiceUrl", Field::SingleSignOnServiceUrl),
+    ("singleLogoutServiceUrl", Field::SingleLogoutServiceUrl),
 ];
 
 /// Returns the default issuer of a provider type. Google allows no other.
@@ -60,7 +60,7 @@ pub(super) fn all(
 ) -> Result<(), Error> {
     let alias = input.alias.as_deref().unwrap_or_default();
     if let Some(fault) = alias_error(alias) {
-        return Err(invalid("reserved", fault));
+        return Err(invalid(Field::ReservedAlias, fault));
     }
     fits("alias", alias, 255)?;
     let kind = input.provider_id.as_deref().unwrap_or("null");
@@ -69,7 +69,7 @@ pub(super) fn all(
     }
     for (name, called) in URLS {
         if let Some(address) = idp.config(name).filter(|address| !address.is_empty()) {
-            url(view, address, called)?;
+            url(view, address, called.as_str())?;
         }
     }
     if kind == "oauth2" && idp.config(broker_config::USER_INFO_URL.key).is_none() {

@@ -5,7 +5,7 @@ use keyraft_model::{JsonObject, UnixMs};
 use serde_json::{Value, json};
 
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     admin::Administration,
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
@@ -55,14 +55,15 @@ impl Administration<'_> {
 pub fn parse(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
     if provider_id == "saml" {
         let config = super::saml::parse(document, now);
-        return config
-            .map_err(|error| invalid("samlMetadata", format!("Cannot read the SAML metadata: {error}")));
+        return config.map_err(|error| {
+            invalid(Field::SamlMetadata, format!("Cannot read the SAML metadata: {error}"))
+        });
     }
     if !matches!(provider_id, "oidc" | "keycloak-oidc" | "oauth2") {
         return Ok(JsonObject::new());
     }
     let document: Value =
-        serde_json::from_slice(document).map_err(|_| invalid("metadata", "Cannot parse the JSON"))?;
+        serde_json::from_slice(document).map_err(|_| invalid(Field::Metadata, "Cannot parse the JSON"))?;
     let mut config = document.as_object().map(config).unwrap_or_default();
     if provider_id == "oauth2" {
         config.retain(|key, _| !OPENID_KEYS.contains(&key.as_str()));

@@ -4,7 +4,7 @@ use keyraft_model::{Domain, JsonObject, Organization, OrganizationId};
 
 use super::OrganizationInput;
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     admin::identity_providers::alias_error,
     representation::{
         input::MultiAttributesInput,
@@ -32,7 +32,7 @@ pub(super) fn created(view: &RealmView, representation: &OrganizationInput) -> R
     let alias = representation.alias.as_deref().filter(|alias| !alias.trim().is_empty());
     if let Some(fault) = alias_error(alias.unwrap_or(name)) {
         return Err(match alias {
-            Some(_) => invalid("reserved", fault),
+            Some(_) => invalid(Field::ReservedAlias, fault),
             None => invalid("name", format!("Name cannot be used as alias: {fault}")),
         });
     }

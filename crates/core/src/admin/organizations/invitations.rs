@@ -15,7 +15,7 @@ use keyraft_store::{
 use serde_json::json;
 
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     admin::{
         Administration,
         emails::{ACCOUNT, EmailContent, EmailContext, EmailLink, action_url, issuer_of},
@@ -95,7 +95,7 @@ impl Administration<'_> {
     ) -> Result<Result<(), MailError>, Error> {
         require_inviter(actor, view, organization)?;
         if id.as_str().trim().is_empty() {
-            return Err(invalid("id", "To invite a member you need to provide the user id"));
+            return Err(invalid(Field::Id, "To invite a member you need to provide the user id"));
         }
         let Some(record) = self.user(view, id).await? else {
             actor.require(view, Permission::QueryUsers, Resource::AllUsers)?;

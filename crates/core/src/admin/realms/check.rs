@@ -4,7 +4,7 @@ use keyraft_model::Realm;
 
 use super::MAX_NAME;
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     auth::{abuse_limits, second_factor::Requirement},
     realm::user_profile::is_email,
     representation::merge::{fits, invalid},
@@ -35,7 +35,7 @@ pub(crate) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     }
     let from = realm.smtp_server.get("from").map_or("null", String::as_str);
     if !realm.smtp_server.is_empty() && !is_email(from) {
-        return Err(invalid("smtpServer", format!("Invalid sender address '{from}'. {NO_UTF8}")));
+        return Err(invalid(Field::SmtpServer, format!("Invalid sender address '{from}'. {NO_UTF8}")));
     }
     for locale in realm.supported_locales.iter().flatten() {
         no_reserved("supportedLocales", locale)?;
@@ -54,11 +54,11 @@ pub(crate) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
 }
 
 /// Refuses a name with a reserved URL character.
-pub(super) fn no_reserved(field: &str, name: &str) -> Result<(), Error> {
+pub(super) fn no_reserved(field: impl Into<Field>, name: &str) -> Result<(), Error> {
     none_of(RESERVED, field, name)
 }
 
-fn none_of(reserved: &str, field: &str, name: &str) -> Result<(), Error> {
+fn none_of(reserved: &str, field: impl Into<Field>, name: &str) -> Result<(), Error> {
     match name.chars().find(|character| reserved.contains(*character)) {
         Some(found) => Err(invalid(field, format!("Character '{found}' not allowed."))),
         None => Ok(()),

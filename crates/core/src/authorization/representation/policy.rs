@@ -10,7 +10,7 @@ use super::{
     Names, PolicyInput, filled, invalid,
     rule::{self, Resolver, resolve},
 };
-use crate::{Error, RealmView};
+use crate::{Error, Field, RealmView};
 
 /// Returns the policy with that id or, failing that, with that name.
 pub fn find_policy<'a>(set: &'a PolicySet, id_or_name: &str) -> Option<&'a Policy> {
@@ -113,14 +113,15 @@ pub(super) fn convert(
         // A user's resource is found by name only if the permission has it already.
         let held = || policy.resources.iter().filter_map(|id| set.resource(id));
         let find = |name: &str| find_resource(set, name).or_else(|| held().find(|held| held.name == name));
-        policy.resources = resolve(&listed, "resources", "Resource", |name| Some(find(name)?.id.clone()))?;
+        policy.resources =
+            resolve(&listed, Field::Resources, "Resource", |name| Some(find(name)?.id.clone()))?;
     }
     if let Some(listed) = &input.scopes {
         let find = |name: &str| Some(find_scope(set, name)?.id.clone());
         if let Some(name) = listed.iter().find(|name| find(name).is_none()) {
-            return Err(invalid("scopes", format!("Scope [{name}] does not exist.")));
+            return Err(invalid(Field::Scopes, format!("Scope [{name}] does not exist.")));
         }
-        policy.scopes = resolve(listed, "scopes", "Scope", find)?;
+        policy.scopes = resolve(listed, Field::Scopes, "Scope", find)?;
     }
     if let Some(listed) = &input.policies {
         let find = |name: &str| Some(find_policy(set, name)?.id.clone());

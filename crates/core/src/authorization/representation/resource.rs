@@ -7,7 +7,7 @@ use keyraft_model::{
 };
 
 use super::{Names, ResourceInput, ScopeInput, distinct, filled, invalid};
-use crate::{Error, representation::input::MultiAttributesInput};
+use crate::{Error, Field, representation::input::MultiAttributesInput};
 
 /// Adds a scope, or replaces the one with the input's id or, if it has none, with its name. Returns its id.
 ///
@@ -31,7 +31,7 @@ pub fn put_scope(edit: &mut Edit, input: &ScopeInput) -> Result<AuthzScopeId, Er
 pub fn create_resource(edit: &mut Edit, names: &Names, input: &ResourceInput) -> Result<ResourceId, Error> {
     check_uris(input)?;
     if input.owner.as_ref().is_some_and(|owner| owner.id.is_none()) {
-        return Err(invalid("owner", "You must specify the resource owner."));
+        return Err(invalid(Field::Owner, "You must specify the resource owner."));
     }
     let owner = owner(edit, names, input)?;
     let name = input.name.as_deref().unwrap_or_default();
@@ -77,7 +77,7 @@ pub(super) fn owner(set: &PolicySet, names: &Names, input: &ResourceInput) -> Re
     }
     let rule =
         "Owner must be a valid username or user identifier. If the resource server, the client id or null.";
-    Err(invalid("owner", rule))
+    Err(invalid(Field::Owner, rule))
 }
 
 pub(super) fn put_with_owner(
@@ -122,7 +122,9 @@ fn uris(input: &ResourceInput) -> impl Iterator<Item = &str> {
 
 fn check_uris(input: &ResourceInput) -> Result<(), Error> {
     match uris(input).find_map(|uri| Some((uri, template_fault(uri)?))) {
-        Some((uri, fault)) => Err(invalid("uris", format!("URI [{uri}] is not a valid template: {fault}"))),
+        Some((uri, fault)) => {
+            Err(invalid(Field::Uris, format!("URI [{uri}] is not a valid template: {fault}")))
+        }
         None => Ok(()),
     }
 }

@@ -9,7 +9,7 @@ use keyraft_model::{
 use serde::de::DeserializeOwned;
 
 use super::{GroupInput, Names, PolicyInput, RequirementInput, distinct, filled, invalid};
-use crate::{Error, RealmView, representation::input::AttributesInput};
+use crate::{Error, Field, RealmView, representation::input::AttributesInput};
 
 /// The keys of `config` that every type has.
 const COMMON_KEYS: [&str; 4] = ["applyPolicies", "resources", "scopes", "defaultResourceType"];
@@ -276,12 +276,10 @@ impl<'a> Resolver<'a> {
 /// Resolves every name of a list, or fails with the first unknown one.
 pub(super) fn resolve<Id: Clone + Eq + std::hash::Hash>(
     names: &[String],
-    field: &str,
+    field: impl Into<Field>,
     what: &str,
     find: impl Fn(&str) -> Option<Id>,
 ) -> Result<Vec<Id>, Error> {
-    let found = names
-        .iter()
-        .map(|name| find(name).ok_or_else(|| invalid(field, format!("{what} [{name}] could not be found."))));
-    Ok(distinct(found.collect::<Result<Vec<_>, _>>()?))
+    let found: Result<Vec<_>, _> = names.iter().map(|name| find(name).ok_or(name)).collect();
+    found.map(distinct).map_err(|name| invalid(field, format!("{what} [{name}] could not be found.")))
 }

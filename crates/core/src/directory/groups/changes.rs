@@ -17,8 +17,8 @@ use super::{
     tree::{self, DirectoryGroup},
 };
 use crate::{
-    Core, Error, RealmView, RolesOf, UserRecord,
-    directory::{LdapProvider, MEMBERSHIP_FIELD, providers::log_failure},
+    Core, Error, Field, RealmView, RolesOf, UserRecord,
+    directory::{LdapProvider, providers::log_failure},
     identity::{actor::Actor, memberships::may_join},
     realm::federation::link,
     representation::merge::invalid,
@@ -45,7 +45,7 @@ pub(crate) fn maps_roles(realm: &RealmView) -> bool {
 }
 
 fn refused(rule: impl Into<String>) -> Error {
-    invalid(MEMBERSHIP_FIELD, rule)
+    invalid(Field::DirectoryMembership, rule)
 }
 
 /// A user with the provider that decides their memberships.

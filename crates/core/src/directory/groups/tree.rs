@@ -8,9 +8,6 @@ use keyraft_model::{Group, GroupId};
 use crate::realm::group_index::Groups;
 pub(super) use crate::realm::group_index::MAX_DEPTH;
 
-/// The start of the message of every [`TreeError`].
-pub(crate) const NOT_A_TREE: &str = "group inheritance cannot be preserved";
-
 /// A group in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct DirectoryGroup {
@@ -50,7 +47,7 @@ pub(super) enum TreeError {
 
 impl From<TreeError> for LdapError {
     fn from(error: TreeError) -> Self {
-        Self::Invalid(format!("{NOT_A_TREE}: {error}"))
+        Self::NotATree(error.to_string())
     }
 }
 

@@ -4,7 +4,7 @@ use keyraft_federation::ldap::LdapError;
 use keyraft_model::{ComponentId, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, directory::groups::NOT_A_TREE};
+use crate::Error;
 
 /// The subject and direction of a sync.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +108,7 @@ impl SyncFailure {
             LdapError::Result { code: 34, .. } => "InvalidName",
             LdapError::Result { code: 49, .. } => "AuthenticationFailure",
             LdapError::Result { .. } => "NamingError",
-            LdapError::Invalid(message) if message.starts_with(NOT_A_TREE) => "GroupsMultipleParents",
+            LdapError::NotATree(_) => "GroupsMultipleParents",
             _ => "UnknownError",
         };
         Self::new(name, &cause.to_string())

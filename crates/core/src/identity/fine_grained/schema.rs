@@ -11,7 +11,7 @@ use keyraft_model::{
 use serde_json::{Value, json};
 
 pub use super::trial::Trial;
-use crate::{Core, Error, RealmView, representation::merge::invalid};
+use crate::{Core, Error, Field, RealmView, representation::merge::invalid};
 
 /// The client whose resource server holds the permissions.
 pub const CLIENT_ID: &str = "admin-permissions";
@@ -116,7 +116,7 @@ pub(crate) fn is_reserved(realm: &Realm, client: &Client) -> bool {
 /// [`Error::Invalid`] with Keycloak's message.
 pub fn refuse_admin_permissions_client(realm: &Realm, client: &ClientUuid) -> Result<(), Error> {
     if is_admin_permissions_client(realm, client) {
-        return Err(invalid("client", "Not supported for this client."));
+        return Err(invalid(Field::Client, "Not supported for this client."));
     }
     Ok(())
 }
@@ -173,16 +173,16 @@ pub fn put_permission(edit: &mut Edit, mut permission: Policy, targets: &Targets
         return Err(invalid("type", "Policy type not supported by feature admin-fine-grained-authz:v2"));
     }
     if permission.scopes.is_empty() {
-        return Err(invalid("scopes", "Scopes not provided."));
+        return Err(invalid(Field::Scopes, "Scopes not provided."));
     }
     if permission.decision_strategy != DecisionStrategy::Unanimous {
         let rule = "Only UNANIMOUS decision strategy is supported for admin permissions.";
-        return Err(invalid("decisionStrategy", rule));
+        return Err(invalid(Field::DecisionStrategy, rule));
     }
     let mut scopes = permission.scopes.iter().filter_map(|id| edit.scope(id));
     if let Some(foreign) = scopes.find(|scope| !kind.scopes().contains(&scope.name.as_str())) {
         let rule = format!("Scope {} was not found for resource type {}.", foreign.name, kind.name());
-        return Err(invalid("scopes", rule));
+        return Err(invalid(Field::Scopes, rule));
     }
     let previous = edit.policy(&permission.id).map(|stored| stored.resources.clone()).unwrap_or_default();
     let all = [kind.name().to_owned()];
@@ -229,10 +229,10 @@ impl Core {
         resources: &[String],
     ) -> Result<Targets, Error> {
         let kind = resource_type.and_then(EntityType::from_name);
-        let kind = kind.ok_or_else(|| invalid("resourceType", "Resource type not provided."))?;
+        let kind = kind.ok_or_else(|| invalid(Field::ResourceType, "Resource type not provided."))?;
         if resources.len() > MAX_TARGETS {
             return Err(invalid(
-                "resources",
+                Field::Resources,
                 format!("A permission can have at most {MAX_TARGETS} resources."),
             ));
         }
@@ -277,7 +277,7 @@ impl Core {
     ) -> Result<(String, String), Error> {
         let found = self.find_target(realm, kind, key).await?;
         found.filter(|(id, _)| EntityType::from_name(id).is_none()).ok_or_else(|| {
-            invalid("resources", format!("Resource [{key}] does not exist for type [{}]", kind.name()))
+            invalid(Field::Resources, format!("Resource [{key}] does not exist for type [{}]", kind.name()))
         })
     }
 

@@ -10,7 +10,7 @@ use super::{
     schema::EntityType,
     v2::{self, Target, Votes},
 };
-use crate::{Core, Error, RealmView, representation::merge::invalid};
+use crate::{Core, Error, Field, RealmView, representation::merge::invalid};
 
 /// The result of a trial evaluation.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl Core {
         scopes: &[String],
     ) -> Result<Trial<'a>, Error> {
         let kind = resource_type.and_then(EntityType::from_name);
-        let kind = kind.ok_or_else(|| invalid("resourceType", "No resource type provided"))?;
+        let kind = kind.ok_or_else(|| invalid(Field::ResourceType, "No resource type provided"))?;
         let key = set.resource(&resource.into()).map_or(resource, |found| found.name.as_str());
         let is_all = key == kind.name();
         let (id, name) = if is_all {
@@ -68,7 +68,7 @@ impl Core {
 fn scopes_of<'a>(set: &'a PolicySet, kind: EntityType, names: &[String]) -> Result<Vec<&'a Scope>, Error> {
     if let Some(name) = names.iter().find(|name| !kind.scopes().contains(&name.as_str())) {
         return Err(invalid(
-            "scopes",
+            Field::Scopes,
             format!("Scope {name} was not found for resource type {}.", kind.name()),
         ));
     }
@@ -87,7 +87,7 @@ fn explain<'a>(
     let mut permissions: Vec<evaluation::PolicyResult<'a>> = Vec::new();
     for (reach, permission) in v2::covering(context.set, realm, target) {
         let result = evaluation::explain_policy(context, permission);
-        let result = result.map_err(|error| invalid("resources", error.to_string()))?;
+        let result = result.map_err(|error| invalid(Field::Resources, error.to_string()))?;
         votes.cast.push((reach, permission, result.is_granted));
         if !permissions.iter().any(|known| known.policy.id == permission.id) {
             permissions.push(result);

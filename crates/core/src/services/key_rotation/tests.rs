@@ -108,7 +108,10 @@ fn rotation_period_is_a_whole_number_of_days() {
     assert_eq!(period_for("90").expect("reads"), Some(DurationMs(90 * DAY.0)));
     assert_eq!(period_for("").expect("reads"), None);
     for text in ["0", "-1", "soon", "1.5", "4000"] {
-        assert!(matches!(period_for(text), Err(Error::Invalid { field, .. }) if field == DAYS), "{text}");
+        assert!(
+            matches!(period_for(text), Err(Error::Invalid { field, .. }) if field.as_str() == DAYS),
+            "{text}"
+        );
     }
 }
 

@@ -121,5 +121,5 @@ pub(super) fn assign_id(members: &mut JsonObject) {
 
 /// Returns the error for an invalid value at a JSON path.
 pub(super) fn invalid_at(path: &str, rule: &str) -> Error {
-    Error::Invalid { field: path.to_owned(), rule: rule.to_owned() }
+    Error::Invalid { field: path.into(), rule: rule.to_owned() }
 }

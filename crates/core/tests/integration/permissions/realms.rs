@@ -162,7 +162,7 @@ async fn event_settings_refuse_unknown_listeners_and_record_turning_admin_events
 
     let listeners = Some(vec![Some("unknown".to_owned())]);
     let refused = update(EventSettingsInput { events_listeners: listeners, ..Default::default() }).await;
-    assert!(matches!(refused, Err(Error::Invalid { field, .. }) if field == "eventsListeners"));
+    assert!(matches!(refused, Err(Error::Invalid { field: keyraft_core::Field::EventsListeners, .. })));
 
     for enabled in [false, true, false, false] {
         let input = EventSettingsInput { admin_events_enabled: Some(enabled), ..Default::default() };

@@ -153,14 +153,14 @@ impl Origin {
     /// Adds the file and line to an error that names only a JSON path or a field of the realm.
     pub(in crate::transfer::import) fn locate(&self, error: Error) -> Error {
         let Error::Invalid { field, rule } = error else { return error };
-        let path = match field.strip_prefix('$') {
+        let path = match field.as_str().strip_prefix('$') {
             Some(path) => path.to_owned(),
-            None if field.contains(['/', ' ']) => return Error::Invalid { field, rule },
+            None if field.as_str().contains(['/', ' ']) => return Error::Invalid { field, rule },
             None => format!(".{field}"),
         };
         let Document { input, root, text, .. } = &*self.document;
         let line = self.document.line(file::locate(text, self.at, &path));
-        Error::Invalid { field: input.place(line, &format!("{root}{}{path}", self.inner)), rule }
+        invalid_at(&input.place(line, &format!("{root}{}{path}", self.inner)), &rule)
     }
 }
 

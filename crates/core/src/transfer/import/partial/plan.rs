@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Action, IfExists, ImportResult, Plan, Planned, conflict};
 use crate::{
-    Error, RealmView,
+    Error, Field, RealmView,
     admin::{clients::is_built_in, identity_providers},
     broker::mappers::mappers_of,
     representation::merge::{invalid, objects, text},
@@ -49,7 +49,7 @@ impl Transfer<'_> {
             let owner = client(of);
             if owner.is_none() && !is_new {
                 let message = format!("Can not import client roles for nonexistent client named {of}");
-                return Err(Error::Invalid { field: "roles.client".to_owned(), rule: message });
+                return Err(invalid(Field::ClientRoles, message));
             }
             for input in objects(&own, of) {
                 let name = needed(input, "name")?;
