@@ -9,12 +9,13 @@ use http::header;
 use crate::context::Context;
 
 /// A form field.
-#[derive(Debug)]
 pub(crate) struct Field {
     name: String,
     /// The raw value.
     pub(crate) content: Bytes,
 }
+
+keyraft_model::redacted_debug!(Field: name);
 
 /// The fields of a form.
 #[derive(Debug)]

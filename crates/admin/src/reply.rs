@@ -5,7 +5,6 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use serde_json::Value;
 
 /// A successful response.
-#[derive(Debug)]
 pub(crate) enum Reply {
     /// 200 with JSON.
     Json(Value),
@@ -36,6 +35,8 @@ pub(crate) enum Reply {
     /// Any status without a body.
     Status(StatusCode),
 }
+
+keyraft_model::redacted_debug!(Reply);
 
 impl Reply {
     /// Converts to an HTTP response.

@@ -1,6 +1,6 @@
 //! The handle that other crates use to write commands, read the state, and start and stop the node.
 
-use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use keyraft_model::{DurationMs, ErasedArc};
@@ -136,11 +136,7 @@ pub struct Cluster {
     persist: Option<ErasedArc<Persist>>,
 }
 
-impl fmt::Debug for Cluster {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Cluster);
 
 impl Cluster {
     /// Opens the maps in a directory: reads the last snapshot and applies the log after it. A sole voter becomes leader

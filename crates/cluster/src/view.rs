@@ -7,7 +7,7 @@
 mod lists;
 mod stored;
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
@@ -43,11 +43,7 @@ pub enum Found {
     NotLoaded,
 }
 
-impl fmt::Debug for View {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("View").field("now", &self.now).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(View: now);
 
 impl View {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {

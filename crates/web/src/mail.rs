@@ -23,13 +23,15 @@ pub struct RenderedEmail {
 }
 
 /// The action link of an email.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct MailedLink<'a> {
     /// The URL.
     pub href: &'a str,
     /// The lifespan.
     pub lifespan: DurationMs,
 }
+
+keyraft_model::redacted_debug!(MailedLink<'_>: lifespan);
 
 #[derive(Template)]
 #[template(path = "mail/letter.html")]

@@ -161,7 +161,7 @@ pub struct InfoPage<'a> {
 /// A page that posts a response to a client (OAuth 2.0 Form Post Response Mode).
 ///
 /// Its script submits the form immediately; without JavaScript there is a button.
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "shared/form_post.html")]
 pub struct FormPostPage<'a> {
     /// The localized messages.
@@ -173,6 +173,8 @@ pub struct FormPostPage<'a> {
     /// The fields in order.
     pub fields: &'a [(&'a str, &'a str)],
 }
+
+keyraft_model::redacted_debug!(FormPostPage<'_>: action);
 
 impl FormPostPage<'_> {
     /// Returns Keycloak's name for the form of a SAML message, by which scripts find it.

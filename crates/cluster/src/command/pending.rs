@@ -18,7 +18,7 @@ pub enum PendingKind {
 }
 
 /// See [`super::Command::PutPending`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutPending {
     /// The login's realm.
     pub realm: RealmId,
@@ -31,6 +31,8 @@ pub struct PutPending {
     /// The remaining lifetime of the login.
     pub lifespan: DurationMs,
 }
+
+keyraft_model::redacted_debug!(PutPending: realm, kind);
 
 /// A device authorization request (RFC 8628 section 3.1); see [`super::Command::StartDevice`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,7 +115,7 @@ pub enum Polled {
 }
 
 /// A pushed authorization request (RFC 9126); see [`super::Command::PushRequest`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushRequest {
     /// The realm.
     pub realm: RealmId,
@@ -126,6 +128,8 @@ pub struct PushRequest {
     /// The lifespan of the request.
     pub lifespan: DurationMs,
 }
+
+keyraft_model::redacted_debug!(PushRequest: realm, client);
 
 /// The holder and expiry of a job's lease; see [`super::Command::TakeLease`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -138,13 +138,15 @@ impl Failures {
 }
 
 /// Data stored for a login in progress.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pending {
     pub(crate) realm: RealmId,
     pub(crate) issued: UnixMs,
     pub(crate) expires: UnixMs,
     pub(crate) value: Vec<u8>,
 }
+
+keyraft_model::redacted_debug!(Pending);
 
 /// A device authorization request and its decision.
 #[expect(clippy::struct_field_names, reason = "the names come from RFC 8628")]
@@ -174,7 +176,7 @@ pub(crate) enum DeviceState {
 }
 
 /// A pushed authorization request, or the marker it leaves.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pushed {
     pub(crate) realm: RealmId,
     pub(crate) client: ClientUuid,
@@ -182,6 +184,8 @@ pub(crate) struct Pushed {
     pub(crate) expires: UnixMs,
     pub(crate) value: Vec<u8>,
 }
+
+keyraft_model::redacted_debug!(Pushed);
 
 /// A logout notification and the status of its row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

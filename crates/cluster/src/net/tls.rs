@@ -51,11 +51,7 @@ pub(crate) struct TlsIdentity {
     current: RwLock<Configs>,
 }
 
-impl std::fmt::Debug for TlsIdentity {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("TlsIdentity").field("uri", &self.uri).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(TlsIdentity: uri);
 
 enum Source {
     Derived { authorities: Vec<Authority> },

@@ -5,8 +5,6 @@
 
 pub mod attributes;
 
-use std::fmt;
-
 use keyraft_crypto::{encoding, random};
 use keyraft_model::{
     Attributes, Component, Event, EventType, Operation, ResourceType, UnixMs, secrets::MASKED,
@@ -54,11 +52,7 @@ pub struct Webhook {
     pub previous_secret: Option<(String, UnixMs)>,
 }
 
-impl fmt::Debug for Webhook {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Webhook").field("id", &self.id).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Webhook: id);
 
 /// Generates a signing secret of 256 bits.
 pub(crate) fn new_secret() -> String {

@@ -5,7 +5,6 @@
 //! overlap with the next one, so every job must be safe to run twice.
 
 use std::{
-    fmt,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
@@ -72,11 +71,7 @@ pub struct Job {
     pub round: Arc<dyn Fn(Core) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>,
 }
 
-impl fmt::Debug for Job {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Job").field("name", &self.name).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Job: name);
 
 /// Runs the jobs while this node holds the lease, until the store is closed or the lease is released.
 pub async fn run(core: Core, jobs: Vec<Job>, heartbeat: TaskHeartbeat) {

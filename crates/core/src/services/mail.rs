@@ -8,7 +8,7 @@ mod permits;
 mod smtp;
 mod token;
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use keyraft_model::{Attributes, RealmId};
@@ -67,11 +67,7 @@ pub struct Message {
     pub html: String,
 }
 
-impl fmt::Debug for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Message").field("subject", &self.subject).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Message: subject);
 
 /// The reason why a message was not sent. The texts are those that Keycloak shows an administrator.
 #[derive(Debug, thiserror::Error)]

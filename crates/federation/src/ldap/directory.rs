@@ -29,7 +29,7 @@ pub struct Directory {
 }
 
 /// A change to one attribute of an entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum Change {
     /// Adds values.
     Add(String, Vec<Vec<u8>>),
@@ -38,6 +38,8 @@ pub enum Change {
     /// Replaces all values.
     Replace(String, Vec<Vec<u8>>),
 }
+
+keyraft_model::redacted_debug!(Change);
 
 impl Directory {
     /// Reads the connection settings of a provider. It does not connect.

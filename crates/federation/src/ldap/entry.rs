@@ -3,12 +3,14 @@
 use super::Dn;
 
 /// An entry with the attributes that were requested. Attribute names ignore letter case, and ranged values are complete.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Entry {
     /// Its name.
     pub dn: Dn,
     pub(super) attributes: Vec<(String, Vec<Vec<u8>>)>,
 }
+
+keyraft_model::redacted_debug!(Entry: dn);
 
 impl Entry {
     /// An entry with those attributes.

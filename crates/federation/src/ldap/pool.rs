@@ -1,7 +1,7 @@
 //! Keeps the service account's connections, limits concurrency, and fails over among servers.
 
 use std::{
-    fmt, io,
+    io,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -81,11 +81,7 @@ struct Outage {
     has_timed_out: bool,
 }
 
-impl fmt::Debug for Pool {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pool").field("settings", &self.settings).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Pool: settings);
 
 impl Pool {
     pub(super) fn new(settings: Settings, service_bind: Option<Request>, network: Arc<dyn Network>) -> Self {

@@ -4,7 +4,7 @@ use super::{Params, Prompt};
 
 /// The parameters of an authorization request, as received. Over-long values count as absent,
 /// except for `claims` and `resource`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the parameters of the specifications by name")]
 pub struct AuthorizationRequest {
     pub client_id: String,
@@ -35,6 +35,8 @@ pub struct AuthorizationRequest {
     /// Whether any parameter was repeated, in which case the fields hold the first values.
     pub duplicated: bool,
 }
+
+keyraft_model::redacted_debug!(AuthorizationRequest: client_id);
 
 /// An unparsable request. The client is not known for certain, so the error must not be redirected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

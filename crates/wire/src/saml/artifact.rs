@@ -7,7 +7,7 @@ use super::Error;
 const TYPE_CODE: [u8; 2] = [0, 4];
 
 /// A reference to a message that its issuer holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Artifact {
     /// The index of the issuer's resolution service.
     pub endpoint_index: u16,
@@ -16,6 +16,8 @@ pub struct Artifact {
     /// The random handle of the message.
     pub handle: [u8; 20],
 }
+
+keyraft_model::redacted_debug!(Artifact: endpoint_index, source_id);
 
 impl Artifact {
     /// Creates an artifact with endpoint index 0.

@@ -93,11 +93,7 @@ impl CredentialInput {
     }
 }
 
-impl fmt::Debug for CredentialInput {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CredentialInput").field("kind", &self.kind).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(CredentialInput: kind);
 
 /// A JSON Merge Patch (RFC 7396) of a `UserRepresentation`. It can contain a password.
 #[derive(Clone, Default)]

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The result of [`Core::examine_saml_response`].
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Examination {
     /// The indented XML of the message, if it can be decoded.
     pub xml: Option<String>,
@@ -29,6 +29,8 @@ pub struct Examination {
     /// The user whom the assertion names, after the mappers that change the id, the names or the email address.
     pub identity: Option<BrokeredIdentity>,
 }
+
+keyraft_model::redacted_debug!(Examination: refusals);
 
 impl Core {
     /// Runs the checks of a login on a pasted response, and consumes nothing. It cannot tell whether the response has

@@ -7,13 +7,14 @@ use super::{Updater, conditions::access_type};
 use crate::representation::merge;
 
 /// A proposed client. An absent field keeps its stored value in an update.
-#[derive(Debug)]
 pub(super) struct Proposal<'a> {
     pub(super) fields: &'a mut JsonObject,
     /// The client that is updated; `None` for a new one.
     pub(super) stored: Option<&'a Client>,
     pub(super) updater: &'a Updater,
 }
+
+keyraft_model::redacted_debug!(Proposal<'_>);
 
 impl Proposal<'_> {
     pub(super) fn flag(&self, name: &str) -> Option<bool> {

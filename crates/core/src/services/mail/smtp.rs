@@ -1,6 +1,6 @@
 //! Parses and validates a realm's `smtpServer` settings.
 
-use std::{fmt, str::FromStr as _};
+use std::str::FromStr as _;
 
 use keyraft_crypto::Secret;
 use keyraft_model::{Attributes, HasSettings as _, RealmId, setting::smtp_config};
@@ -48,15 +48,7 @@ enum Security {
     Tls,
 }
 
-impl fmt::Debug for Smtp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Smtp")
-            .field("host", &self.host)
-            .field("port", &self.port)
-            .field("security", &self.security)
-            .finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Smtp: host, port, security);
 
 impl Smtp {
     /// Parses the settings, with Keycloak's defaults: `localhost` and port 25 (465 with `ssl`).

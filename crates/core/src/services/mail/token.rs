@@ -1,6 +1,6 @@
 //! Fetches and caches the OAuth access tokens with which SMTP servers are authenticated to (XOAUTH2).
 
-use std::{fmt, time::Duration};
+use std::time::Duration;
 
 use keyraft_crypto::{Secret, digest};
 use keyraft_model::RealmId;
@@ -61,11 +61,7 @@ pub(super) struct Tokens {
     cache: Cache<[u8; 32], Token>,
 }
 
-impl fmt::Debug for Tokens {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Tokens").finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Tokens);
 
 impl Tokens {
     pub(super) fn new(outbound: Outbound) -> Self {

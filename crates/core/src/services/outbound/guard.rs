@@ -7,7 +7,6 @@
 //! | registration, request, upstream metadata | yes | if listed | if listed | never |
 
 use std::{
-    fmt,
     net::{IpAddr, SocketAddr},
     sync::Arc,
     time::Duration,
@@ -43,11 +42,7 @@ pub struct Guard {
     proxy_filters: bool,
 }
 
-impl fmt::Debug for Guard {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Guard").field("is_development", &self.is_development).finish_non_exhaustive()
-    }
-}
+keyraft_model::redacted_debug!(Guard: is_development);
 
 impl Guard {
     /// A guard that allows every source the private and loopback addresses for which `is_listed` is true.

@@ -22,7 +22,6 @@ pub(super) enum Area {
 }
 
 /// An entity, serialized under each of its keys.
-#[derive(Debug)]
 pub(crate) struct Entry {
     pub(super) area: Area,
     /// Keys with their plain content. The key by which the background scan checks the entity is last.
@@ -32,6 +31,8 @@ pub(crate) struct Entry {
     id: String,
     version: Stamped<()>,
 }
+
+keyraft_model::redacted_debug!(Entry: kind, realm, id);
 
 impl Entry {
     /// The entry of a realm whose read began at the change number `as_of`.

@@ -24,8 +24,10 @@ use crate::{
 };
 
 /// A `PartialImportRepresentation`: clients, roles, groups, users and identity providers, as in an export file.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct PartialImport(pub JsonObject);
+
+keyraft_model::redacted_debug!(PartialImport);
 
 impl PartialImport {
     /// Reads a document. Unknown fields are ignored at the top level only, so that a whole realm file is accepted.
@@ -90,7 +92,7 @@ pub enum Action {
 }
 
 /// The result for one entity.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct ImportResult {
     /// The action taken.
     pub action: Action,
@@ -103,6 +105,8 @@ pub struct ImportResult {
     /// Its imported representation.
     pub input: JsonObject,
 }
+
+keyraft_model::redacted_debug!(ImportResult: action, kind, name);
 
 impl ImportResult {
     /// Whether a line about a masked secret concerns this entity.

@@ -23,13 +23,14 @@ pub(super) struct Input {
     content: Content,
 }
 
-#[derive(Debug)]
 enum Content {
     /// A regular file, with the size and modification time that it had at first.
     Disk(u64, Option<SystemTime>),
     /// The content of a pipe, which can be read only once, or converted YAML.
     Memory(Bytes),
 }
+
+keyraft_model::redacted_debug!(Content);
 
 impl Input {
     pub(super) fn new(path: &Path) -> Result<Self, Error> {

@@ -21,7 +21,6 @@ pub(super) const LIST: &str = "_list";
 const BUFFER: usize = 64 << 10;
 
 /// The root value of a file, or one element of a root array.
-#[derive(Debug)]
 pub(super) struct Document {
     pub(super) input: Arc<Input>,
     /// Its JSON path in the file.
@@ -31,6 +30,8 @@ pub(super) struct Document {
     /// Offsets in `text`, ascending, each with its line in the file.
     lines: Vec<(usize, usize)>,
 }
+
+keyraft_model::redacted_debug!(Document: input, root);
 
 impl Document {
     /// The line in the file of an offset in the text.
@@ -57,7 +58,7 @@ pub(super) struct List {
 }
 
 /// The text of one element of a list.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Element {
     pub(super) index: usize,
     /// The line on which `text` starts.
@@ -66,6 +67,8 @@ pub(super) struct Element {
     /// Whether one of its strings starts with "service".
     mentions_service: bool,
 }
+
+keyraft_model::redacted_debug!(Element: index, line);
 
 impl Element {
     fn is_service_account(&self) -> bool {
