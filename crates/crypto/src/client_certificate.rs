@@ -3,7 +3,7 @@
 //! The handshake proves only that the caller has the certificate's private key. That is enough to bind a token to its
 //! thumbprint. Its names mean nothing unless [`ClientCertificate::is_verified`] holds.
 
-mod name;
+pub(crate) mod name;
 #[cfg(test)]
 mod tests;
 mod trust;

@@ -1,4 +1,4 @@
-//! Writes the DER (X.690) elements of key files, and reads keys and certificates with `x509-parser`.
+//! Writes DER (X.690) elements, and reads elements, keys and certificates with `x509-parser`.
 
 use x509_parser::asn1_rs::{Any, FromDer as _, Integer, Sequence, Tag};
 use x509_parser::certificate::{X509Certificate, X509CertificateParser};
@@ -6,15 +6,30 @@ use x509_parser::nom::Parser as _;
 
 use crate::Error;
 
-pub(crate) const INTEGER: u8 = 0x02;
-pub(crate) const BIT_STRING: u8 = 0x03;
-pub(crate) const OCTET_STRING: u8 = 0x04;
+/// The tag of `INTEGER`.
+pub const INTEGER: u8 = 0x02;
+/// The tag of `BIT STRING`.
+pub const BIT_STRING: u8 = 0x03;
+/// The tag of `OCTET STRING`.
+pub const OCTET_STRING: u8 = 0x04;
+/// The tag of `OBJECT IDENTIFIER`.
+pub const OID: u8 = 0x06;
+/// The tag of `ENUMERATED`.
+pub const ENUMERATED: u8 = 0x0a;
+/// The tag of `GeneralizedTime`.
+pub const GENERALIZED_TIME: u8 = 0x18;
+/// The tag of `SEQUENCE`.
+pub const SEQUENCE: u8 = 0x30;
 pub(crate) const NULL: u8 = 0x05;
-pub(crate) const OID: u8 = 0x06;
-pub(crate) const SEQUENCE: u8 = 0x30;
 
 /// The error for input that does not parse.
 pub(crate) const BROKEN: Error = Error::KeyUnusable("broken DER");
+
+/// Splits off the first element, and returns its first tag byte, its content and the bytes after it. It never recurses.
+pub fn split(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+    let (rest, element) = Any::from_der(bytes).ok()?;
+    Some((*bytes.first()?, element.data, rest))
+}
 
 /// Encodes one element with `tag` and the concatenation of `parts` as content.
 pub fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -90,8 +105,8 @@ mod tests {
             let content = vec![7; length];
             let der = element(OCTET_STRING, &[&content]);
 
-            assert_eq!(<&[u8]>::from_der(&der).unwrap().1, content);
-            assert!(<&[u8]>::from_der(&der[..der.len() - 1]).is_err());
+            assert_eq!(split(&der), Some((OCTET_STRING, &content[..], &[][..])));
+            assert_eq!(split(&der[..der.len() - 1]), None);
         }
     }
 

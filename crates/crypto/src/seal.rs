@@ -24,9 +24,6 @@ const MIN_PASSPHRASE_CHARS: usize = 32;
 const BINARY_VERSION: u8 = 1;
 const TEXT_VERSION: &str = "v1";
 
-/// Bytes that [`DataKey::seal_bytes`] adds.
-pub const BINARY_OVERHEAD: usize = 1 + NONCE_LEN + TAG_LEN;
-
 /// A key that seals and opens. Wrapped by [`MasterKeys`] at rest; wiped on drop.
 #[derive(Clone, Zeroize, ZeroizeOnDrop)]
 pub struct DataKey {
@@ -89,7 +86,7 @@ impl DataKey {
         self.open_message(aad, &encoding::from_base64url(sealed).ok_or(Error::SealMalformed)?)
     }
 
-    /// Seals into bytes without a key id, for cookies; [`BINARY_OVERHEAD`] longer than `plaintext`.
+    /// Seals into bytes without a key id, for cookies; 41 bytes longer than `plaintext`.
     pub fn seal_bytes(&self, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
         self.seal_message(aad, plaintext, vec![BINARY_VERSION])
     }
@@ -337,7 +334,7 @@ mod tests {
         let key = DataKey::generate();
         let sealed = key.seal_bytes(b"cookie", b"state");
 
-        assert_eq!(sealed.len(), b"state".len() + BINARY_OVERHEAD);
+        assert_eq!(sealed.len(), b"state".len() + 1 + NONCE_LEN + TAG_LEN);
         assert_eq!(key.open_bytes(b"cookie", &sealed).unwrap(), b"state");
         for i in 0..sealed.len() {
             let mut changed = sealed.clone();

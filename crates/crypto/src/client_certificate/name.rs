@@ -221,7 +221,8 @@ impl Value {
     }
 }
 
-fn keyword(oid: &str) -> Option<&'static str> {
+/// Returns the keyword that Java prints for a dotted identifier.
+pub(crate) fn keyword(oid: &str) -> Option<&'static str> {
     KEYWORDS.iter().find(|(_, known)| *known == oid).map(|(keyword, _)| *keyword)
 }
 

@@ -4,21 +4,11 @@
 
 use std::borrow::Cow;
 
-use x509_parser::{
-    asn1_rs::{Any, Oid},
-    extensions::X509Extension,
-    prelude::FromDer as _,
-    time::ASN1Time,
-};
+use x509_parser::{asn1_rs::Oid, extensions::X509Extension, prelude::FromDer as _, time::ASN1Time};
 
-pub(super) const INTEGER: u8 = 0x02;
-pub(super) const BIT_STRING: u8 = 0x03;
-pub(super) const OCTET_STRING: u8 = 0x04;
-pub(super) const OID: u8 = 0x06;
-pub(super) const ENUMERATED: u8 = 0x0a;
+pub(super) use crate::der::{BIT_STRING, ENUMERATED, GENERALIZED_TIME, INTEGER, OCTET_STRING, OID, SEQUENCE};
+
 const UTC_TIME: u8 = 0x17;
-const GENERALIZED_TIME: u8 = 0x18;
-pub(super) const SEQUENCE: u8 = 0x30;
 /// The primitive tag `[0]`, to which a number is added.
 pub(super) const PRIMITIVE: u8 = 0x80;
 /// The constructed tag `[0]`, to which a number is added.
@@ -49,7 +39,7 @@ impl<'a> Reader<'a> {
 
     /// Takes the next element.
     pub(super) fn any(&mut self) -> Option<Element<'a>> {
-        let (tag, (rest, Any { data: content, .. })) = (*self.0.first()?, Any::from_der(self.0).ok()?);
+        let (tag, content, rest) = crate::der::split(self.0)?;
         let encoded = &self.0[..self.0.len() - rest.len()];
         self.0 = rest;
         Some(Element { tag, content, encoded })

@@ -6,30 +6,14 @@ use x509_parser::{
     x509::X509Name,
 };
 
+use crate::client_certificate::name::keyword;
+
 const COMMON_NAME: &str = "2.5.4.3";
 const EMAIL: &str = "1.2.840.113549.1.9.1";
+const IP_ADDRESS: &str = "1.3.6.1.4.1.42.2.11.2.1";
 
-/// The keywords of attribute types, and whether RFC 2253 has them.
-const KEYWORDS: [(&str, &str, bool); 18] = [
-    (COMMON_NAME, "CN", true),
-    ("2.5.4.6", "C", true),
-    ("2.5.4.7", "L", true),
-    ("2.5.4.8", "ST", true),
-    ("2.5.4.9", "STREET", true),
-    ("2.5.4.10", "O", true),
-    ("2.5.4.11", "OU", true),
-    ("0.9.2342.19200300.100.1.1", "UID", true),
-    ("0.9.2342.19200300.100.1.25", "DC", true),
-    (EMAIL, "EMAILADDRESS", false),
-    ("1.3.6.1.4.1.42.2.11.2.1", "IP", false),
-    ("2.5.4.4", "SURNAME", false),
-    ("2.5.4.5", "SERIALNUMBER", false),
-    ("2.5.4.12", "T", false),
-    ("2.5.4.42", "GIVENNAME", false),
-    ("2.5.4.43", "INITIALS", false),
-    ("2.5.4.44", "GENERATION", false),
-    ("2.5.4.46", "DNQ", false),
-];
+/// The keywords that RFC 2253 has.
+const STANDARD: [&str; 9] = ["CN", "C", "L", "ST", "STREET", "O", "OU", "UID", "DC"];
 
 /// The relative names of a distinguished name in the order of its text, which is the reverse of its encoding.
 #[derive(Debug)]
@@ -113,14 +97,15 @@ impl Attribute<'_> {
 
     fn usual(&self) -> String {
         let value = self.string().map_or_else(|| self.hex(), quoted);
-        match KEYWORDS.iter().find(|(oid, ..)| *oid == self.oid) {
-            Some((_, keyword, _)) => format!("{keyword}={value}"),
+        match keyword(&self.oid) {
+            Some(keyword) => format!("{keyword}={value}"),
+            None if self.oid == IP_ADDRESS => format!("IP={value}"),
             None => format!("OID.{}={value}", self.oid),
         }
     }
 
     fn canonical(&self) -> String {
-        let keyword = KEYWORDS.iter().find(|(oid, _, is_standard)| *is_standard && *oid == self.oid);
+        let keyword = keyword(&self.oid).filter(|keyword| STANDARD.contains(keyword));
         let is_text = keyword.is_some() && matches!(self.value.tag(), Tag::Utf8String | Tag::PrintableString);
         let value = match self.string().filter(|_| is_text) {
             Some(text) => {
@@ -129,7 +114,7 @@ impl Attribute<'_> {
             }
             None => self.hex(),
         };
-        let name = keyword.map_or(self.oid.as_str(), |(_, keyword, _)| *keyword);
+        let name = keyword.unwrap_or(&self.oid);
         format!("{name}={value}").to_uppercase().to_lowercase().nfkd().collect()
     }
 }

@@ -1,19 +1,14 @@
 //! Reads and writes the DER (X.690) that Kerberos and SPNEGO use. Readers borrow their input and never recurse.
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-pub(super) use keyraft_crypto::der::element;
+pub(super) use keyraft_crypto::der::{
+    BIT_STRING, ENUMERATED, GENERALIZED_TIME, INTEGER, OCTET_STRING, OID, SEQUENCE, element,
+};
 use keyraft_model::UnixMs;
 
 use super::KerberosError::{self, Malformed};
 
-pub(super) const INTEGER: u8 = 0x02;
-pub(super) const BIT_STRING: u8 = 0x03;
-pub(super) const OCTET_STRING: u8 = 0x04;
-pub(super) const OID: u8 = 0x06;
-pub(super) const ENUMERATED: u8 = 0x0a;
-pub(super) const GENERALIZED_TIME: u8 = 0x18;
 pub(super) const GENERAL_STRING: u8 = 0x1b;
-pub(super) const SEQUENCE: u8 = 0x30;
 /// The tag `[APPLICATION 0]`, to which a number is added.
 pub(super) const APPLICATION: u8 = 0x60;
 /// The tag `[0]`, to which a number is added.
@@ -25,18 +20,11 @@ const TIME_FORMAT: &str = "%Y%m%d%H%M%SZ";
 
 /// Splits off the first element, and returns its tag, its content and the bytes after it.
 pub(super) fn split(bytes: &[u8]) -> Result<(u8, &[u8], &[u8]), KerberosError> {
-    const TRUNCATED: KerberosError = Malformed("truncated element");
-    let (&[tag, first], rest) = bytes.split_first_chunk().ok_or(TRUNCATED)?;
-    let (length, rest) = match first {
-        0..=0x7f => (usize::from(first), rest),
-        0x81..=0x84 => {
-            let (digits, rest) = rest.split_at_checked(usize::from(first & 0x7f)).ok_or(TRUNCATED)?;
-            (digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)), rest)
-        }
-        _ => return Err(Malformed("unsupported length")),
-    };
-    let (content, rest) = rest.split_at_checked(length).ok_or(TRUNCATED)?;
-    Ok((tag, content, rest))
+    // The indefinite form, and a length of more than four bytes.
+    if matches!(bytes, [_, 0x80 | 0x85..=0xff, ..]) {
+        return Err(Malformed("unsupported length"));
+    }
+    keyraft_crypto::der::split(bytes).ok_or(Malformed("truncated element"))
 }
 
 /// Returns the content of `bytes`, which must be one element with this tag.
