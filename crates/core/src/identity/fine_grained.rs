@@ -149,9 +149,21 @@ fn is_admin_role(realm: &Realm, management: &[ClientUuid], role: &Role) -> bool 
     }
 }
 
-/// The permission that suffices for an action on users or groups, in both versions.
-fn permission_for_users(is_read: bool) -> Permission {
-    if is_read { Permission::ViewUsers } else { Permission::ManageUsers }
+/// Whether admin roles suffice for a check. The versions differ only in mapping a role, which each decides itself.
+fn roles_suffice(roles: AdminRoles, check: Check<'_>) -> bool {
+    let permission = match check {
+        Check::User(UserAction::Impersonate, _) => Permission::Impersonate,
+        Check::User(UserAction::View, _) | Check::Group(GroupAction::View | GroupAction::ViewMembers, _) => {
+            Permission::ViewUsers
+        }
+        Check::User(..) | Check::Group(..) => Permission::ManageUsers,
+        Check::Client(ClientAction::View, _) => Permission::ViewClients,
+        Check::Client(..) => Permission::ManageClients,
+        Check::Organization(OrganizationAction::View, _) => Permission::ViewOrganizations,
+        Check::Organization(OrganizationAction::Manage, _) => Permission::ManageOrganizations,
+        Check::Role(..) => return false,
+    };
+    permission.allows(roles)
 }
 
 /// The permission to change the realm's or the client's roles.

@@ -12,8 +12,8 @@ use keyraft_authz::{
 use keyraft_model::{RoleId, UnixMs};
 
 use super::{
-    Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible,
-    permission_for_container, permission_for_users, v2::with_subgroups,
+    Check, ClientAction, Grants, GroupAction, Listing, RoleAction, UserAction, Visible,
+    permission_for_container, roles_suffice, v2::with_subgroups,
 };
 use crate::{
     ClientView, RealmView, UserRecord,
@@ -149,61 +149,49 @@ fn scopes_for_users(is_read: bool) -> (&'static [&'static str], &'static [&'stat
 }
 
 pub(super) fn allows(grants: &Grants, realm: &RealmView, roles: AdminRoles, check: Check<'_>) -> bool {
+    let by_role = roles_suffice(roles, check);
     match check {
-        Check::User(action, user) => allows_user(grants, realm, roles, action, user),
+        Check::User(action @ UserAction::Impersonate, user) => {
+            (by_role || has(grants, realm, Subject::Users, &[action.scope()]))
+                && user.is_none_or(|user| is_impersonatable(&grants.set, realm, user, None, grants.now))
+        }
+        _ if by_role => true,
+        Check::User(action, user) => allows_user(grants, realm, action, user),
         Check::Group(action, group) => {
-            let is_read = matches!(action, GroupAction::View | GroupAction::ViewMembers);
-            let (on_users, on_members) = scopes_for_users(is_read);
             let on_group = |scopes: &[&str]| {
                 group.is_some_and(|id| has(grants, realm, Subject::Group(id.as_str()), scopes))
             };
-            permission_for_users(is_read).allows(roles)
-                || match action {
-                    GroupAction::View | GroupAction::Manage | GroupAction::ManageMembership => {
-                        on_group(&[action.scope(), "manage"])
-                    }
-                    GroupAction::ViewMembers | GroupAction::ManageMembers => {
-                        has(grants, realm, Subject::Users, on_users) || on_group(on_members)
-                    }
+            match action {
+                GroupAction::View | GroupAction::Manage | GroupAction::ManageMembership => {
+                    on_group(&[action.scope(), "manage"])
                 }
+                GroupAction::ViewMembers | GroupAction::ManageMembers => {
+                    let (on_users, on_members) = scopes_for_users(action == GroupAction::ViewMembers);
+                    has(grants, realm, Subject::Users, on_users) || on_group(on_members)
+                }
+            }
         }
-        Check::Client(action, client) => {
-            let (by_role, scopes): (_, &[&str]) = match action {
-                ClientAction::View => (Permission::ViewClients, &["view", "configure", "manage"]),
-                ClientAction::Configure => (Permission::ManageClients, &["configure", "manage"]),
-                ClientAction::Manage => (Permission::ManageClients, &["manage"]),
+        Check::Client(action, client) => client.is_some_and(|id| {
+            let scopes: &[&str] = match action {
+                // A management client cannot be changed, so only `view` counts for it.
+                _ if grants.management.contains(id) => &["view"],
+                ClientAction::View => &["view", "configure", "manage"],
+                ClientAction::Configure => &["configure", "manage"],
+                ClientAction::Manage => &["manage"],
             };
-            by_role.allows(roles)
-                || client.is_some_and(|id| {
-                    // A management client cannot be changed, so only `view` counts for it.
-                    let scopes = if grants.management.contains(id) { &["view"][..] } else { scopes };
-                    has(grants, realm, Subject::Client(id.as_str()), scopes)
-                })
-        }
+            has(grants, realm, Subject::Client(id.as_str()), scopes)
+        }),
         Check::Role(action, role) => allows_role(grants, realm, roles, action, role),
-        Check::Organization(OrganizationAction::View, _) => Permission::ViewOrganizations.allows(roles),
-        Check::Organization(OrganizationAction::Manage, _) => Permission::ManageOrganizations.allows(roles),
+        Check::Organization(..) => false,
     }
 }
 
-fn allows_user(
-    grants: &Grants,
-    realm: &RealmView,
-    roles: AdminRoles,
-    action: UserAction,
-    user: Option<&UserRecord>,
-) -> bool {
+fn allows_user(grants: &Grants, realm: &RealmView, action: UserAction, user: Option<&UserRecord>) -> bool {
     let on_users = |scopes: &[&str]| has(grants, realm, Subject::Users, scopes);
-    if action == UserAction::Impersonate {
-        return (Permission::Impersonate.allows(roles) || on_users(&[action.scope()]))
-            && user.is_none_or(|user| is_impersonatable(&grants.set, realm, user, None, grants.now));
-    }
-    let is_read = action == UserAction::View;
-    let (of_users, of_members) = scopes_for_users(is_read);
+    let (of_users, of_members) = scopes_for_users(action == UserAction::View);
     let groups = user.into_iter().flat_map(|user| &user.groups);
     let mut groups = groups.flat_map(|group| realm.groups.with_ancestors(group));
-    permission_for_users(is_read).allows(roles)
-        || on_users(of_users)
+    on_users(of_users)
         || matches!(action, UserAction::MapRoles | UserAction::ManageGroupMembership)
             && on_users(&[action.scope()])
         || groups.any(|group| has(grants, realm, Subject::Group(group.id.as_str()), of_members))

@@ -10,8 +10,8 @@ use keyraft_authz::PolicySet;
 use keyraft_model::{GroupId, RoleId, authorization::Policy};
 
 use super::{
-    Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible,
-    is_admin_role, permission_for_container, permission_for_users,
+    Check, ClientAction, Grants, Listing, OrganizationAction, RoleAction, Visible, is_admin_role,
+    permission_for_container, roles_suffice,
     schema::{EntityType, MEMBER_SCOPES},
 };
 use crate::{
@@ -149,35 +149,22 @@ fn grants_scope(grants: &Grants, realm: &RealmView, target: Target<'_>, scope: &
 }
 
 pub(super) fn allows(grants: &Grants, realm: &RealmView, roles: AdminRoles, check: Check<'_>) -> bool {
-    let (by_role, target, scope) = match check {
+    let (target, scope) = match check {
         Check::User(action, user) => {
-            let by_role = match action {
-                UserAction::Impersonate => Permission::Impersonate,
-                _ => permission_for_users(action == UserAction::View),
-            };
             let groups = user.map_or(&[][..], |user| &user.groups[..]);
             let target = Target { groups, ..Target::new(EntityType::Users, user.map(|user| &user.user.id)) };
-            (by_role, target, action.scope())
+            (target, action.scope())
         }
-        Check::Group(action, group) => {
-            let is_read = matches!(action, GroupAction::View | GroupAction::ViewMembers);
-            (permission_for_users(is_read), Target::new(EntityType::Groups, group), action.scope())
-        }
-        Check::Client(ClientAction::View, client) => {
-            (Permission::ViewClients, Target::new(EntityType::Clients, client), "view")
-        }
-        Check::Client(_, client) => {
-            (Permission::ManageClients, Target::new(EntityType::Clients, client), "manage")
-        }
+        Check::Group(action, group) => (Target::new(EntityType::Groups, group), action.scope()),
+        Check::Client(ClientAction::View, client) => (Target::new(EntityType::Clients, client), "view"),
+        Check::Client(_, client) => (Target::new(EntityType::Clients, client), "manage"),
         Check::Organization(OrganizationAction::View, id) => {
-            (Permission::ViewOrganizations, Target::new(EntityType::Organizations, id), "view")
+            (Target::new(EntityType::Organizations, id), "view")
         }
-        Check::Organization(OrganizationAction::Manage, id) => {
-            (Permission::ManageOrganizations, Target::new(EntityType::Organizations, id), "manage")
-        }
+        Check::Organization(_, id) => (Target::new(EntityType::Organizations, id), "manage"),
         Check::Role(action, role) => return allows_role(grants, realm, roles, action, role),
     };
-    by_role.allows(roles) || grants_scope(grants, realm, target, scope)
+    roles_suffice(roles, check) || grants_scope(grants, realm, target, scope)
 }
 
 fn allows_role(
