@@ -128,7 +128,8 @@ pub async fn replace_tokens(tx: &Tx, key: &Key, old: &str, new: &str) -> Result<
 /// [`Error::Unavailable`].
 pub async fn named(
     on: &impl Source,
-    (realm, alias): (&RealmId, &str),
+    realm: &RealmId,
+    alias: &str,
     selector: Selector<'_>,
     after: &str,
 ) -> Result<Vec<Key>, Error> {

@@ -76,12 +76,12 @@ impl Evaluator<'_> {
             Rule::Group { groups, groups_claim } => self.groups(groups, groups_claim.as_deref()),
             Rule::Time(rule) => time::verdict(rule, requester),
             Rule::Regex { target_claim, pattern, target_context_attributes } => {
-                let attributes = if *target_context_attributes {
+                let (attributes, is_partial) = if *target_context_attributes {
                     (&requester.context, requester.has_partial_context)
                 } else {
                     (&requester.claims, requester.has_partial_claims)
                 };
-                self.regex(&policy.id, pattern, attributes, target_claim)
+                self.regex(&policy.id, pattern, attributes, is_partial, target_claim)
             }
             Rule::Js { code } if script::only_grants(code) => {
                 Verdict::grant("The script is Keycloak's default, which always grants.")
@@ -127,7 +127,8 @@ impl Evaluator<'_> {
         &mut self,
         id: &PolicyId,
         text: &str,
-        (attributes, is_partial): (&MultiAttributes, bool),
+        attributes: &MultiAttributes,
+        is_partial: bool,
         claim: &str,
     ) -> Verdict {
         let budget = &mut self.budget;

@@ -13,7 +13,7 @@ use keyraft_authz::PolicySet;
 use keyraft_model::{EntityKind, Operation, ResourceType, authorization::ResourceServer};
 
 pub use self::{
-    evaluation::{Evaluation, EvaluationInput, PolicyVerdict, TrialSubject, Verdict},
+    evaluation::{Evaluation, EvaluationInput, PolicyVerdict, TrialRequester, TrialSubject, Verdict},
     policies::{POLICY_PROVIDERS, PolicyProvider, PolicyRelations, PolicyView},
     resources::ResourceRelations,
     scopes::ScopeRelations,

@@ -58,7 +58,7 @@ impl Administration<'_> {
         let chosen: Vec<_> = sessions.iter().map(|session| (session.sid.clone(), session.kind)).collect();
         let mut ended = Vec::new();
         if let Some(issuer) = &actor.request().issuer {
-            ended = end_several(self, (realm, issuer), &chosen).await?;
+            ended = end_several(self, realm, issuer, &chosen).await?;
         } else {
             for (sid, kind) in &chosen {
                 ended.extend(self.sessions.end(sid, *kind).await?);

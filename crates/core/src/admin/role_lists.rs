@@ -106,7 +106,7 @@ impl Administration<'_> {
         self.require_manage_holder(actor, realm, list.holder).await?;
         let (roles, audit) = list.prepare(actor, realm, Operation::Create, roles)?;
         Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
-        self.change_directory_roles(actor, realm, (list.holder, &roles), Edit::Add).await?;
+        self.change_directory_roles(actor, realm, list.holder, &roles, Edit::Add).await?;
         let (of, roles) = (&realm.id, &roles);
         self.write_audited(&audit, async |tx| role_lists::add(&tx, of, list.holder, roles).await).await
     }
@@ -198,7 +198,7 @@ impl Administration<'_> {
         holder: RolesOf<'_>,
         roles: &[RoleId],
     ) -> Result<(), Error> {
-        self.change_directory_roles(actor, realm, (holder, roles), Edit::Remove).await?;
+        self.change_directory_roles(actor, realm, holder, roles, Edit::Remove).await?;
         let of = &realm.id;
         self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
     }

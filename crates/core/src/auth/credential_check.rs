@@ -28,6 +28,15 @@ pub const MAX_PASSWORD: usize = 1024;
 /// Time for which the Raft log also marks a used HOTP counter value, in case the database loses its last writes.
 const HOTP_MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(3600);
 
+/// An OTP as a user entered it.
+#[derive(Clone, Copy)]
+pub struct OtpInput<'a> {
+    /// The id of the credential that the user chose, if any.
+    pub chosen: Option<&'a str>,
+    /// The OTP.
+    pub code: &'a str,
+}
+
 /// The result of checking a credential.
 #[derive(Debug)]
 pub enum CredentialCheck {
@@ -131,18 +140,18 @@ impl Core {
         &self,
         realm: &RealmView,
         user: &UserRecord,
-        (chosen, code): (Option<&str>, &str),
+        otp: OtpInput<'_>,
         ip: &str,
         mut before: SuccessfulAttempt,
     ) -> Result<CredentialCheck, Error> {
         let limited = match self.begin_limited_login(realm, ip, None).await {
-            Ok(limited) => limited.filter(|_| is_guess(code)),
+            Ok(limited) => limited.filter(|_| is_guess(otp.code)),
             Err(error) => {
                 before.settle(&self.sessions).await?;
                 return Err(error);
             }
         };
-        let result = self.verify_otp(realm, user, (chosen, code), ip, before).await?;
+        let result = self.verify_otp(realm, user, otp, ip, before).await?;
         self.end_limited_login(limited, result).await
     }
 
@@ -170,7 +179,7 @@ impl Core {
         &self,
         realm: &RealmView,
         user: &UserRecord,
-        (chosen, code): (Option<&str>, &str),
+        otp: OtpInput<'_>,
         ip: &str,
         before: SuccessfulAttempt,
     ) -> Result<CredentialCheck, Error> {
@@ -178,7 +187,7 @@ impl Core {
             Admission::Allowed(reservation) => reservation,
             Admission::Locked => return Ok(CredentialCheck::Locked),
         };
-        let result = self.match_otp(realm, user, chosen, code).await;
+        let result = self.match_otp(realm, user, otp.chosen, otp.code).await;
         let outcome = match result {
             Ok(Some(right)) => return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, ..right })),
             Ok(None) => AttemptOutcome::Failure { secondary: true },

@@ -17,7 +17,9 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn may_disclose_named_user(
         &self,
-        (realm, client, user): (&Arc<RealmView>, &Arc<ClientView>, &UserRecord),
+        realm: &Arc<RealmView>,
+        client: &Arc<ClientView>,
+        user: &UserRecord,
         parameter: &ScopeParameter,
         named: &UserRecord,
     ) -> Result<bool, Error> {

@@ -190,7 +190,8 @@ impl Core {
         &self,
         caller: &Caller,
         set: &PolicySet,
-        (ticket, resource): (&Ticket, &Resource),
+        ticket: &Ticket,
+        resource: &Resource,
         with_names: bool,
     ) -> Result<Value, Error> {
         let mut output = representation(caller, resource, ticket);

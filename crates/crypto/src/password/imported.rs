@@ -76,8 +76,8 @@ fn bcrypt(cost: &str, rest: &str) -> Option<Hash> {
 fn plain_scrypt(credential: &CredentialData, salt: Option<&str>, value: &str) -> Result<Hash, Error> {
     let number = |name: &str| credential.additional_parameters.as_ref()?.get(name)?.first()?.parse().ok();
     let costs = || Some((number("N")?, number("r")?, number("p")?));
-    let costs = costs().ok_or(Error::HashMalformed("N, r or p"))?;
-    scrypt(costs, salt.unwrap_or_default(), value).ok_or(Error::HashMalformed("value or salt"))
+    let (n, r, p) = costs().ok_or(Error::HashMalformed("N, r or p"))?;
+    scrypt(n, r, p, salt.unwrap_or_default(), value).ok_or(Error::HashMalformed("value or salt"))
 }
 
 /// Reads `ln=14,r=8,p=1`. Some libraries write `n=16384` instead of the logarithm.
@@ -86,16 +86,16 @@ fn phc_scrypt(costs: &str, salt: &str, value: &str) -> Option<Hash> {
         Some(log) => 1_u32.checked_shl(log)?,
         None => phc_number(costs, "n")?,
     };
-    scrypt((cost, phc_number(costs, "r")?, phc_number(costs, "p")?), salt, value)
+    scrypt(cost, phc_number(costs, "r")?, phc_number(costs, "p")?, salt, value)
 }
 
 /// Reads the format of the Java library `com.lambdaworks:scrypt`: log₂ N, r and p are packed into one hexadecimal number.
 fn packed_scrypt(costs: &str, salt: &str, value: &str) -> Option<Hash> {
     let packed = u32::from_str_radix(costs, 16).ok()?;
-    scrypt((1_u32.checked_shl(packed >> 16)?, (packed >> 8) & 0xff, packed & 0xff), salt, value)
+    scrypt(1_u32.checked_shl(packed >> 16)?, (packed >> 8) & 0xff, packed & 0xff, salt, value)
 }
 
-fn scrypt((cost, block_size, parallelism): (u32, u32, u32), salt: &str, value: &str) -> Option<Hash> {
+fn scrypt(cost: u32, block_size: u32, parallelism: u32, salt: &str, value: &str) -> Option<Hash> {
     let (salt, value) = (encoding::from_base64(salt)?, encoding::from_base64(value)?);
     let parameters = HashParameters::Scrypt { cost, block_size, parallelism, hash_length: value.len() };
     Some(Hash::from_parts(parameters, salt, value))

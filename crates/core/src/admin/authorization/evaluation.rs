@@ -77,6 +77,17 @@ pub struct TrialSubject {
     pub client: Arc<ClientView>,
 }
 
+/// The requester that an evaluation simulates.
+#[derive(Debug)]
+pub struct TrialRequester<'a> {
+    /// The user.
+    pub user: &'a UserRecord,
+    /// The claims of the user's example token.
+    pub claims: JsonObject,
+    /// The context of the request.
+    pub origin: &'a Origin,
+}
+
 /// The result of a trial evaluation.
 #[derive(Clone, Debug)]
 pub struct Evaluation {
@@ -245,8 +256,9 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &ClientView,
         input: &EvaluationInput,
-        (user, mut claims, origin): (&UserRecord, JsonObject, &Origin),
+        requester: TrialRequester<'_>,
     ) -> Result<Evaluation, Error> {
+        let TrialRequester { user, mut claims, origin } = requester;
         let set = self.view_resource_server(actor, realm, client).await?;
         let entries = input.resources.as_deref().unwrap_or_default();
         if entries.len() > MAX_RESOURCES {

@@ -17,10 +17,12 @@ use crate::{Core, Error, RealmView, identity::actor::Actor};
 /// [`Error::Unavailable`].
 pub async fn end(
     core: &Core,
-    realm: (&RealmView, &str),
-    session: (&str, Kind),
+    realm: &RealmView,
+    issuer: &str,
+    sid: &str,
+    kind: Kind,
 ) -> Result<Vec<UserSession>, Error> {
-    end_except(core, realm, session, Informed::default()).await
+    end_except(core, realm, issuer, sid, kind, Informed::default()).await
 }
 
 /// Like [`end`], without notifying the clients that are informed in another way.
@@ -29,8 +31,10 @@ pub async fn end(
 /// [`Error::Unavailable`].
 pub async fn end_except(
     core: &Core,
-    (realm, issuer): (&RealmView, &str),
-    (sid, kind): (&str, Kind),
+    realm: &RealmView,
+    issuer: &str,
+    sid: &str,
+    kind: Kind,
     informed: Informed<'_>,
 ) -> Result<Vec<UserSession>, Error> {
     let view = core.sessions.view_of(sid, kind).await?;
@@ -59,7 +63,8 @@ pub async fn end_except(
 /// [`Error::Unavailable`].
 pub async fn end_several(
     core: &Core,
-    (realm, issuer): (&RealmView, &str),
+    realm: &RealmView,
+    issuer: &str,
     which: &[(String, Kind)],
 ) -> Result<Vec<UserSession>, Error> {
     let (mut clients, mut sessions) = (BTreeSet::new(), Vec::new());
@@ -155,7 +160,7 @@ impl Core {
         kind: Kind,
     ) -> Result<Vec<UserSession>, Error> {
         match &actor.request().issuer {
-            Some(issuer) => end(self, (realm, issuer), (sid, kind)).await,
+            Some(issuer) => end(self, realm, issuer, sid, kind).await,
             None => self.sessions.end(sid, kind).await,
         }
     }

@@ -94,7 +94,7 @@ impl Core {
         if !self.sessions.take_once(key, lifespan).await? {
             return Err(UpstreamLogoutError::Replayed);
         }
-        Ok(logout::end_several(self, (realm, issuer), &named).await?)
+        Ok(logout::end_several(self, realm, issuer, &named).await?)
     }
 
     async fn sessions_named_by(
@@ -121,7 +121,7 @@ impl Core {
     ) -> Result<Vec<(String, Kind)>, Error> {
         let (mut named, mut after) = (Vec::new(), String::new());
         loop {
-            let mut keys = broker_sessions::named(&self.store, (&realm.id, alias), selector, &after).await?;
+            let mut keys = broker_sessions::named(&self.store, &realm.id, alias, selector, &after).await?;
             named.extend(self.active_among(realm, &keys, kinds).await?);
             let is_full = keys.len() == usize::from(broker_sessions::PAGE);
             match keys.pop() {

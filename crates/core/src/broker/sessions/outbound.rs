@@ -46,7 +46,8 @@ impl Core {
     /// `logout_response` below `issuer`.
     pub async fn continue_logout_upstream(
         &self,
-        (realm, issuer): (&RealmView, &str),
+        realm: &RealmView,
+        issuer: &str,
         session: &UserSession,
         initiating: Option<&str>,
         state: &str,

@@ -194,8 +194,8 @@ impl Core {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let Some(provider) = link(user) else { return Ok(()) };
-            let default_role = (RolesOf::User(&user.id), std::slice::from_ref(&realm.default_role));
-            if let Err(error) = self.change_directory_roles(actor, realm, default_role, Edit::Add).await {
+            let (holder, roles) = (RolesOf::User(&user.id), std::slice::from_ref(&realm.default_role));
+            if let Err(error) = self.change_directory_roles(actor, realm, holder, roles, Edit::Add).await {
                 log_failure(realm, provider, &error);
             }
             let record = UserRecord { user: user.clone(), ..UserRecord::default() };
@@ -248,7 +248,8 @@ impl Core {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        (holder, roles): (RolesOf<'_>, &[RoleId]),
+        holder: RolesOf<'_>,
+        roles: &[RoleId],
         edit: Edit,
     ) -> Result<(), Error> {
         let RolesOf::User(id) = holder else { return Ok(()) };

@@ -85,8 +85,7 @@ pub(super) fn realm(
     for group in take_strings(&mut representation, "defaultGroups", "$")? {
         default_groups.push(names.group(&group, "$.defaultGroups")?);
     }
-    let joins = (&default_role, default_groups.as_slice());
-    users::add_service_accounts(&mut data.users, &data.clients, &names, joins, now);
+    users::add_service_accounts(&mut data.users, &data.clients, &names, &default_role, &default_groups, now);
     data.parts.realm = settings(representation)?;
     let endpoints = webhooks::attributes::take(&mut data.parts.realm.attributes)?;
     data.parts.components.extend(endpoints.iter().map(Webhook::to_component));

@@ -9,8 +9,12 @@ use super::{
 };
 use crate::{Error, transfer::realm_data::Representation};
 
-/// A role with its client, its composites by name, and its JSON path.
-type PendingRole = (Role, Option<String>, Representation, String);
+/// A role with its composites by name, and its JSON path.
+struct PendingRole {
+    role: Role,
+    composites: Representation,
+    path: String,
+}
 
 /// The derived fields of a role's representation.
 const DERIVED: [&str; 4] = ["composite", "clientRole", "containerId", "client"];
@@ -42,13 +46,14 @@ fn role(value: Value, client: Option<String>, path: String, names: &mut Names) -
     coerce_to_lists(&mut representation, "attributes");
     let mut role: Role = entity(representation, &path)?;
     role.client = client.as_deref().map(|client| names.client(client, &path)).transpose()?;
-    if names.roles.insert((client.clone(), name.clone()), role.id.clone()).is_some() {
+    if names.roles.insert((client, name.clone()), role.id.clone()).is_some() {
         return Err(invalid_at(&path, &format!("the role {name:?} stands here twice")));
     }
-    Ok((role, client, composites, path))
+    Ok(PendingRole { role, composites, path })
 }
 
-fn with_composites((mut role, _, mut composites, path): PendingRole, names: &Names) -> Result<Role, Error> {
+fn with_composites(pending: PendingRole, names: &Names) -> Result<Role, Error> {
+    let PendingRole { mut role, mut composites, path } = pending;
     let path = format!("{path}.composites");
     for name in texts(take_list(&mut composites, "realm", &path)?, &path)? {
         role.composites.push(names.role(None, &name, &path)?);

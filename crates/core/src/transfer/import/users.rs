@@ -104,7 +104,8 @@ pub(super) fn add_service_accounts(
     users: &mut Vec<UserData>,
     clients: &[ClientData],
     names: &Names,
-    (default_role, default_groups): (&RoleId, &[GroupId]),
+    default_role: &RoleId,
+    default_groups: &[GroupId],
     now: UnixMs,
 ) {
     for entry in clients.iter().filter(|entry| entry.client.service_accounts_enabled) {

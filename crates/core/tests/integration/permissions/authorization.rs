@@ -1,7 +1,7 @@
 //! Operations on the resource server of a client.
 
 use keyraft_core::{
-    admin::authorization::{EvaluationInput, PolicyView},
+    admin::authorization::{EvaluationInput, PolicyView, TrialRequester},
     authorization::{
         representation::{
             PolicyInput, PolicyQuery, ResourceInput, ResourceQuery, ResourceServerInput, ScopeInput,
@@ -54,6 +54,6 @@ async fn resource_server_operations_are_denied_without_permission() {
         write update_authz_policy(realm, api, &policy, &PolicyInput::default());
         write delete_authz_policy(realm, api, &policy);
         read trial_subject(realm, api, &trial);
-        read evaluate_authorization(realm, api, &trial, (&*alice, JsonObject::new(), &origin));
+        read evaluate_authorization(realm, api, &trial, TrialRequester { user: &alice, claims: JsonObject::new(), origin: &origin });
     }
 }

@@ -26,7 +26,9 @@ impl Fill {
     async fn current<T: DeserializeOwned>(
         &self,
         key: &Key<'_>,
-        (kind, realm, entity): (Kind, &RealmId, &str),
+        kind: Kind,
+        realm: &RealmId,
+        entity: &str,
         ver: Option<i64>,
     ) -> Option<T> {
         let copy: Stamped<T> = self.core.disk_cache.find(key).await?;
@@ -38,7 +40,7 @@ impl Fill {
 
     /// Whether a realm's files are current. Only the small one is read, which is written after the large one.
     pub(super) async fn has_realm(&self, id: &RealmId, ver: Option<i64>) -> bool {
-        match self.current::<String>(&Key::RealmId(id.as_str()), (Kind::Realm, id, id.as_str()), ver).await {
+        match self.current::<String>(&Key::RealmId(id.as_str()), Kind::Realm, id, id.as_str(), ver).await {
             Some(name) => self.core.disk_cache.has(Area::Realms, &Key::Realm(&name)).await,
             None => false,
         }
@@ -96,7 +98,7 @@ impl Fill {
             exists(&by_name);
             let is_current = core.disk_cache.has(Area::Realms, &by_name).await
                 && self
-                    .current::<IgnoredAny>(&by_id, (Kind::Client, realm, id), Some(found.ver))
+                    .current::<IgnoredAny>(&by_id, Kind::Client, realm, id, Some(found.ver))
                     .await
                     .is_some();
             if !is_current {
@@ -127,7 +129,7 @@ impl Fill {
 
     async fn has_user(&self, realm: &RealmId, id: &UserId, ver: Option<i64>) -> bool {
         let key = Key::User(realm.as_str(), id.as_str());
-        let found = self.current::<UserRecord>(&key, (Kind::User, realm, id.as_str()), ver).await;
+        let found = self.current::<UserRecord>(&key, Kind::User, realm, id.as_str(), ver).await;
         found.is_some_and(|record| record.credentials.is_some())
     }
 

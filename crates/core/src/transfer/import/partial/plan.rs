@@ -23,6 +23,7 @@ impl Transfer<'_> {
         client_id_of: &[(String, ClientUuid)],
     ) -> Result<Plan, Error> {
         let mut plan = Plan::default();
+        let mut planner = Planner { if_exists, skipped: Vec::new() };
         let client = |name: &str| client_id_of.iter().find(|(other, _)| other == name).map(|(_, id)| id);
         for input in objects(input, "clients") {
             let name = needed(input, "clientId")?;
@@ -31,17 +32,14 @@ impl Transfer<'_> {
                 continue;
             }
             let message = || format!("Client id '{name}' already exists");
-            let planned = plan_one(&mut plan.skipped, input, (found, if_exists), "CLIENT", name, message)?;
-            plan.clients.extend(planned);
+            plan.clients.extend(planner.plan(input, found, "CLIENT", name, message)?);
         }
         let lists = input.get("roles").and_then(Value::as_object).cloned().unwrap_or_default();
         for input in objects(&lists, "realm") {
             let name = needed(input, "name")?;
             let found = view.roles.find_by_name(None, name).map(|role| &role.id);
             let message = || format!("Realm role '{name}' already exists.");
-            let planned =
-                plan_one(&mut plan.skipped, input, (found, if_exists), "REALM_ROLE", name, message)?;
-            plan.realm_roles.extend(planned);
+            plan.realm_roles.extend(planner.plan(input, found, "REALM_ROLE", name, message)?);
         }
         for (of, _) in lists.get("client").and_then(Value::as_object).into_iter().flatten() {
             let own = lists.get("client").and_then(Value::as_object).cloned().unwrap_or_default();
@@ -57,16 +55,9 @@ impl Transfer<'_> {
                 let message = || format!("Client role '{name}' for client '{of}' already exists.");
                 let called = format!("{of}-->{name}");
                 let found_id = found.map(|role| &role.id);
-                let before = plan.skipped.len();
-                let planned = plan_one(
-                    &mut plan.skipped,
-                    input,
-                    (found_id, if_exists),
-                    "CLIENT_ROLE",
-                    &called,
-                    message,
-                )?;
-                if let (Some(skipped), Some(owner)) = (plan.skipped.get_mut(before), owner) {
+                let before = planner.skipped.len();
+                let planned = planner.plan(input, found_id, "CLIENT_ROLE", &called, message)?;
+                if let (Some(skipped), Some(owner)) = (planner.skipped.get_mut(before), owner) {
                     skipped.id = owner.to_string();
                 }
                 plan.client_roles.extend(planned.map(|planned| (of.clone(), planned)));
@@ -76,15 +67,8 @@ impl Transfer<'_> {
             let name = needed(input, "alias")?;
             let found = identity_providers::find(&view.settings, name);
             let message = || format!("Identity Provider '{name}' already exists.");
-            let planned = plan_one(
-                &mut plan.skipped,
-                input,
-                (found.as_ref().map(|_| &()), if_exists),
-                "IDP",
-                name,
-                message,
-            )?;
-            name_skipped(&mut plan.skipped, planned.is_none(), found.and_then(|found| found.internal_id));
+            let planned = planner.plan(input, found.as_ref().map(|_| &()), "IDP", name, message)?;
+            name_skipped(&mut planner.skipped, planned.is_none(), found.and_then(|found| found.internal_id));
             plan.identity_providers.extend(planned);
         }
         for input in objects(input, "identityProviderMappers") {
@@ -92,9 +76,8 @@ impl Transfer<'_> {
             let found = mappers_of(&view.settings, alias).find(|other| other.name.as_deref() == Some(name));
             let message = || format!("Identity Provider Mapper'{name}' already exists.");
             let is_there = found.as_ref().map(|_| &());
-            let planned =
-                plan_one(&mut plan.skipped, input, (is_there, if_exists), "IDP_MAPPER", name, message)?;
-            name_skipped(&mut plan.skipped, planned.is_none(), found.map(|found| found.id));
+            let planned = planner.plan(input, is_there, "IDP_MAPPER", name, message)?;
+            name_skipped(&mut planner.skipped, planned.is_none(), found.map(|found| found.id));
             plan.idp_mappers.extend(planned);
         }
         for input in objects(input, "groups") {
@@ -104,18 +87,15 @@ impl Transfer<'_> {
             }
             let found = view.groups.find_by_path(path).map(|group| &group.id);
             let message = || format!("Group '{path}' already exists");
-            let planned = plan_one(&mut plan.skipped, input, (found, if_exists), "GROUP", name, message)?;
-            plan.groups.extend(planned);
+            plan.groups.extend(planner.plan(input, found, "GROUP", name, message)?);
         }
         for input in objects(input, "users") {
             let name = needed(input, "username")?;
             let found = self.existing_user(view, input, name).await?;
             let message = || format!("User with user name {name} already exists.");
-            let planned =
-                plan_one(&mut plan.skipped, input, (found.as_ref(), if_exists), "USER", name, message)?;
-            plan.users.extend(planned);
+            plan.users.extend(planner.plan(input, found.as_ref(), "USER", name, message)?);
         }
-        Ok(plan)
+        Ok(Plan { skipped: planner.skipped, ..plan })
     }
 
     /// Finds the user with that username, or with that email address if addresses are unique.
@@ -144,22 +124,30 @@ fn needed<'a>(input: &'a JsonObject, name: &str) -> Result<&'a str, Error> {
     text.ok_or_else(|| invalid(name, format!("an imported thing has no {name}")))
 }
 
-fn plan_one<I: Clone + AsId>(
-    skipped: &mut Vec<ImportResult>,
-    input: &JsonObject,
-    (found, if_exists): (Option<&I>, IfExists),
-    kind: &'static str,
-    name: &str,
-    message: impl FnOnce() -> String,
-) -> Result<Option<Planned<I>>, Error> {
-    match (found, if_exists) {
-        (Some(_), IfExists::Fail) => Err(conflict(message())),
-        (Some(found), IfExists::Skip) => {
-            let (name, id) = (name.to_owned(), found.as_id());
-            skipped.push(ImportResult { action: Action::Skipped, kind, name, id, input: input.clone() });
-            Ok(None)
+/// Applies [`IfExists`] to each entity, and collects the skipped ones.
+struct Planner {
+    if_exists: IfExists,
+    skipped: Vec<ImportResult>,
+}
+
+impl Planner {
+    fn plan<I: Clone + AsId>(
+        &mut self,
+        input: &JsonObject,
+        found: Option<&I>,
+        kind: &'static str,
+        name: &str,
+        message: impl FnOnce() -> String,
+    ) -> Result<Option<Planned<I>>, Error> {
+        match (found, self.if_exists) {
+            (Some(_), IfExists::Fail) => Err(conflict(message())),
+            (Some(found), IfExists::Skip) => {
+                let (name, id, input) = (name.to_owned(), found.as_id(), input.clone());
+                self.skipped.push(ImportResult { action: Action::Skipped, kind, name, id, input });
+                Ok(None)
+            }
+            (found, _) => Ok(Some(Planned { input: input.clone(), replaces: found.cloned() })),
         }
-        (found, _) => Ok(Some(Planned { input: input.clone(), replaces: found.cloned() })),
     }
 }
 

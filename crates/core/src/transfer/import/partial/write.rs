@@ -90,9 +90,8 @@ pub(super) fn build(
         crate::admin::clients::check(&entry.client)?;
     }
     let mut people = users::build(&mut input, &mut names, now)?;
-    let joins = (&view.default_role, view.default_groups.as_slice());
     let given_users = people.len();
-    users::add_service_accounts(&mut people, &clients, &names, joins, now);
+    users::add_service_accounts(&mut people, &clients, &names, &view.default_role, &view.default_groups, now);
     if let Some(scope) = names.scopes.get("service_account") {
         for client in clients.iter_mut().map(|entry| &mut entry.client) {
             let is_own =

@@ -93,7 +93,8 @@ fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<St
 /// Users who are linked to a federation provider, by what happens when they sign in.
 pub(super) fn linked_users(
     data: &RealmData,
-    (linked, with_password): (&Samples, &Samples),
+    linked: &Samples,
+    with_password: &Samples,
     unbuilt: &mut Vec<String>,
     ignored: &mut Vec<String>,
 ) {

@@ -95,8 +95,14 @@ impl Tally {
 
     /// Reports the users who are linked to a federation provider.
     pub(super) fn report_linked(&self, data: &RealmData, report: &mut Report) {
-        let users = (&self.linked, &self.linked_with_password);
-        integrations::linked_users(data, users, &mut report.unbuilt, &mut report.ignored);
+        let Self { linked, linked_with_password, .. } = self;
+        integrations::linked_users(
+            data,
+            linked,
+            linked_with_password,
+            &mut report.unbuilt,
+            &mut report.ignored,
+        );
     }
 
     /// Reports everything else.
