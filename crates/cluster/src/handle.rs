@@ -73,7 +73,8 @@ pub fn slot_of_device_code(code: &str) -> Option<u16> {
 }
 
 /// Generates a random handle for a pushed authorization request.
-pub fn new_request_handle() -> String {
+#[cfg(test)]
+pub(crate) fn new_request_handle() -> String {
     in_slot(rand::rng().random_range(0..SLOTS))
 }
 

@@ -119,7 +119,7 @@ pub enum Polled {
 pub struct PushRequest {
     /// The realm.
     pub realm: RealmId,
-    /// The handle in its `request_uri`, made by [`crate::handle::new_request_handle`].
+    /// The handle in its `request_uri`.
     pub handle: String,
     /// The client.
     pub client: ClientUuid,

@@ -66,7 +66,7 @@ pub(crate) fn next(input: &BootstrapInput<'_>) -> Step {
         if row.cluster != input.cluster {
             let (theirs, ours) = (&row.cluster, input.cluster);
             return Step::Refuse(format!(
-                "this database is of the cluster {theirs:?}, and this node of {ours:?}"
+                "this database belongs to the cluster {theirs:?}, and this node to {ours:?}"
             ));
         }
         let mine = hex(&input.me.incarnation);

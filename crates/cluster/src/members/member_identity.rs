@@ -66,7 +66,7 @@ impl Members {
         if member_identity.cluster != self.cluster {
             let (theirs, ours) = (&member_identity.cluster, &self.cluster);
             return Err(Error::Fenced(format!(
-                "the data folder is of the cluster {theirs:?}, and this node of {ours:?}"
+                "the data folder belongs to the cluster {theirs:?}, and this node to {ours:?}"
             )));
         }
         let Some(registry) = &self.founding.registry else { return Ok(()) };
@@ -321,7 +321,7 @@ fn met(hello: Hello) -> DiscoveredNode {
 }
 
 fn other_cluster(row: &ClusterRow, ours: &str) -> String {
-    format!("this database is of the cluster {:?}, and this node of {ours:?}", row.cluster)
+    format!("this database belongs to the cluster {:?}, and this node to {ours:?}", row.cluster)
 }
 
 /// Sends a request to one node.

@@ -32,7 +32,7 @@ pub trait Registry: fmt::Debug + Send + Sync + 'static {
 #[derive(Debug, thiserror::Error)]
 pub enum RegistryError {
     /// The database is unavailable.
-    #[error("the database is away")]
+    #[error("the database is unavailable")]
     Unavailable(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// Its row cannot be read by this version.
     #[error("the cluster's row cannot be read: {0}")]

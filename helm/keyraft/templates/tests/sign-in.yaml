@@ -1,4 +1,4 @@
-{{- /* Signs the first administrator in through the service and reads a realm with his token; changes nothing. */ -}}
+{{- /* Signs the first administrator in through the service and reads a realm with their token; changes nothing. */ -}}
 {{- $admin := .Values.bootstrapAdmin -}}
 {{- if $admin.password.existingSecret -}}
 {{- $settings := include "keyraft.settings" . | fromJson -}}

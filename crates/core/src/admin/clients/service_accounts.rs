@@ -1,6 +1,6 @@
 //! Keeps a client's service account in step with the client.
 //!
-//! Whoever has the client's credentials acts as its service account, so the account may not get a fine-grained admin
+//! A holder of the client's credentials acts as its service account, so the account may not get a fine-grained admin
 //! permission that the caller lacks.
 
 use keyraft_model::{Client, EntityKind, UnixMs};
