@@ -21,7 +21,7 @@ pub(crate) async fn types(cx: Context) -> Result<Reply, Error> {
         let of_type = json!({
             "id": id,
             "name": mapper.name,
-            "category": mapper.detail,
+            "category": mapper.category,
             "helpText": "",
             "properties": properties,
         });

@@ -4,18 +4,18 @@
 
 mod attributes;
 mod claims;
+mod grants;
+mod notes;
 mod settings;
 mod template;
+mod user;
 
 use keyraft_federation::identity::{BrokeredIdentity, Claims};
-use keyraft_model::{
-    IdentityProvider, IdentityProviderMapper, Realm, User, text,
-    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
-};
+use keyraft_model::{IdentityProvider, IdentityProviderMapper, Realm, User, text};
 use keyraft_wire::saml::assertion::Attribute;
 
-use self::settings::{Condition, Effect, Mapper, Source, Target};
-pub(super) use self::settings::{Granted, SyncMode};
+pub(super) use self::{grants::Granted, settings::SyncMode};
+use self::{settings::Mapper, user::Target};
 use crate::{Error, RealmView, representation::merge::invalid};
 
 /// The maximum number of notes that mappers add to a session.
@@ -23,171 +23,71 @@ const MAX_NOTES: usize = 32;
 /// The maximum length of such a note's name and value together, in bytes.
 const MAX_NOTE: usize = 1024;
 
+/// The implementation of a mapper type. `settings` registers it.
+trait Rule: Send + Sync {
+    /// The name that it gives for `target`, which is empty if a claim is missing.
+    fn name(&self, _target: Target, _: &Claims) -> Option<String> {
+        None
+    }
+
+    /// Changes the user that a first login proposes.
+    fn import(&self, _: &Claims, _: &mut User) {}
+
+    /// Changes the user at a later login.
+    fn update(&self, _: SyncMode, _: &Realm, _: &Claims, _: &mut User) {}
+
+    /// The role or group to add (`true`) or remove (`false`).
+    fn grant(&self, _: SyncMode, _: &Claims, _is_new: bool) -> Option<(&Granted, bool)> {
+        None
+    }
+
+    /// The notes for the user session.
+    fn notes(&self, _: &Claims) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
+    /// Whether this value of a SAML attribute may change the result. The others are dropped before it runs.
+    fn reads(&self, _: &Attribute, _value: &str) -> bool {
+        false
+    }
+}
+
 /// The mappers of one provider.
-#[derive(Debug)]
-pub(super) struct Mappers<'a> {
-    provider: &'a IdentityProvider,
+pub(super) struct Mappers {
     pub(super) mode: SyncMode,
     all: Vec<Mapper>,
 }
 
-impl<'a> Mappers<'a> {
-    pub(super) fn of(realm: &Realm, provider: &'a IdentityProvider) -> Result<Self, Error> {
+impl Mappers {
+    pub(super) fn of(realm: &Realm, provider: &IdentityProvider) -> Result<Self, Error> {
         Self::read(realm, provider).map_err(|rule| invalid("mapper", rule))
     }
 
-    fn read(realm: &Realm, provider: &'a IdentityProvider) -> Result<Self, String> {
+    fn read(realm: &Realm, provider: &IdentityProvider) -> Result<Self, String> {
         let all = mappers_of(realm, &provider.alias).map(|mapper| {
             Mapper::read(provider, &mapper)
                 .map_err(|why| format!("mapper {:?} cannot run: {why}", mapper.name.unwrap_or_default()))
         });
-        Ok(Self { provider, mode: SyncMode::of(provider)?, all: all.collect::<Result<_, _>>()? })
+        Ok(Self { mode: SyncMode::of(provider)?, all: all.collect::<Result<_, _>>()? })
     }
 
     /// Returns the name from the last template for `target`; `None` without one, and empty if it lacks a claim.
     fn name(&self, target: Target, claims: &Claims) -> Option<String> {
-        self.all.iter().rev().find_map(|mapper| match &mapper.effect {
-            Effect::Username { template, target: own } if *own == target => {
-                Some(template::expand(template, &self.provider.alias, claims).unwrap_or_default())
-            }
-            _ => None,
-        })
+        self.all.iter().rev().find_map(|mapper| mapper.rule.name(target, claims))
     }
 
-    /// Sets the mapped attributes that a first login has values for.
     fn import_attributes(&self, claims: &Claims, user: &mut User) {
-        for mapper in &self.all {
-            if let Effect::Attribute { name, source, .. } = &mapper.effect {
-                let values = source.values(claims);
-                if !values.is_empty() {
-                    set(user, name, values);
-                }
-            }
-        }
+        self.all.iter().for_each(|mapper| mapper.rule.import(claims, user));
     }
 
     /// Updates the fields and attributes of a user at a later login.
     pub(super) fn update(&self, realm: &Realm, claims: &Claims, user: &mut User) {
-        for Mapper { mode, effect } in &self.all {
-            match (effect, mode) {
-                (_, SyncMode::Import)
-                | (Effect::Attribute { source: Source::Profile(_), .. }, SyncMode::Legacy) => {}
-                (Effect::Attribute { name, source, clears }, _) => {
-                    let values = source.values(claims);
-                    let may_clear =
-                        !matches!(source, Source::XPath(..)) && (*clears || field(user, name).is_none());
-                    if !values.is_empty() || may_clear {
-                        set(user, name, values);
-                    }
-                }
-                (Effect::Username { template, target: Target::Local }, SyncMode::Force)
-                    if !realm.registration_email_as_username =>
-                {
-                    let name = template::expand(template, &self.provider.alias, claims);
-                    set(user, USERNAME, name.into_iter().collect());
-                }
-                _ => {}
-            }
-        }
+        self.all.iter().for_each(|mapper| mapper.rule.update(mapper.mode, realm, claims, user));
     }
 
     /// Lists the roles and groups to add (`true`) or remove (`false`). The caller lets an addition win.
     pub(super) fn grants(&self, claims: &Claims, is_new: bool) -> Vec<(&Granted, bool)> {
-        let grants = self.all.iter().filter_map(|Mapper { mode, effect }| {
-            let Effect::Grant { what, condition } = effect else { return None };
-            let holds = condition.holds(claims);
-            let applies = match (mode, what, condition) {
-                _ if is_new => holds,
-                (SyncMode::Force, ..)
-                | (SyncMode::Legacy, _, Condition::Attributes(_))
-                | (SyncMode::Legacy, Granted::Group(_) | Granted::OrganizationGroup(_), _) => true,
-                // Keycloak's legacy role mappers for claims only take away.
-                (SyncMode::Legacy, _, Condition::Claims(_)) => !holds,
-                _ => false,
-            };
-            applies.then_some((what, holds))
-        });
-        grants.collect()
-    }
-}
-
-impl Effect {
-    /// Whether a value of a SAML attribute may change the result.
-    fn reads(&self, attribute: &Attribute, value: &str) -> bool {
-        match self {
-            Self::Attribute { source: Source::Attributes(selector) | Source::XPath(selector, _), .. } => {
-                selector.selects(attribute)
-            }
-            Self::Grant { condition: Condition::Attributes(all), .. } => all
-                .iter()
-                .any(|(selector, expected)| selector.selects(attribute) && expected.accepts_text(value)),
-            Self::Username { template, .. } => attribute
-                .friendly_name
-                .iter()
-                .chain([&attribute.name])
-                .any(|name| template::may_read(template, name)),
-            _ => false,
-        }
-    }
-}
-
-impl Source {
-    fn values(&self, claims: &Claims) -> Vec<String> {
-        match self {
-            Self::Claim(path) => claims::values(claims::find(claims, path)),
-            Self::Profile(path) => claims::values(claims::find_in(&claims.user_info, path)),
-            Self::Fixed(value) => vec![value.clone()],
-            Self::Attributes(selector) => selector.values(claims).cloned().collect(),
-            Self::XPath(selector, xpath) => {
-                selector.values(claims).filter_map(|value| xpath.text_in(value)).collect()
-            }
-        }
-    }
-}
-
-impl Condition {
-    fn holds(&self, claims: &Claims) -> bool {
-        match self {
-            Self::Always => true,
-            Self::Claims(expected) => expected.iter().all(|(path, expected)| {
-                claims::find(claims, path).is_some_and(|claim| expected.accepts(claim))
-            }),
-            Self::Attributes(expected) => expected.iter().all(|(selector, expected)| {
-                selector.values(claims).any(|value| expected.accepts_text(value))
-            }),
-            Self::ExternalRole(name) => {
-                let (access, role) = match name.rsplit_once('.') {
-                    Some((client, role)) => {
-                        (claims.access_token.get("resource_access").map(|all| &all[client]), role)
-                    }
-                    None => (claims.access_token.get("realm_access"), name.as_str()),
-                };
-                let roles = access.and_then(|access| access["roles"].as_array());
-                roles.is_some_and(|roles| roles.iter().any(|held| held == role))
-            }
-        }
-    }
-}
-
-/// Returns the optional field that an attribute name stands for.
-fn field<'a>(user: &'a mut User, name: &str) -> Option<&'a mut Option<String>> {
-    let fields =
-        [(EMAIL, &mut user.email), (FIRST_NAME, &mut user.first_name), (LAST_NAME, &mut user.last_name)];
-    fields.into_iter().find_map(|(own, field)| own.eq_ignore_ascii_case(name).then_some(field))
-}
-
-/// Sets or, without values, removes a field or attribute. The username is never removed.
-fn set(user: &mut User, name: &str, values: Vec<String>) {
-    if let Some(field) = field(user, name) {
-        *field = values.into_iter().next();
-    } else if name.eq_ignore_ascii_case(USERNAME) {
-        if let Some(username) = values.first().map(|value| value.trim()).filter(|value| !value.is_empty()) {
-            user.username = text::lower(username);
-        }
-    } else if values.is_empty() {
-        user.attributes.shift_remove(name);
-    } else if !name.is_empty() {
-        user.attributes.insert(name.to_owned(), values);
+        self.all.iter().filter_map(|mapper| mapper.rule.grant(mapper.mode, claims, is_new)).collect()
     }
 }
 
@@ -235,7 +135,7 @@ pub(super) fn drop_unread_attributes(realm: &Realm, provider: &IdentityProvider,
     let (Ok(mappers), Some(statements)) = (Mappers::read(realm, provider), &mut claims.saml) else { return };
     statements.attributes.retain_mut(|attribute| {
         let mut values = std::mem::take(&mut attribute.values);
-        values.retain(|value| mappers.all.iter().any(|mapper| mapper.effect.reads(attribute, value)));
+        values.retain(|value| mappers.all.iter().any(|mapper| mapper.rule.reads(attribute, value)));
         attribute.values = values;
         !attribute.values.is_empty()
     });
@@ -273,21 +173,9 @@ pub fn session_notes(
     provider: &IdentityProvider,
     identity: &BrokeredIdentity,
 ) -> Vec<(String, String)> {
-    let mut notes = Vec::new();
     // A provider with a defective mapper has signed nobody in.
-    for mapper in Mappers::read(&realm.settings, provider).map(|mappers| mappers.all).unwrap_or_default() {
-        match mapper.effect {
-            Effect::Note { name, value } => notes.push((name, value)),
-            Effect::ClaimNotes(expected) => {
-                notes.extend(expected.into_iter().filter_map(|(path, expected)| {
-                    let claim =
-                        claims::find(&identity.claims, &path).filter(|claim| expected.accepts(claim))?;
-                    Some((path, claim.as_str()?.to_owned()))
-                }));
-            }
-            _ => {}
-        }
-    }
+    let all = Mappers::read(&realm.settings, provider).map(|mappers| mappers.all).unwrap_or_default();
+    let mut notes: Vec<_> = all.iter().flat_map(|mapper| mapper.rule.notes(&identity.claims)).collect();
     notes.retain(|(name, value)| {
         name.len() + value.len() <= MAX_NOTE && !value.contains('\0') && !is_server_note(name)
     });

@@ -279,7 +279,7 @@ impl Core {
 fn update_profile(
     realm: &RealmView,
     provider: &IdentityProvider,
-    mappers: &Mappers<'_>,
+    mappers: &Mappers,
     identity: &BrokeredIdentity,
     user: &mut User,
 ) {

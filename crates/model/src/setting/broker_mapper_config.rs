@@ -16,6 +16,7 @@ pub const CLAIMS: Setting = Setting::text("claims", "Claims").kind(Kind::Map);
 pub const ARE_CLAIM_VALUES_REGEX: Setting<bool> =
     Setting::flag("are.claim.values.regex", "Regex Claim Values");
 pub const GROUP: Setting = Setting::text("group", "Group").kind(Kind::Group);
+pub const GROUP_TYPE: Setting = Setting::text("groupType", "Group Type");
 pub const CLAIM: Setting = Setting::text("claim", "Claim");
 pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim Value");
 pub const USER_ATTRIBUTE: Setting =

@@ -6,80 +6,116 @@ use keyraft_model::{
     settings,
 };
 
-/// A type of mapper. Its detail is the category under which it is listed.
-pub type MapperType = ProviderDescriptor<&'static str>;
+use self::BrokerMapper as M;
+
+/// A type of mapper.
+pub type MapperType = ProviderDescriptor<Detail>;
+
+/// The properties that only identity provider mappers have.
+#[derive(Clone, Copy, Debug)]
+pub struct Detail {
+    /// The implementation.
+    pub kind: BrokerMapper,
+    /// The category under which it is listed.
+    pub category: &'static str,
+}
+
+/// A mapper that `broker::mappers` implements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the registry gives each variant's provider id")]
+pub enum BrokerMapper {
+    AttributeImporter,
+    AttributeToRole,
+    AttributesToGroup,
+    AttributesToRole,
+    ClaimImporter,
+    ClaimToRole,
+    ClaimsToGroup,
+    ClaimsToNotes,
+    ClaimsToRole,
+    ExternalRole,
+    HardcodedAttribute,
+    HardcodedGroup,
+    HardcodedNote,
+    HardcodedRole,
+    ProfileImporter,
+    Username,
+    XPathImporter,
+}
+
+const fn mapper(id: &'static str, kind: BrokerMapper, category: &'static str) -> MapperType {
+    ProviderDescriptor::with(id, Detail { kind, category })
+}
+
+const fn social(id: &'static str) -> MapperType {
+    mapper(id, M::ProfileImporter, "Attribute Importer")
+        .name("Attribute Importer")
+        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE])
+}
+
+/// The types that run, and that the admin API does not offer.
+pub(crate) const UNLISTED: &[MapperType] =
+    &[social("linkedin-user-attribute-mapper"), social("openshift-v4-user-attribute-mapper")];
 
 /// The types, sorted by id.
 pub const BROKER_MAPPERS: &[MapperType] = &[
-    ProviderDescriptor::with("facebook-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
-    ProviderDescriptor::with("github-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
-    ProviderDescriptor::with("google-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
-    ProviderDescriptor::with("hardcoded-attribute-idp-mapper", "Attribute Importer")
+    social("facebook-user-attribute-mapper"),
+    social("github-user-attribute-mapper"),
+    social("google-user-attribute-mapper"),
+    mapper("hardcoded-attribute-idp-mapper", M::HardcodedAttribute, "Attribute Importer")
         .name("Hardcoded Attribute")
         .settings(settings![config::ATTRIBUTE, config::ATTRIBUTE_VALUE]),
-    ProviderDescriptor::with("hardcoded-user-session-attribute-idp-mapper", "Attribute Importer")
+    mapper("hardcoded-user-session-attribute-idp-mapper", M::HardcodedNote, "Attribute Importer")
         .name("Hardcoded User Session Attribute")
         .settings(settings![
             config::ATTRIBUTE.label("User Session Attribute").kind(Kind::String),
             config::ATTRIBUTE_VALUE.label("User Session Attribute Value")
         ]),
-    ProviderDescriptor::with("instagram-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
-    ProviderDescriptor::with("keycloak-oidc-role-to-role-idp-mapper", "Role Importer")
+    social("instagram-user-attribute-mapper"),
+    mapper("keycloak-oidc-role-to-role-idp-mapper", M::ExternalRole, "Role Importer")
         .name("External Role to Role")
         .settings(settings![config::EXTERNAL_ROLE, config::ROLE]),
-    ProviderDescriptor::with("microsoft-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
-    ProviderDescriptor::with("oidc-advanced-group-idp-mapper", "Group Importer")
+    social("microsoft-user-attribute-mapper"),
+    mapper("oidc-advanced-group-idp-mapper", M::ClaimsToGroup, "Group Importer")
         .name("Advanced Claim to Group")
         .settings(settings![config::CLAIMS, config::ARE_CLAIM_VALUES_REGEX, config::GROUP]),
-    ProviderDescriptor::with("oidc-advanced-role-idp-mapper", "Role Importer")
+    mapper("oidc-advanced-role-idp-mapper", M::ClaimsToRole, "Role Importer")
         .name("Advanced Claim to Role")
         .settings(settings![config::CLAIMS, config::ARE_CLAIM_VALUES_REGEX, config::ROLE]),
-    ProviderDescriptor::with("oidc-hardcoded-group-idp-mapper", "Group Importer")
+    mapper("oidc-hardcoded-group-idp-mapper", M::HardcodedGroup, "Group Importer")
         .name("Hardcoded Group")
         .settings(settings![config::GROUP]),
-    ProviderDescriptor::with("oidc-hardcoded-role-idp-mapper", "Role Importer")
+    mapper("oidc-hardcoded-role-idp-mapper", M::HardcodedRole, "Role Importer")
         .name("Hardcoded Role")
         .settings(settings![config::ROLE]),
-    ProviderDescriptor::with("oidc-role-idp-mapper", "Role Importer")
+    mapper("oidc-role-idp-mapper", M::ClaimToRole, "Role Importer")
         .name("Claim to Role")
         .settings(settings![config::CLAIM, config::CLAIM_VALUE, config::ROLE]),
-    ProviderDescriptor::with("oidc-user-attribute-idp-mapper", "Attribute Importer")
+    mapper("oidc-user-attribute-idp-mapper", M::ClaimImporter, "Attribute Importer")
         .name("Attribute Importer")
         .settings(settings![config::CLAIM, config::USER_ATTRIBUTE, config::ALLOW_NULLABLE_PROPERTY]),
-    ProviderDescriptor::with("oidc-user-session-note-idp-mapper", "User Session")
+    mapper("oidc-user-session-note-idp-mapper", M::ClaimsToNotes, "User Session")
         .name("User Session Note Mapper")
         .settings(settings![config::CLAIMS, config::ARE_CLAIM_VALUES_REGEX]),
-    ProviderDescriptor::with("oidc-username-idp-mapper", "Preprocessor")
+    mapper("oidc-username-idp-mapper", M::Username, "Preprocessor")
         .name("Username Template Importer")
         .settings(settings![config::TEMPLATE, config::TARGET]),
-    ProviderDescriptor::with("paypal-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
-    ProviderDescriptor::with("saml-advanced-group-idp-mapper", "Group Importer")
+    social("paypal-user-attribute-mapper"),
+    mapper("saml-advanced-group-idp-mapper", M::AttributesToGroup, "Group Importer")
         .name("Advanced Attribute to Group")
         .settings(settings![config::ATTRIBUTES, config::ARE_ATTRIBUTE_VALUES_REGEX, config::GROUP]),
-    ProviderDescriptor::with("saml-advanced-role-idp-mapper", "Role Importer")
+    mapper("saml-advanced-role-idp-mapper", M::AttributesToRole, "Role Importer")
         .name("Advanced Attribute to Role")
         .settings(settings![config::ATTRIBUTES, config::ARE_ATTRIBUTE_VALUES_REGEX, config::ROLE]),
-    ProviderDescriptor::with("saml-role-idp-mapper", "Role Mapper").name("SAML Attribute to Role").settings(
-        settings![
+    mapper("saml-role-idp-mapper", M::AttributeToRole, "Role Mapper")
+        .name("SAML Attribute to Role")
+        .settings(settings![
             config::ATTRIBUTE_NAME,
             config::ATTRIBUTE_FRIENDLY_NAME,
             config::ATTRIBUTE_VALUE.label("Attribute Value"),
             config::ROLE
-        ],
-    ),
-    ProviderDescriptor::with("saml-user-attribute-idp-mapper", "Attribute Importer")
+        ]),
+    mapper("saml-user-attribute-idp-mapper", M::AttributeImporter, "Attribute Importer")
         .name("Attribute Importer")
         .settings(settings![
             config::ATTRIBUTE_NAME,
@@ -88,10 +124,10 @@ pub const BROKER_MAPPERS: &[MapperType] = &[
             config::USER_ATTRIBUTE,
             config::ALLOW_NULLABLE_PROPERTY
         ]),
-    ProviderDescriptor::with("saml-username-idp-mapper", "Preprocessor")
+    mapper("saml-username-idp-mapper", M::Username, "Preprocessor")
         .name("Username Template Importer")
         .settings(settings![config::TEMPLATE.initial("${ALIAS}.${NAMEID}"), config::TARGET]),
-    ProviderDescriptor::with("saml-xpath-attribute-idp-mapper", "Attribute Importer")
+    mapper("saml-xpath-attribute-idp-mapper", M::XPathImporter, "Attribute Importer")
         .name("XPath Attribute Importer")
         .settings(settings![
             config::ATTRIBUTE_XPATH,
@@ -99,7 +135,5 @@ pub const BROKER_MAPPERS: &[MapperType] = &[
             config::ATTRIBUTE_FRIENDLY_NAME,
             config::USER_ATTRIBUTE
         ]),
-    ProviderDescriptor::with("stackoverflow-user-attribute-mapper", "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE]),
+    social("stackoverflow-user-attribute-mapper"),
 ];

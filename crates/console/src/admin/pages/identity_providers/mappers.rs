@@ -123,7 +123,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
     let mut types = types(&idp);
     types.sort_by_key(|kind| kind.name);
     let row = |kind: &MapperType| {
-        Row::new(cx.link(kind.name, &(list_path(&idp) + &path!("/new/{}", kind.id)))).cell(kind.detail)
+        Row::new(cx.link(kind.name, &(list_path(&idp) + &path!("/new/{}", kind.id)))).cell(kind.category)
     };
     let table = Table::new("Types of mapper", [Column::new("Type"), Column::secondary("Category")])
         .rows(types.into_iter().map(row))

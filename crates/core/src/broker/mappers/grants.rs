@@ -1,0 +1,73 @@
+//! The mappers that grant a role or a group while a condition holds.
+
+use keyraft_federation::identity::Claims;
+use keyraft_wire::saml::assertion::Attribute;
+
+use super::{Rule, SyncMode, attributes::Selector, claims, claims::Expected};
+
+pub(super) struct Grant(pub(super) Granted, pub(super) Condition);
+
+impl Rule for Grant {
+    fn grant(&self, mode: SyncMode, claims: &Claims, is_new: bool) -> Option<(&Granted, bool)> {
+        let Self(what, condition) = self;
+        let holds = condition.holds(claims);
+        let applies = match (mode, what, condition) {
+            _ if is_new => holds,
+            (SyncMode::Force, ..)
+            | (SyncMode::Legacy, _, Condition::Attributes(_))
+            | (SyncMode::Legacy, Granted::Group(_) | Granted::OrganizationGroup(_), _) => true,
+            // Keycloak's legacy role mappers for claims only take away.
+            (SyncMode::Legacy, _, Condition::Claims(_)) => !holds,
+            _ => false,
+        };
+        applies.then_some((what, holds))
+    }
+
+    fn reads(&self, attribute: &Attribute, value: &str) -> bool {
+        let Self(_, Condition::Attributes(all)) = self else { return false };
+        all.iter().any(|(selector, expected)| selector.selects(attribute) && expected.accepts_text(value))
+    }
+}
+
+/// A role or group, by the name in a mapper's settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Granted {
+    Role(String),
+    Group(String),
+    /// A group of the provider's organization.
+    OrganizationGroup(String),
+}
+
+pub(super) enum Condition {
+    Always,
+    /// Every claim has its expected value.
+    Claims(Vec<(String, Expected)>),
+    /// Each choice of SAML attributes has its expected value.
+    Attributes(Vec<(Selector, Expected)>),
+    /// The provider's access token has this realm role, or this `client.role`.
+    ExternalRole(String),
+}
+
+impl Condition {
+    fn holds(&self, claims: &Claims) -> bool {
+        match self {
+            Self::Always => true,
+            Self::Claims(expected) => expected.iter().all(|(path, expected)| {
+                claims::find(claims, path).is_some_and(|claim| expected.accepts(claim))
+            }),
+            Self::Attributes(expected) => expected.iter().all(|(selector, expected)| {
+                selector.values(claims).any(|value| expected.accepts_text(value))
+            }),
+            Self::ExternalRole(name) => {
+                let (access, role) = match name.rsplit_once('.') {
+                    Some((client, role)) => {
+                        (claims.access_token.get("resource_access").map(|all| &all[client]), role)
+                    }
+                    None => (claims.access_token.get("realm_access"), name.as_str()),
+                };
+                let roles = access.and_then(|access| access["roles"].as_array());
+                roles.is_some_and(|roles| roles.iter().any(|held| held == role))
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The mappers that add notes to the user session.
+
+use keyraft_federation::identity::Claims;
+
+use super::{Rule, claims, claims::Expected};
+
+pub(super) struct Hardcoded {
+    pub(super) name: String,
+    pub(super) value: String,
+}
+
+impl Rule for Hardcoded {
+    fn notes(&self, _: &Claims) -> Vec<(String, String)> {
+        vec![(self.name.clone(), self.value.clone())]
+    }
+}
+
+/// Copies the claims that have an expected value.
+pub(super) struct FromClaims(pub(super) Vec<(String, Expected)>);
+
+impl Rule for FromClaims {
+    fn notes(&self, claims: &Claims) -> Vec<(String, String)> {
+        let notes = self.0.iter().filter_map(|(path, expected)| {
+            let claim = claims::find(claims, path).filter(|claim| expected.accepts(claim))?;
+            Some((path.clone(), claim.as_str()?.to_owned()))
+        });
+        notes.collect()
+    }
+}

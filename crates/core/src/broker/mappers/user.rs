@@ -1,0 +1,125 @@
+//! The mappers that set a user's name, fields and attributes.
+
+use keyraft_federation::identity::Claims;
+use keyraft_model::{
+    Realm, User, text,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
+};
+use keyraft_wire::saml::{assertion::Attribute, xpath::XPath};
+
+use super::{Rule, SyncMode, attributes::Selector, claims, template};
+
+/// Sets a field or attribute of the user.
+pub(super) struct Importer {
+    pub(super) name: String,
+    pub(super) source: Source,
+    /// Whether a missing claim clears a field too.
+    pub(super) clears: bool,
+}
+
+impl Rule for Importer {
+    fn import(&self, claims: &Claims, user: &mut User) {
+        let values = self.source.values(claims);
+        if !values.is_empty() {
+            set(user, &self.name, values);
+        }
+    }
+
+    fn update(&self, mode: SyncMode, _: &Realm, claims: &Claims, user: &mut User) {
+        let Self { name, source, clears } = self;
+        if matches!((mode, source), (SyncMode::Import, _) | (SyncMode::Legacy, Source::Profile(_))) {
+            return;
+        }
+        let values = source.values(claims);
+        let may_clear = !matches!(source, Source::XPath(..)) && (*clears || field(user, name).is_none());
+        if !values.is_empty() || may_clear {
+            set(user, name, values);
+        }
+    }
+
+    fn reads(&self, attribute: &Attribute, _: &str) -> bool {
+        matches!(&self.source, Source::Attributes(own) | Source::XPath(own, _) if own.selects(attribute))
+    }
+}
+
+/// The origin of an attribute's values.
+pub(super) enum Source {
+    /// A claim of any token or of the userinfo.
+    Claim(String),
+    /// A field of a social provider's profile.
+    Profile(String),
+    Fixed(String),
+    /// The values of SAML attributes.
+    Attributes(Selector),
+    /// The texts that an expression selects in the values of SAML attributes.
+    XPath(Selector, XPath),
+}
+
+impl Source {
+    fn values(&self, claims: &Claims) -> Vec<String> {
+        match self {
+            Self::Claim(path) => claims::values(claims::find(claims, path)),
+            Self::Profile(path) => claims::values(claims::find_in(&claims.user_info, path)),
+            Self::Fixed(value) => vec![value.clone()],
+            Self::Attributes(selector) => selector.values(claims).cloned().collect(),
+            Self::XPath(selector, xpath) => {
+                selector.values(claims).filter_map(|value| xpath.text_in(value)).collect()
+            }
+        }
+    }
+}
+
+/// Derives a name from a template.
+pub(super) struct Username {
+    pub(super) template: String,
+    pub(super) target: Target,
+    pub(super) provider_alias: String,
+}
+
+/// The name that a template gives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    Local,
+    BrokerId,
+    BrokerUsername,
+}
+
+impl Rule for Username {
+    fn name(&self, target: Target, claims: &Claims) -> Option<String> {
+        (self.target == target)
+            .then(|| template::expand(&self.template, &self.provider_alias, claims).unwrap_or_default())
+    }
+
+    fn update(&self, mode: SyncMode, realm: &Realm, claims: &Claims, user: &mut User) {
+        if mode == SyncMode::Force && !realm.registration_email_as_username {
+            set(user, USERNAME, self.name(Target::Local, claims).into_iter().collect());
+        }
+    }
+
+    fn reads(&self, attribute: &Attribute, _: &str) -> bool {
+        let mut names = attribute.friendly_name.iter().chain([&attribute.name]);
+        names.any(|name| template::may_read(&self.template, name))
+    }
+}
+
+/// Returns the optional field that an attribute name stands for.
+fn field<'a>(user: &'a mut User, name: &str) -> Option<&'a mut Option<String>> {
+    let fields =
+        [(EMAIL, &mut user.email), (FIRST_NAME, &mut user.first_name), (LAST_NAME, &mut user.last_name)];
+    fields.into_iter().find_map(|(own, field)| own.eq_ignore_ascii_case(name).then_some(field))
+}
+
+/// Sets or, without values, removes a field or attribute. The username is never removed.
+fn set(user: &mut User, name: &str, values: Vec<String>) {
+    if let Some(field) = field(user, name) {
+        *field = values.into_iter().next();
+    } else if name.eq_ignore_ascii_case(USERNAME) {
+        if let Some(username) = values.first().map(|value| value.trim()).filter(|value| !value.is_empty()) {
+            user.username = text::lower(username);
+        }
+    } else if values.is_empty() {
+        user.attributes.shift_remove(name);
+    } else if !name.is_empty() {
+        user.attributes.insert(name.to_owned(), values);
+    }
+}
