@@ -5,19 +5,23 @@
 //! fit its type adds nothing. A mapper of an unknown type is not compiled; `protection` refuses the tokens that it would
 //! apply to.
 
+mod audience;
 pub mod catalog;
 mod claim_path;
 mod compile;
 mod convert;
+mod hardcoded;
 pub(crate) mod organizations;
 mod parameters;
 mod requested;
 mod roles;
+mod session;
 pub(crate) mod subject;
 mod user;
 
-use keyraft_core::{UserRecord, admin::mappers::pairwise, realm::user_values};
-use keyraft_login::flow::references;
+use std::any::Any;
+
+use keyraft_model::ProtocolMapper;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use crate::tokens::TokenContext;
@@ -68,45 +72,59 @@ impl Targets {
 }
 
 /// A compiled mapper.
-#[derive(Clone, Debug)]
 pub struct Mapper {
-    source: Source,
+    rule: Box<dyn Rule>,
     claim: ClaimPath,
     json_type: JsonType,
     multivalued: bool,
     targets: Targets,
-    /// Lower values run first: roles are renamed, then added, then resolved to audiences, then written.
-    priority: u8,
+}
+keyraft_model::redacted_debug!(Mapper: claim, targets);
+
+/// The implementation of a mapper type, with the settings that only this type has. `compile` registers it.
+trait Rule: Any + Send + Sync {
+    fn write<'a>(&'a self, _: &mut Draft<'a, '_>) {}
+
+    /// Adds or renames roles, before any token is written.
+    fn change_roles(&self, _: &mut Access<'_>) {}
+
+    /// The value that it adds to the token response.
+    fn response_value<'a>(&'a self, _: &TokenContext<'a>) -> Option<&'a str> {
+        None
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::WriteClaims
+    }
+
+    fn targets(&self, stored: &ProtocolMapper) -> Targets {
+        Targets::read(stored)
+    }
+
+    /// Whether the request chooses the value, which must then stay out of reserved claims.
+    fn echoes_request(&self) -> bool {
+        false
+    }
 }
 
-/// The source of a mapper's value.
-#[derive(Clone, Debug)]
-enum Source {
-    Attribute { name: String, aggregate: bool },
-    Property(user_values::Property),
-    FullName,
-    Address(user::AddressNames),
-    Groups { full_path: bool },
-    Organizations(organizations::Details),
-    OrganizationGroups { roles: bool },
-    HardcodedClaim(String),
-    HardcodedRole { client_id: Option<String>, role: String },
-    RoleName { from: (Option<String>, String), to: (Option<String>, String) },
-    SessionNote(String),
-    Audience(String),
-    AudienceResolve,
-    AllowedOrigins,
-    Acr,
-    Amr,
-    RequestedProfile,
-    RequestedValue(String),
-    ScopeValues { mapper_id: String, attribute: Option<String> },
-    Sub,
-    PairwiseSub { salt: String, list: Option<String> },
-    SessionState,
-    Nonce,
-    RealmRoles { prefix: String },
-    ClientRoles { client_id: Option<String>, prefix: String },
+/// The order in which mappers run.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    WriteClaims,
+    ExtendClaims,
+    RenameRoles,
+    AddRoles,
+    ResolveAudience,
+    WriteRoles,
+    ReplaceSubject,
+}
+
+/// The token that a mapper is writing to.
+struct Draft<'a, 'b> {
+    mapper: &'a Mapper,
+    context: &'b TokenContext<'a>,
+    target: Target,
+    claims: &'b mut Claims<'a>,
 }
 
 pub use roles::Access;
@@ -114,7 +132,7 @@ pub use roles::Access;
 /// Runs the mappers that take part in `target`, in their order.
 pub fn apply<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>, target: Target, claims: &mut Claims<'a>) {
     for mapper in mappers.iter().filter(|mapper| mapper.targets.has(target)) {
-        mapper.apply(context, target, claims);
+        mapper.rule.write(&mut Draft { mapper, context, target, claims });
     }
     roles::adopt(claims);
 }
@@ -137,7 +155,8 @@ pub fn response_fields<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) ->
     for mapper in mappers.iter().filter(|mapper| mapper.targets.response) {
         let is_own =
             mapper.claim.segments().first().is_some_and(|name| STANDARD_FIELDS.contains(&name.as_str()));
-        if let Some(claim) = mapper.own_value(context).filter(|_| !is_own) {
+        let value = mapper.rule.response_value(context).filter(|_| !is_own);
+        if let Some(claim) = value.and_then(|text| mapper.json_type.convert(text)) {
             beside.put_at(mapper.claim.segments().iter().map(String::as_str), claim);
         }
     }
@@ -151,133 +170,43 @@ impl Mapper {
     }
 
     /// Whether it adds or renames roles, which other mappers then write.
-    pub(crate) const fn changes_roles(&self) -> bool {
-        matches!(self.source, Source::HardcodedRole { .. } | Source::RoleName { .. })
+    pub(crate) fn changes_roles(&self) -> bool {
+        matches!(self.rule.phase(), Phase::RenameRoles | Phase::AddRoles)
     }
 
     /// The name of the user attribute that it reads.
     pub(crate) fn attribute(&self) -> Option<&str> {
-        if let Source::Attribute { name, .. } = &self.source { Some(name) } else { None }
+        Some(&self.rule::<user::Attribute>()?.name)
     }
 
     /// The name of the session note that it reads.
     pub(crate) fn session_note(&self) -> Option<&str> {
-        if let Source::SessionNote(name) = &self.source { Some(name) } else { None }
+        Some(&self.rule::<session::Note>()?.0)
     }
 
-    /// Returns the value of a mapper that depends on neither the user nor the roles.
-    fn own_value<'a>(&'a self, context: &TokenContext<'a>) -> Option<Claim<'a>> {
-        match &self.source {
-            Source::HardcodedClaim(text) => self.json_type.convert(text),
-            Source::SessionNote(name) => self.json_type.convert(context.session_notes.get(name)?),
-            _ => None,
-        }
+    /// Its rule, if that is a `T`.
+    fn rule<T: Rule>(&self) -> Option<&T> {
+        (&*self.rule as &dyn Any).downcast_ref()
     }
+}
 
-    fn apply<'a>(&'a self, context: &TokenContext<'a>, target: Target, claims: &mut Claims<'a>) {
-        let record: &'a UserRecord = context.user;
-        match &self.source {
-            Source::Attribute { name, aggregate } => {
-                let values = user_values::attribute(context.realm, record, name, *aggregate);
-                self.put(claims, self.values(values));
-            }
-            Source::Property(property) => {
-                self.put(
-                    claims,
-                    property.read(&record.user).and_then(|value| user::property(value, self.json_type)),
-                );
-            }
-            Source::FullName => {
-                if let Some(name) = record.user.full_name() {
-                    claims.other.put("name", Claim::Text(name.into()));
-                }
-            }
-            Source::Address(names) => {
-                if let Some(address) = names.read(context.realm, record) {
-                    claims.other.put("address", Claim::Object(address));
-                }
-            }
-            Source::Groups { full_path } => {
-                self.put(
-                    claims,
-                    list(user_values::group_names(context.realm, record, *full_path).map(Claim::Text)),
-                );
-            }
-            Source::Organizations(details) => {
-                let memberships = context.scopes.organizations(context.realm, record);
-                let claim = if details.as_objects {
-                    organizations::described(&memberships, *details, record.user.email.as_deref())
-                } else {
-                    let mut aliases = memberships.iter().map(|one| Claim::Text(one.alias.as_str().into()));
-                    if self.multivalued { list(aliases) } else { aliases.next() }
-                };
-                self.put(claims, claim);
-            }
-            Source::OrganizationGroups { roles } => self.put_organization_groups(claims, context, *roles),
-            Source::HardcodedClaim(_) | Source::SessionNote(_) => self.put(claims, self.own_value(context)),
-            Source::Audience(audience) => add_audience(claims, audience),
-            Source::AudienceResolve => {
-                // The token's own client is not added to the audience.
-                let others =
-                    context.access.clients().filter(|client| *client != context.client.client.client_id);
-                others.for_each(|client| add_audience(claims, client));
-            }
-            Source::AllowedOrigins => {
-                // The claim is an empty list if the configured origins resolve to none, and absent if none are
-                // configured.
-                let has_some =
-                    context.client.client.web_origins.iter().any(|origin| !origin.trim().is_empty());
-                claims.allowed_origins = has_some.then(|| context.web_origins());
-            }
-            Source::Acr => claims.acr = context.acr.map(Into::into),
-            Source::Amr => claims.other.put("amr", method_references(context)),
-            Source::RequestedProfile => requested::put_profile(context, target, claims),
-            Source::RequestedValue(name) => self.put(claims, requested::value(context, name)),
-            Source::ScopeValues { mapper_id, attribute } => {
-                self.put(claims, parameters::claim(context, mapper_id, attribute.as_deref(), self.json_type));
-            }
-            Source::Sub => claims.sub = Some(record.user.id.as_str().into()),
-            Source::PairwiseSub { salt, list } => {
-                let sector = subject::sector(&context.client.client, context.base_url, list.as_deref());
-                let sub = pairwise::subject(&sector, record.user.id.as_str(), salt);
-                claims.sub = Some(sub.into());
-            }
-            Source::SessionState => {
-                if let Some(sid) = context.sid {
-                    claims.other.put("session_state", Claim::Text(sid.into()));
-                }
-            }
-            Source::Nonce => claims.nonce = context.nonce.map(Into::into),
-            Source::RealmRoles { prefix } => self.put_realm_roles(claims, context.access, prefix, target),
-            Source::ClientRoles { client_id, prefix } => {
-                self.put_client_roles(claims, context.access, client_id.as_deref(), prefix, target);
-            }
-            // These modify the roles before any token is written.
-            Source::HardcodedRole { .. } | Source::RoleName { .. } => {}
-        }
-    }
-
-    /// Returns the first value, or all values if the mapper is multivalued.
-    fn values<'a>(&self, mut values: impl Iterator<Item = &'a str>) -> Option<Claim<'a>> {
-        if !self.multivalued {
-            return self.json_type.convert(values.next()?);
-        }
-        let list = self.json_type.list(values.map(Into::into));
-        (!list.is_empty()).then_some(Claim::List(list))
+impl<'a> Draft<'a, '_> {
+    /// Like [`Self::put`], for a text that is converted to the mapper's JSON type.
+    fn put_text(&mut self, text: Option<&'a str>) {
+        self.put(text.and_then(|text| self.mapper.json_type.convert(text)));
     }
 
     /// Writes a value to the mapper's claim. A reserved name is written to its typed claim, or ignored if mappers may
     /// not set it.
-    fn put<'a>(&'a self, claims: &mut Claims<'a>, claim: Option<Claim<'a>>) {
+    fn put(&mut self, claim: Option<Claim<'a>>) {
         let Some(claim) = claim else { return };
-        match Reserved::of(self.claim.segments()) {
-            None => {
-                let path = self.claim.segments();
-                let claim = if self.multivalued { added(claims.other.get_at(path), claim) } else { claim };
-                claims.other.put_at(path.iter().map(String::as_str), claim);
-            }
-            Some(reserved) => reserved.put(claims, claim),
+        let path = self.mapper.claim.segments();
+        if let Some(reserved) = Reserved::of(path) {
+            return reserved.put(self.claims, claim);
         }
+        let claim =
+            if self.mapper.multivalued { added(self.claims.other.get_at(path), claim) } else { claim };
+        self.claims.other.put_at(path.iter().map(String::as_str), claim);
     }
 }
 
@@ -292,22 +221,10 @@ fn added<'a>(known: Option<&Claim<'a>>, claim: Claim<'a>) -> Claim<'a> {
     }
 }
 
-/// Returns the `amr` claim, which may be an empty list.
-fn method_references<'a>(context: &TokenContext<'a>) -> Claim<'a> {
-    let values = references::current(context.realm, context.session_notes, context.now);
-    Claim::List(values.into_iter().map(|value| Claim::Text(value.into())).collect())
-}
-
 /// Returns a list claim, or `None` if it is empty.
 fn list<'a>(claims: impl Iterator<Item = Claim<'a>>) -> Option<Claim<'a>> {
     let list: Vec<_> = claims.collect();
     (!list.is_empty()).then_some(Claim::List(list))
-}
-
-fn add_audience<'a>(claims: &mut Claims<'a>, audience: &'a str) {
-    if !claims.aud.iter().any(|known| known == audience) {
-        claims.aud.push(audience.into());
-    }
 }
 
 #[cfg(test)]

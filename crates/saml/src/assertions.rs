@@ -25,7 +25,7 @@ use keyraft_wire::saml::{
 };
 
 pub use self::mappers::requested_scopes;
-use self::mappers::{Mappers, Subject};
+use self::mappers::{Draft, Mappers, Subject};
 pub(crate) use self::names::{example_name_id, name_id, name_id_notes, noted_name_id};
 use crate::client;
 
@@ -106,7 +106,7 @@ pub(crate) async fn assertion(core: &Core, authentication: Authentication<'_>) -
     let Authentication { realm, client, user, session, now, .. } = authentication;
     let mappers = Mappers::of(realm, client, user, authentication.scopes);
     let subject = Subject::gather(core, &authentication, &mappers).await?;
-    let (attributes, audiences) = (attributes::of(&mappers, &subject), mappers.audiences(&subject));
+    let Draft { attributes, audiences, class_ref, .. } = mappers.run(authentication, &subject);
     // Service providers identify users by attributes too, so an altered value could name another user.
     if let Some(unfit) = attributes.iter().find(|one| !one.values.iter().all(|value| xml::can_hold(value))) {
         return Err(refusal(format!("the attribute {:?} has a character that XML cannot hold", unfit.name)));
@@ -121,9 +121,7 @@ pub(crate) async fn assertion(core: &Core, authentication: Authentication<'_>) -
         instant: now,
         session_index: Some(session_index(&session.sid, &client.client.id)),
         session_not_on_or_after: Some(now.plus(realm.session_max(false))),
-        class_ref: Some(
-            mappers.class_ref(&authentication).unwrap_or_else(|| uri::CONTEXT_UNSPECIFIED.to_owned()),
-        ),
+        class_ref: Some(class_ref.unwrap_or_else(|| uri::CONTEXT_UNSPECIFIED.to_owned())),
     });
     Ok(Assertion {
         id: message::new_id(),

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 pub(super) fn mapper_types() -> Value {
     let describe = |id: &&str| {
         let kind = MapperType::find(MAPPERS, id)?;
-        let Protocol::Saml { title, category } = kind.detail else { return None };
+        let Protocol::Saml { title, category, .. } = kind.detail else { return None };
         let properties: Value = kind.settings.iter().map(property).collect();
         Some(
             json!({"id": id, "name": title, "category": category, "helpText": "", "priority": 0, "properties": properties}),

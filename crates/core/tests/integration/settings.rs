@@ -60,11 +60,9 @@ const SETTINGS: [(&str, &[Settings]); 4] = [
 ];
 
 /// Prefixes of names that the code assembles, and the text that does it.
-const ASSEMBLED: [(&str, &str); 5] = [
+const ASSEMBLED: [(&str, &str); 3] = [
     ("exclude.", ".from.auth.response"),
     ("actionTokenGeneratedByUserLifespan.", "\"actionTokenGeneratedByUserLifespan.\""),
-    ("user.attribute.", "user.attribute.{"),
-    ("usermodel.", "RoleMapping."),
     ("webAuthnPolicy", ".webauthn_policy("),
 ];
 
@@ -180,11 +178,13 @@ fn is_read(code: &str, name: &str) -> bool {
 #[test]
 fn settings_that_are_declared_to_run_occur_in_the_source() {
     let mut missing = Vec::new();
-    for (_, registry, paths) in providers() {
+    for (list, registry, paths) in providers() {
         let code = sources(paths);
         for (id, keys) in registry {
             let Some(keys) = keys else { continue };
-            missing.extend(keys.into_iter().chain([id]).filter(|name| !is_read(&code, name)));
+            // An exhaustive match joins a mapper to its implementation.
+            let id = (list != "mappers").then_some(id);
+            missing.extend(keys.into_iter().chain(id).filter(|name| !is_read(&code, name)));
         }
     }
     let code = sources(&["core/src", "oidc/src", "saml/src", "login/src", "web/src", "model/src"]);

@@ -6,7 +6,7 @@ use keyraft_core::{
 };
 use keyraft_model::{ProtocolMapper, ProviderDescriptor, Support, setting::mapper_config};
 
-use super::{Mapper, Source, compile};
+use super::{Mapper, Targets, compile};
 
 /// Explains in a sentence why a stored mapper does not have the effect that it has in Keycloak; `None` if it runs.
 pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
@@ -18,7 +18,7 @@ pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
             if Mapper::compile(mapper).is_some() {
                 return None;
             }
-            if matches!(compile::source(mapper), Some(Source::RequestedValue(_) | Source::ScopeValues { .. }))
+            if compile::rule(mapper).is_some_and(|rule| rule.echoes_request())
                 && bounds::excess(mapper).is_none()
             {
                 return Some("A request cannot choose the value of this claim.".to_owned());
@@ -41,7 +41,7 @@ pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
 
 /// Sets the unset targets of a mapper to the values that apply. They follow other keys, and would change with them.
 pub fn pin_targets(kind: &MapperType, mapper: &mut ProtocolMapper) {
-    let targets = compile::targets(mapper, &compile::source(mapper).unwrap_or(Source::FullName));
+    let targets = compile::rule(mapper).map_or_else(|| Targets::read(mapper), |rule| rule.targets(mapper));
     for (key, is_on) in [
         (mapper_config::ACCESS_TOKEN_CLAIM.key, targets.access),
         (mapper_config::USERINFO_TOKEN_CLAIM.key, targets.userinfo),

@@ -1,31 +1,66 @@
-//! Compiles a mapper from its configuration, which uses Keycloak's keys.
+//! Registers the mapper types, and compiles a mapper from its configuration.
 
 use keyraft_core::{
-    admin::mappers::{
-        bounds::{self, MAX_DEPTH},
-        pairwise,
-    },
-    realm::user_values::Property,
+    admin::mappers::bounds::{self, MAX_DEPTH},
+    realm::settings::mappers::{MAPPERS, MapperType, OidcMapper, Protocol},
 };
-use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_config};
+use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_config as config};
 
 use super::{
-    ClaimPath, JsonType, Mapper, Reserved, Source, Targets, organizations::Details, user::AddressNames,
+    ClaimPath, JsonType, Mapper, Reserved, Rule, Targets, audience, hardcoded::Hardcoded, organizations,
+    parameters::ScopeValues, requested, roles, session, subject, user,
 };
-use crate::notes;
 
-/// Extends the organization claim.
-const PRIORITY_ORGANIZATION_GROUPS: u8 = 10;
-/// Renames roles.
-const PRIORITY_ROLE_NAME: u8 = 10;
-/// Adds roles.
-const PRIORITY_HARDCODED_ROLE: u8 = 20;
-/// Adds the clients of roles to the audience, once all roles are known.
-const PRIORITY_AUDIENCE_RESOLVE: u8 = 30;
-/// Writes roles.
-const PRIORITY_ROLES: u8 = 40;
-/// Runs last, so that it determines `sub`.
-const PRIORITY_PAIRWISE: u8 = 50;
+/// Returns the implementation of a mapper; `None` if its type is unknown or a required setting is empty.
+pub(super) fn rule(stored: &ProtocolMapper) -> Option<Box<dyn Rule>> {
+    use OidcMapper as M;
+    let Protocol::OpenIdConnect { kind, .. } = Protocol::of(stored)? else { return None };
+    let text = |setting: Setting| stored.config(setting.key).map(str::to_owned);
+    let role = |setting: Setting| stored.config(setting.key).map(roles::Name::parse);
+    let scope_values = |attribute| ScopeValues { mapper_id: stored.id.clone(), attribute };
+    Some(match kind {
+        M::Acr => Box::new(session::Acr),
+        M::Address => Box::new(user::Address::read(stored)),
+        M::AllowedOrigins => Box::new(audience::AllowedOrigins),
+        M::Amr => Box::new(session::Amr),
+        M::Audience => Box::new(audience::Audience(
+            text(config::INCLUDED_CLIENT_AUDIENCE).or_else(|| text(config::INCLUDED_CUSTOM_AUDIENCE))?,
+        )),
+        M::AudienceResolve => Box::new(audience::Resolve),
+        M::ClientRoles => Box::new(roles::OfClients {
+            only: text(config::CLIENT_ROLE_MAPPING_CLIENT_ID),
+            prefix: text(config::CLIENT_ROLE_MAPPING_ROLE_PREFIX).unwrap_or_default(),
+        }),
+        M::FullName => Box::new(user::FullName),
+        M::Groups => Box::new(user::Groups { full_path: stored.setting(config::FULL_PATH) }),
+        M::HardcodedClaim => Box::new(Hardcoded(text(config::CLAIM_VALUE)?)),
+        M::HardcodedRole => Box::new(roles::Hardcoded(role(config::ROLE)?)),
+        M::Nonce => Box::new(session::Nonce),
+        M::OrganizationGroups => {
+            Box::new(organizations::Groups { with_roles: stored.setting(config::ADD_GROUP_ROLE_MAPPINGS) })
+        }
+        M::Organizations => Box::new(organizations::Memberships::read(stored)),
+        M::PairwiseSub => Box::new(subject::Pairwise::read(stored)),
+        M::RealmRoles => Box::new(roles::OfRealm {
+            prefix: text(config::REALM_ROLE_MAPPING_ROLE_PREFIX).unwrap_or_default(),
+        }),
+        M::RequestedProfile => Box::new(requested::Profile),
+        M::RequestedValue => Box::new(requested::Value(text(config::CLAIM_NAME)?)),
+        M::RoleName => {
+            Box::new(roles::Rename { from: role(config::ROLE)?, to: role(config::NEW_ROLE_NAME)? })
+        }
+        M::ScopeUserProperty => Box::new(scope_values(Some(text(config::USER_ATTRIBUTE)?))),
+        M::ScopeValues => Box::new(scope_values(None)),
+        M::SessionNote => Box::new(session::Note::new(text(config::USER_SESSION_NOTE)?)),
+        M::SessionState => Box::new(session::State),
+        M::Sub => Box::new(subject::Public),
+        M::UserAttribute => Box::new(user::Attribute {
+            name: text(config::USER_ATTRIBUTE)?,
+            aggregate: stored.setting(config::AGGREGATE_ATTRS),
+        }),
+        M::UserProperty => user::property(text(config::USER_ATTRIBUTE)?),
+    })
+}
 
 impl Mapper {
     /// Compiles a mapper; `None` if it is for another protocol, of an unknown type, incomplete or over the limits.
@@ -33,37 +68,22 @@ impl Mapper {
         if mapper.protocol != "openid-connect" || bounds::excess(mapper).is_some() {
             return None;
         }
-        let source = source(mapper)?;
-        let claim = ClaimPath::parse(mapper.config(mapper_config::CLAIM_NAME.key).unwrap_or_default());
-        let needs_claim = matches!(
-            source,
-            Source::Attribute { .. }
-                | Source::Property(_)
-                | Source::Groups { .. }
-                | Source::Organizations(_)
-                | Source::HardcodedClaim(_)
-                | Source::SessionNote(_)
-                | Source::RequestedValue(_)
-                | Source::ScopeValues { .. }
-                | Source::RealmRoles { .. }
-                | Source::ClientRoles { .. }
-        );
+        let rule = rule(mapper)?;
+        let claim = ClaimPath::parse(mapper.config(config::CLAIM_NAME.key).unwrap_or_default());
+        let needs_claim = MapperType::find(MAPPERS, &mapper.protocol_mapper)?.has(config::CLAIM_NAME.key);
         if needs_claim && !(1..=MAX_DEPTH).contains(&claim.segments().len()) {
             return None;
         }
         // Prevents forgery: the request would choose a claim such as `auth_time` or `aud`.
-        if matches!(source, Source::RequestedValue(_) | Source::ScopeValues { .. })
-            && Reserved::of(claim.segments()).is_some()
-        {
+        if rule.echoes_request() && Reserved::of(claim.segments()).is_some() {
             return None;
         }
         Some(Self {
             claim,
-            json_type: JsonType::parse(mapper.config(mapper_config::JSON_TYPE_LABEL.key)),
-            multivalued: mapper.setting(mapper_config::MULTIVALUED),
-            targets: targets(mapper, &source),
-            priority: priority(&source),
-            source,
+            json_type: JsonType::parse(mapper.config(config::JSON_TYPE_LABEL.key)),
+            multivalued: mapper.setting(config::MULTIVALUED),
+            targets: rule.targets(mapper),
+            rule,
         })
     }
 
@@ -78,150 +98,40 @@ impl Mapper {
     ) -> Vec<(&'m ProtocolMapper, Self)> {
         let mut compiled: Vec<_> =
             mappers.filter_map(|stored| Some((stored, Self::compile(stored)?))).collect();
-        compiled.sort_by_key(|(_, mapper)| mapper.priority);
-        // Groups are written into the organization claim, or not at all.
-        let organizations =
-            compiled.iter().find(|(_, mapper)| matches!(mapper.source, Source::Organizations(_)));
-        let claim = organizations.map(|(_, mapper)| mapper.claim.clone());
-        compiled.retain_mut(|(_, mapper)| match (&mapper.source, &claim) {
-            (Source::OrganizationGroups { .. }, Some(claim)) => {
-                mapper.claim = claim.clone();
-                true
-            }
-            (Source::OrganizationGroups { .. }, None) => false,
-            _ => true,
-        });
+        compiled.sort_by_key(|(_, mapper)| mapper.rule.phase());
+        organizations::share_claim(&mut compiled);
         compiled
     }
 }
 
-pub(super) fn source(mapper: &ProtocolMapper) -> Option<Source> {
-    let text = |name: &str| mapper.config(name).map(str::to_owned);
-    let prefix = |kind: &str| text(&format!("usermodel.{kind}RoleMapping.rolePrefix")).unwrap_or_default();
-    Some(match mapper.protocol_mapper.as_str() {
-        "oidc-usermodel-attribute-mapper" => Source::Attribute {
-            name: text("user.attribute")?,
-            aggregate: mapper.setting(mapper_config::AGGREGATE_ATTRS),
-        },
-        "oidc-usermodel-property-mapper" => {
-            let name = text("user.attribute")?;
-            Property::parse(&name).map_or(Source::Attribute { name, aggregate: false }, Source::Property)
-        }
-        "oidc-full-name-mapper" => Source::FullName,
-        "oidc-address-mapper" => Source::Address(AddressNames::read_config(mapper)),
-        "oidc-group-membership-mapper" => {
-            Source::Groups { full_path: mapper.setting(mapper_config::FULL_PATH) }
-        }
-        "oidc-organization-membership-mapper" => Source::Organizations(Details::read_config(mapper)),
-        "oidc-organization-group-membership-mapper" => {
-            Source::OrganizationGroups { roles: mapper.setting(mapper_config::ADD_GROUP_ROLE_MAPPINGS) }
-        }
-        "oidc-hardcoded-claim-mapper" => Source::HardcodedClaim(text("claim.value")?),
-        "oidc-hardcoded-role-mapper" => {
-            let (client_id, role) = role(&text("role")?);
-            Source::HardcodedRole { client_id, role }
-        }
-        "oidc-role-name-mapper" => {
-            Source::RoleName { from: role(&text("role")?), to: role(&text("new.role.name")?) }
-        }
-        "oidc-usersessionmodel-note-mapper" => {
-            Source::SessionNote(match text("user.session.note")?.as_str() {
-                // The name before Keycloak 22; older exports have a mapper for it in every service account.
-                "clientId" => notes::CLIENT_ID.to_owned(),
-                name => name.to_owned(),
-            })
-        }
-        "oidc-audience-mapper" => {
-            Source::Audience(text("included.client.audience").or_else(|| text("included.custom.audience"))?)
-        }
-        "oidc-audience-resolve-mapper" => Source::AudienceResolve,
-        "oidc-allowed-origins-mapper" => Source::AllowedOrigins,
-        "oidc-acr-mapper" => Source::Acr,
-        "oidc-amr-mapper" => Source::Amr,
-        "oidc-claims-param-token-mapper" => Source::RequestedProfile,
-        "oidc-claims-param-value-idtoken-mapper" => Source::RequestedValue(text("claim.name")?),
-        "oidc-parameterized-scope-mapper" => {
-            Source::ScopeValues { mapper_id: mapper.id.clone(), attribute: None }
-        }
-        "oidc-parameterized-scope-user-property-mapper" => {
-            Source::ScopeValues { mapper_id: mapper.id.clone(), attribute: Some(text("user.attribute")?) }
-        }
-        "oidc-sub-mapper" => Source::Sub,
-        pairwise::KIND => Source::PairwiseSub {
-            salt: text(mapper_config::PAIRWISE_SALT.key).unwrap_or_default(),
-            list: text(mapper_config::SECTOR_IDENTIFIER_URI.key),
-        },
-        "oidc-session-state-mapper" => Source::SessionState,
-        "oidc-nonce-backwards-compatible-mapper" => Source::Nonce,
-        "oidc-usermodel-realm-role-mapper" => Source::RealmRoles { prefix: prefix("realm") },
-        "oidc-usermodel-client-role-mapper" => Source::ClientRoles {
-            client_id: text("usermodel.clientRoleMapping.clientId"),
-            prefix: prefix("client"),
-        },
-        _ => return None,
-    })
-}
-
-/// `client.role`, or a realm role without a dot before it.
-fn role(text: &str) -> (Option<String>, String) {
-    match text.rsplit_once('.') {
-        Some((client, role)) => (Some(client.to_owned()), role.to_owned()),
-        None => (None, text.to_owned()),
+impl Targets {
+    /// Reads the targets that the mapper's descriptor declares. Userinfo defaults to the ID token's option, and
+    /// introspection to the access token's.
+    pub(super) fn read(stored: &ProtocolMapper) -> Self {
+        Self::read_with(stored, false)
     }
-}
 
-const fn priority(source: &Source) -> u8 {
-    match source {
-        Source::OrganizationGroups { .. } => PRIORITY_ORGANIZATION_GROUPS,
-        Source::RoleName { .. } => PRIORITY_ROLE_NAME,
-        Source::HardcodedRole { .. } => PRIORITY_HARDCODED_ROLE,
-        Source::AudienceResolve => PRIORITY_AUDIENCE_RESOLVE,
-        Source::RealmRoles { .. } | Source::ClientRoles { .. } => PRIORITY_ROLES,
-        Source::PairwiseSub { .. } => PRIORITY_PAIRWISE,
-        _ => 0,
+    /// Like [`Self::read`], for a type that had no options in earlier Keycloak releases and wrote to access tokens.
+    pub(super) fn read_or_access(stored: &ProtocolMapper) -> Self {
+        Self::read_with(stored, true)
     }
-}
 
-/// Returns the configured targets that the mapper type supports. Userinfo defaults to the ID token's option, and
-/// introspection to the access token's.
-pub(super) fn targets(mapper: &ProtocolMapper, source: &Source) -> Targets {
-    let is = |target| mapper.setting(target);
-    let or = |target: Setting<bool>, otherwise| mapper.setting(target.optional()).unwrap_or(otherwise);
-    // These two had no options in earlier Keycloak releases, so their exports omit them.
-    let is_usual = matches!(source, Source::AllowedOrigins | Source::AudienceResolve);
-    let (access, id) = (or(mapper_config::ACCESS_TOKEN_CLAIM, is_usual), is(mapper_config::ID_TOKEN_CLAIM));
-    let all = Targets {
-        access,
-        lightweight: is(mapper_config::LIGHTWEIGHT_CLAIM),
-        id,
-        userinfo: or(mapper_config::USERINFO_TOKEN_CLAIM, id),
-        introspection: or(mapper_config::INTROSPECTION_TOKEN_CLAIM, access),
-        response: is(mapper_config::ACCESS_TOKEN_RESPONSE_CLAIM),
-    };
-    match source {
-        Source::Sub | Source::AllowedOrigins | Source::AudienceResolve => {
-            Targets { id: false, userinfo: false, ..all }
+    fn read_with(stored: &ProtocolMapper, access_default: bool) -> Self {
+        let declared = Protocol::of(stored).map(Protocol::targets).unwrap_or_default();
+        let is = |target: Setting<bool>, default| {
+            declared.iter().any(|known| known.key == target.key)
+                && stored.setting(target.optional()).unwrap_or(default)
+        };
+        let (access, id) =
+            (is(config::ACCESS_TOKEN_CLAIM, access_default), is(config::ID_TOKEN_CLAIM, false));
+        Self {
+            access,
+            lightweight: is(config::LIGHTWEIGHT_CLAIM, false),
+            id,
+            userinfo: is(config::USERINFO_TOKEN_CLAIM, id),
+            introspection: is(config::INTROSPECTION_TOKEN_CLAIM, access),
+            response: is(config::ACCESS_TOKEN_RESPONSE_CLAIM, false),
         }
-        Source::Acr | Source::Audience(_) | Source::ScopeValues { .. } => Targets { userinfo: false, ..all },
-        Source::Amr => Targets { userinfo: false, introspection: false, ..all },
-        Source::RequestedProfile => Targets { id, userinfo: all.userinfo, ..Targets::default() },
-        Source::RequestedValue(_) => Targets { id, ..Targets::default() },
-        Source::SessionState => {
-            Targets { introspection: is(mapper_config::INTROSPECTION_TOKEN_CLAIM), ..all }
-        }
-        // It has no options: a single token with the real subject would defeat pairwise subjects.
-        Source::PairwiseSub { .. } => Targets {
-            access: true,
-            lightweight: true,
-            id: true,
-            userinfo: true,
-            introspection: true,
-            response: false,
-        },
-        // It has no options: its only purpose is to appear in the access token.
-        Source::Nonce => Targets { access: true, ..Targets::default() },
-        Source::HardcodedRole { .. } | Source::RoleName { .. } => Targets::default(),
-        _ => all,
     }
 }
 
@@ -232,6 +142,43 @@ mod tests {
         *,
     };
     use crate::mappers::claim_path::CLIENT_ID;
+
+    #[test]
+    fn mapper_of_each_type_compiles_from_its_declared_settings() {
+        for kind in MAPPERS {
+            let config = kind.settings.iter().map(|setting| (setting.key, "x")).collect();
+            let compiled = Mapper::compile(&crate::fixture::mapper(kind.id, config));
+
+            assert_eq!(compiled.is_some(), kind.id.starts_with("oidc-"), "{}", kind.id);
+        }
+    }
+
+    #[test]
+    fn mapper_targets_follow_the_descriptor_and_the_defaults_of_the_type() {
+        // Access token, ID token, userinfo and introspection: without options, and with the first two switched on.
+        for (kind, unset, set) in [
+            ("oidc-full-name-mapper", "----", "++++"),
+            ("oidc-acr-mapper", "----", "++-+"),
+            ("oidc-amr-mapper", "----", "++--"),
+            ("oidc-sub-mapper", "----", "+--+"),
+            ("oidc-audience-resolve-mapper", "+--+", "+--+"),
+            ("oidc-claims-param-token-mapper", "----", "-++-"),
+            ("oidc-session-state-mapper", "----", "+++-"),
+            ("oidc-nonce-backwards-compatible-mapper", "+---", "+---"),
+            ("oidc-sha256-pairwise-sub-mapper", "++++", "++++"),
+        ] {
+            for (value, expected) in [("", unset), ("true", set)] {
+                let mut stored = crate::fixture::mapper(kind, serde_json::json!({}));
+                let keys = [config::ACCESS_TOKEN_CLAIM.key, config::ID_TOKEN_CLAIM.key];
+                stored.config = keys.into_iter().map(|key| (key.to_owned(), value.to_owned())).collect();
+                let on = Mapper::compile(&stored).unwrap().targets;
+                let signs =
+                    [on.access, on.id, on.userinfo, on.introspection].map(|is| if is { '+' } else { '-' });
+
+                assert_eq!(String::from_iter(signs), expected, "{kind}");
+            }
+        }
+    }
 
     #[test]
     fn mapper_values_that_repeat_in_a_token_are_bounded() {

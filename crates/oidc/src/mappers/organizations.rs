@@ -2,24 +2,23 @@
 
 use keyraft_core::{RealmView, UserRecord, realm::user_values};
 use keyraft_model::{HasSettings as _, Organization, ProtocolMapper, Role, setting::mapper_config};
-use keyraft_wire::oidc::claims::{Claim, Claims, Object};
+use keyraft_wire::oidc::claims::{Claim, Object};
 
-use super::{Mapper, Source};
-use crate::tokens::TokenContext;
+use super::{Draft, Mapper, Phase, Reserved, Rule, list};
 
-/// The details that the organization membership mapper includes for each organization.
+/// Writes the user's organizations, each with the chosen details.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a separate option of the mapper")]
-pub(super) struct Details {
+pub(super) struct Memberships {
     /// Whether the claim is an object keyed by alias. Otherwise it holds only aliases, and the other fields do not apply.
-    pub(super) as_objects: bool,
+    as_objects: bool,
     id: bool,
     attributes: bool,
     domain: bool,
 }
 
-impl Details {
-    pub(super) fn read_config(mapper: &ProtocolMapper) -> Self {
+impl Memberships {
+    pub(super) fn read(mapper: &ProtocolMapper) -> Self {
         let (id, attributes) = (
             mapper.setting(mapper_config::ADD_ORGANIZATION_ID),
             mapper.setting(mapper_config::ADD_ORGANIZATION_ATTRIBUTES),
@@ -31,10 +30,22 @@ impl Details {
     }
 }
 
+impl Rule for Memberships {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let context = token.context;
+        let memberships = context.scopes.organizations(context.realm, context.user);
+        if self.as_objects {
+            return token.put(described(&memberships, *self, context.user.user.email.as_deref()));
+        }
+        let mut aliases = memberships.iter().map(|one| Claim::Text(one.alias.as_str().into()));
+        token.put(if token.mapper.multivalued { list(aliases) } else { aliases.next() });
+    }
+}
+
 /// Organizations by their aliases, each with the configured details. `email` is the user's email address.
-pub(super) fn described<'a>(
+fn described<'a>(
     memberships: &[&'a Organization],
-    details: Details,
+    details: Memberships,
     email: Option<&str>,
 ) -> Option<Claim<'a>> {
     let mut all = Object::default();
@@ -62,8 +73,7 @@ pub(crate) fn roles<'a>(
     user: &UserRecord,
     mappers: &[Mapper],
 ) -> Vec<(&'a Organization, Vec<&'a Role>)> {
-    let maps_group_roles =
-        |mapper: &Mapper| matches!(mapper.source, Source::OrganizationGroups { roles: true });
+    let maps_group_roles = |mapper: &Mapper| mapper.rule::<Groups>().is_some_and(|groups| groups.with_roles);
     if !mappers.iter().any(maps_group_roles) {
         return Vec::new();
     }
@@ -71,36 +81,49 @@ pub(crate) fn roles<'a>(
     memberships.map(|one| (one, user_values::organization_roles(realm, user, one))).collect()
 }
 
-impl Mapper {
-    /// Adds groups, and roles if configured, to the organization claim. A claim with only aliases is converted to
-    /// objects.
-    pub(super) fn put_organization_groups<'a>(
-        &'a self,
-        claims: &mut Claims<'a>,
-        context: &TokenContext<'a>,
-        with_roles: bool,
-    ) {
-        let claim = self.claim.segments();
+/// Points the group mappers at the organization claim, or removes them if no mapper writes that.
+pub(super) fn share_claim(compiled: &mut Vec<(&ProtocolMapper, Mapper)>) {
+    let owner = compiled.iter().find(|(_, mapper)| mapper.rule::<Memberships>().is_some());
+    let Some(claim) = owner.map(|(_, mapper)| mapper.claim.clone()) else {
+        return compiled.retain(|(_, mapper)| mapper.rule::<Groups>().is_none());
+    };
+    for (_, mapper) in compiled.iter_mut().filter(|(_, mapper)| mapper.rule::<Groups>().is_some()) {
+        mapper.claim = claim.clone();
+    }
+}
+
+/// Adds groups, and roles if configured, to the organization claim. A claim with only aliases is converted to objects.
+pub(super) struct Groups {
+    pub(super) with_roles: bool,
+}
+
+impl Rule for Groups {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let (context, claim) = (token.context, token.mapper.claim.segments());
         let memberships = context.scopes.organizations(context.realm, context.user);
-        if super::Reserved::of(self.claim.segments()).is_some() {
+        if Reserved::of(claim).is_some() {
             return;
         }
         if memberships.is_empty() {
-            claims.other.put_at(claim.to_vec(), Claim::Object(Object::default()));
+            token.claims.other.put_at(claim.to_vec(), Claim::Object(Object::default()));
         }
         for one in memberships {
             let place = [claim, std::slice::from_ref(&one.alias)].concat();
-            let mut members = match claims.other.get_at(&place) {
+            let mut members = match token.claims.other.get_at(&place) {
                 Some(Claim::Object(known)) => known.clone(),
                 _ => Object::default(),
             };
             let paths = user_values::organization_group_paths(context.realm, context.user, one).into_iter();
             members.put("groups", Claim::List(paths.map(|path| Claim::Text(path.into())).collect()));
             let mut access = context.organization_access.iter();
-            if let Some((_, access)) = access.find(|(known, _)| with_roles && known.id == one.id) {
+            if let Some((_, access)) = access.find(|(known, _)| self.with_roles && known.id == one.id) {
                 access.describe(&mut members);
             }
-            claims.other.put_at(place, Claim::Object(members));
+            token.claims.other.put_at(place, Claim::Object(members));
         }
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::ExtendClaims
     }
 }

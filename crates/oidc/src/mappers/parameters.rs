@@ -3,38 +3,44 @@
 use keyraft_core::realm::user_values::{self, Property};
 use keyraft_wire::oidc::claims::{Claim, Text};
 
-use super::convert::JsonType;
-use crate::tokens::TokenContext;
+use super::{Draft, Rule};
 
-/// Returns the values of the scope that has this mapper or, with `attribute`, that attribute of the users whom they name.
+/// Writes the values of the scope that has this mapper or, with `attribute`, that attribute of the users whom they name.
 /// The claim is a list if the scope is repeatable.
-pub(super) fn claim<'a>(
-    context: &TokenContext<'a>,
-    mapper_id: &str,
-    attribute: Option<&str>,
-    kind: JsonType,
-) -> Option<Claim<'a>> {
-    let (mut texts, mut is_list) = (Vec::<Text<'a>>::new(), false);
-    for value in context.scopes.values() {
-        if value.scope.protocol_mappers.iter().all(|mapper| mapper.id != mapper_id) {
-            continue;
-        }
-        is_list = value.rules.is_repeatable;
-        match (attribute, value.user.as_deref()) {
-            (None, _) => texts.push(value.text().into()),
-            (Some(name), Some(record)) => {
-                let before = texts.len();
-                texts.extend(user_values::attribute(context.realm, record, name, false).map(Text::from));
-                let field = Property::parse(name).and_then(|property| property.read(&record.user));
-                if let Some(field) = field.filter(|_| texts.len() == before) {
-                    texts.push(field.into_text());
-                }
+pub(super) struct ScopeValues {
+    pub(super) mapper_id: String,
+    pub(super) attribute: Option<String>,
+}
+
+impl Rule for ScopeValues {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let (context, kind) = (token.context, token.mapper.json_type);
+        let (mut texts, mut is_list) = (Vec::<Text<'a>>::new(), false);
+        for value in context.scopes.values() {
+            if value.scope.protocol_mappers.iter().all(|mapper| mapper.id != self.mapper_id) {
+                continue;
             }
-            (Some(_), None) => {}
+            is_list = value.rules.is_repeatable;
+            match (&self.attribute, value.user.as_deref()) {
+                (None, _) => texts.push(value.text().into()),
+                (Some(name), Some(record)) => {
+                    let before = texts.len();
+                    texts.extend(user_values::attribute(context.realm, record, name, false).map(Text::from));
+                    let field = Property::parse(name).and_then(|property| property.read(&record.user));
+                    if let Some(field) = field.filter(|_| texts.len() == before) {
+                        texts.push(field.into_text());
+                    }
+                }
+                (Some(_), None) => {}
+            }
         }
+        if is_list && !texts.is_empty() {
+            return token.put(Some(Claim::List(kind.list(texts.into_iter()))));
+        }
+        token.put(texts.into_iter().next().and_then(|text| kind.convert_text(text)));
     }
-    if is_list && !texts.is_empty() {
-        return Some(Claim::List(kind.list(texts.into_iter())));
+
+    fn echoes_request(&self) -> bool {
+        true
     }
-    kind.convert_text(texts.into_iter().next()?)
 }

@@ -7,7 +7,7 @@ use keyraft_wire::oidc::claim_order;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
 use serde_json::Value;
 
-use super::{Mapper, Reserved, Source, Target, added, claim_path::filled};
+use super::{Draft, Mapper, Phase, Reserved, Rule, Target, added, claim_path::filled};
 
 /// The roles of one token by their owner, in the order in which tokens list them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl<'a> Access<'a> {
             }
         }
         for mapper in mappers {
-            access.change(mapper);
+            mapper.rule.change_roles(&mut access);
         }
         access.sort();
         access
@@ -76,22 +76,6 @@ impl<'a> Access<'a> {
         add_once(self.roles_mut(owner), role);
     }
 
-    fn change(&mut self, mapper: &Mapper) {
-        match &mapper.source {
-            Source::HardcodedRole { client_id, role } => {
-                self.add(client_id.as_deref(), role.clone().into());
-            }
-            Source::RoleName { from: (owner, role), to: (new_owner, new_role) } => {
-                let roles = self.roles_mut(owner.as_deref());
-                if let Some(at) = roles.iter().position(|known| known == role) {
-                    roles.remove(at);
-                    self.add(new_owner.as_deref(), new_role.clone().into());
-                }
-            }
-            _ => {}
-        }
-    }
-
     fn sort(&mut self) {
         self.clients.retain(|(_, roles)| !roles.is_empty());
         claim_order::sort(&mut self.realm, |role| role);
@@ -106,41 +90,90 @@ fn add_once<'a>(roles: &mut Vec<Text<'a>>, role: Text<'a>) {
     }
 }
 
-impl Mapper {
-    pub(super) fn put_realm_roles<'a>(
-        &'a self,
-        claims: &mut Claims<'a>,
-        access: &'a Access<'_>,
-        prefix: &str,
-        target: Target,
-    ) {
-        if self.multivalued && is_access(target) && self.put_access(claims, None, &access.realm, prefix) {
-            return;
-        }
-        self.put_roles(claims, self.claim.segments().to_vec(), &access.realm, prefix);
+/// A role as the settings name it: `client.role`, or a realm role without a dot before it.
+pub(super) struct Name {
+    client_id: Option<String>,
+    role: String,
+}
+
+impl Name {
+    pub(super) fn parse(text: &str) -> Self {
+        let (client_id, role) = text.rsplit_once('.').unzip();
+        Self { client_id: client_id.map(str::to_owned), role: role.unwrap_or(text).to_owned() }
+    }
+}
+
+pub(super) struct Hardcoded(pub(super) Name);
+
+impl Rule for Hardcoded {
+    fn change_roles(&self, access: &mut Access<'_>) {
+        access.add(self.0.client_id.as_deref(), self.0.role.clone().into());
     }
 
-    pub(super) fn put_client_roles<'a>(
-        &'a self,
-        claims: &mut Claims<'a>,
-        access: &'a Access<'_>,
-        only: Option<&str>,
-        prefix: &str,
-        target: Target,
-    ) {
-        for (client, roles) in
-            access.clients.iter().filter(|(client, _)| only.is_none_or(|only| only == client))
-        {
+    fn phase(&self) -> Phase {
+        Phase::AddRoles
+    }
+}
+
+pub(super) struct Rename {
+    pub(super) from: Name,
+    pub(super) to: Name,
+}
+
+impl Rule for Rename {
+    fn change_roles(&self, access: &mut Access<'_>) {
+        let roles = access.roles_mut(self.from.client_id.as_deref());
+        if let Some(at) = roles.iter().position(|known| *known == self.from.role) {
+            roles.remove(at);
+            access.add(self.to.client_id.as_deref(), self.to.role.clone().into());
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::RenameRoles
+    }
+}
+
+pub(super) struct OfRealm {
+    pub(super) prefix: String,
+}
+
+impl Rule for OfRealm {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let (mapper, roles) = (token.mapper, &token.context.access.realm);
+        if !(has_access_claims(token) && mapper.put_access(token.claims, None, roles, &self.prefix)) {
+            mapper.put_roles(token.claims, mapper.claim.segments().to_vec(), roles, &self.prefix);
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::WriteRoles
+    }
+}
+
+pub(super) struct OfClients {
+    pub(super) only: Option<String>,
+    pub(super) prefix: String,
+}
+
+impl Rule for OfClients {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let (mapper, only, all) = (token.mapper, self.only.as_deref(), &token.context.access.clients);
+        for (client, roles) in all.iter().filter(|(client, _)| only.is_none_or(|only| only == client)) {
             // If the mapper names one client, `${client_id}` in the prefix is not expanded.
-            let prefix = if only.is_none() { filled(prefix, client) } else { prefix.into() };
-            if self.multivalued && is_access(target) && self.put_access(claims, Some(client), roles, &prefix)
-            {
-                continue;
+            let prefix = if only.is_none() { filled(&self.prefix, client) } else { (&self.prefix).into() };
+            if !(has_access_claims(token) && mapper.put_access(token.claims, Some(client), roles, &prefix)) {
+                mapper.put_roles(token.claims, mapper.claim.for_client(client), roles, &prefix);
             }
-            self.put_roles(claims, self.claim.for_client(client), roles, &prefix);
         }
     }
 
+    fn phase(&self) -> Phase {
+        Phase::WriteRoles
+    }
+}
+
+impl Mapper {
     /// Adds role names to `realm_access` or `resource_access` if this mapper writes there; `client` owns the roles.
     fn put_access<'a>(
         &'a self,
@@ -214,8 +247,9 @@ pub(super) fn adopt(claims: &mut Claims<'_>) {
     }
 }
 
-const fn is_access(target: Target) -> bool {
-    !matches!(target, Target::IdToken | Target::UserInfo)
+/// Whether the mapper may write to the typed `realm_access` and `resource_access`.
+const fn has_access_claims(token: &Draft<'_, '_>) -> bool {
+    token.mapper.multivalued && !matches!(token.target, Target::IdToken | Target::UserInfo)
 }
 
 fn prefixed<'a>(roles: &'a [Text<'_>], prefix: &str) -> impl Iterator<Item = Text<'a>> {

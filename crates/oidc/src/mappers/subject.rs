@@ -1,17 +1,64 @@
 //! Subject identifiers (OpenID Connect Core 1.0 section 8).
 
 use keyraft_core::{ClientView, RealmView, admin::mappers::pairwise};
-use keyraft_model::{Client, UserId, setting::mapper_config};
+use keyraft_model::{Client, ProtocolMapper, UserId, setting::mapper_config};
 use keyraft_wire::oauth::redirect_uri;
 
+use super::{Draft, Phase, Rule, Targets};
 use crate::tokens::GrantedScopes;
 
-/// Returns the client's sector for pairwise subjects. Only the host of the server's `base_url` matters.
-///
-/// If the redirect URIs no longer determine a sector, the client gets one of its own, which no other client shares.
-pub(super) fn sector(client: &Client, base_url: &str, list: Option<&str>) -> String {
-    let root = redirect_uri::resolve_root_url(client.root_url.as_deref(), base_url);
-    pairwise::sector(list, client, &root).unwrap_or_else(|_| client.client_id.clone())
+pub(super) struct Public;
+
+impl Rule for Public {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        token.claims.sub = Some(token.context.user.user.id.as_str().into());
+    }
+}
+
+pub(super) struct Pairwise {
+    salt: String,
+    sector_uri: Option<String>,
+}
+
+impl Pairwise {
+    pub(super) fn read(stored: &ProtocolMapper) -> Self {
+        Self {
+            salt: stored.config(mapper_config::PAIRWISE_SALT.key).unwrap_or_default().to_owned(),
+            sector_uri: stored.config(mapper_config::SECTOR_IDENTIFIER_URI.key).map(str::to_owned),
+        }
+    }
+
+    /// Returns the user's `sub` in the client's sector. Only the host of the server's `base_url` matters.
+    ///
+    /// If the redirect URIs no longer determine a sector, the client gets one of its own, which no other client shares.
+    fn subject(&self, client: &Client, base_url: &str, user: &UserId) -> String {
+        let root = redirect_uri::resolve_root_url(client.root_url.as_deref(), base_url);
+        let sector = pairwise::sector(self.sector_uri.as_deref(), client, &root);
+        pairwise::subject(sector.as_ref().unwrap_or(&client.client_id), user.as_str(), &self.salt)
+    }
+}
+
+impl Rule for Pairwise {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let cx = token.context;
+        token.claims.sub = Some(self.subject(&cx.client.client, cx.base_url, &cx.user.user.id).into());
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::ReplaceSubject
+    }
+
+    fn targets(&self, _: &ProtocolMapper) -> Targets {
+        // It has no options: a single token with the real subject would defeat pairwise subjects.
+        Targets {
+            access: true,
+            lightweight: true,
+            id: true,
+            userinfo: true,
+            introspection: true,
+            response: false,
+        }
+    }
 }
 
 /// Returns a user's `sub` without a session, using the mappers of the client and its default scopes.
@@ -22,7 +69,5 @@ pub(crate) fn at_client(realm: &RealmView, issuer: &str, client: &ClientView, us
     let Some(mapper) = mappers.find(|mapper| mapper.protocol_mapper == pairwise::KIND) else {
         return user.to_string();
     };
-    let text = |name: &str| mapper.config.get(name).map(String::as_str).filter(|text| !text.is_empty());
-    let sector = sector(&client.client, issuer, text(mapper_config::SECTOR_IDENTIFIER_URI.key));
-    pairwise::subject(&sector, user.as_str(), text(mapper_config::PAIRWISE_SALT.key).unwrap_or_default())
+    Pairwise::read(mapper).subject(&client.client, issuer, user)
 }

@@ -1,51 +1,96 @@
-//! The claims that mappers make of a user's fields and attributes.
+//! The mappers that write a user's fields, attributes and groups.
 
-use keyraft_core::{
-    RealmView, UserRecord,
-    realm::user_values::{PropertyValue, attribute},
-};
-use keyraft_model::ProtocolMapper;
+use keyraft_core::realm::user_values::{Property, PropertyValue, attribute, group_names};
+use keyraft_model::{ProtocolMapper, Setting, setting::mapper_config as config};
 use keyraft_wire::oidc::claims::{Claim, Object};
 
-use super::convert::JsonType;
+use super::{Draft, JsonType, Rule, list};
 
-/// Converts the value of a user's field to a claim of this type.
-pub(super) fn property(value: PropertyValue<'_>, kind: JsonType) -> Option<Claim<'_>> {
-    match (value, kind) {
-        (PropertyValue::Text(text), _) => kind.convert(text),
-        (_, JsonType::Text) => Some(Claim::Text(value.into_text())),
-        (PropertyValue::Flag(flag), JsonType::Boolean | JsonType::Json) => Some(Claim::Bool(flag)),
-        (PropertyValue::Flag(_), JsonType::Long | JsonType::Int) => None,
-        (PropertyValue::Number(number), _) => Some(Claim::Number(number)),
+pub(super) struct Attribute {
+    pub(super) name: String,
+    pub(super) aggregate: bool,
+}
+
+impl Rule for Attribute {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let mut values = attribute(token.context.realm, token.context.user, &self.name, self.aggregate);
+        if !token.mapper.multivalued {
+            return token.put_text(values.next());
+        }
+        let all = token.mapper.json_type.list(values.map(Into::into));
+        token.put((!all.is_empty()).then_some(Claim::List(all)));
     }
 }
 
-/// The attribute names for the parts of the `address` claim.
-#[derive(Clone, Debug)]
-pub(super) struct AddressNames([(&'static str, String); 6]);
+/// Returns the rule for the user's field with this name, or else for the attribute.
+pub(super) fn property(name: String) -> Box<dyn Rule> {
+    match Property::parse(&name) {
+        Some(property) => Box::new(property),
+        None => Box::new(Attribute { name, aggregate: false }),
+    }
+}
 
-impl AddressNames {
-    pub(super) fn read_config(mapper: &ProtocolMapper) -> Self {
-        let name = |claim, member: &'static str| {
-            (claim, mapper.config(&format!("user.attribute.{member}")).unwrap_or(member).to_owned())
-        };
+impl Rule for Property {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let Some(value) = self.read(&token.context.user.user) else { return };
+        token.put(match (value, token.mapper.json_type) {
+            (PropertyValue::Text(text), kind) => kind.convert(text),
+            (_, JsonType::Text) => Some(Claim::Text(value.into_text())),
+            (PropertyValue::Flag(flag), JsonType::Boolean | JsonType::Json) => Some(Claim::Bool(flag)),
+            (PropertyValue::Flag(_), JsonType::Long | JsonType::Int) => None,
+            (PropertyValue::Number(number), _) => Some(Claim::Number(number)),
+        });
+    }
+}
+
+pub(super) struct FullName;
+
+impl Rule for FullName {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        if let Some(name) = token.context.user.user.full_name() {
+            token.claims.other.put("name", Claim::Text(name.into()));
+        }
+    }
+}
+
+pub(super) struct Groups {
+    pub(super) full_path: bool,
+}
+
+impl Rule for Groups {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let names = group_names(token.context.realm, token.context.user, self.full_path);
+        token.put(list(names.map(Claim::Text)));
+    }
+}
+
+/// The parts of the `address` claim, each with the name of its attribute.
+pub(super) struct Address([(&'static str, String); 6]);
+
+impl Address {
+    pub(super) fn read(stored: &ProtocolMapper) -> Self {
+        let name = |setting: Setting, default| stored.config(setting.key).unwrap_or(default).to_owned();
         Self([
-            name("formatted", "formatted"),
-            name("street_address", "street"),
-            name("locality", "locality"),
-            name("region", "region"),
-            name("postal_code", "postal_code"),
-            name("country", "country"),
+            ("formatted", name(config::USER_ATTRIBUTE_FORMATTED, "formatted")),
+            ("street_address", name(config::USER_ATTRIBUTE_STREET, "street")),
+            ("locality", name(config::USER_ATTRIBUTE_LOCALITY, "locality")),
+            ("region", name(config::USER_ATTRIBUTE_REGION, "region")),
+            ("postal_code", name(config::USER_ATTRIBUTE_POSTAL_CODE, "postal_code")),
+            ("country", name(config::USER_ATTRIBUTE_COUNTRY, "country")),
         ])
     }
+}
 
-    pub(super) fn read<'a>(&'a self, realm: &'a RealmView, record: &'a UserRecord) -> Option<Object<'a>> {
+impl Rule for Address {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
         let mut address = Object::default();
         for (claim, name) in &self.0 {
-            if let Some(text) = attribute(realm, record, name, false).next() {
+            if let Some(text) = attribute(token.context.realm, token.context.user, name, false).next() {
                 address.put(*claim, Claim::Text(text.into()));
             }
         }
-        (!address.is_empty()).then_some(address)
+        if !address.is_empty() {
+            token.claims.other.put("address", Claim::Object(address));
+        }
     }
 }

@@ -1,119 +1,139 @@
-//! Runs the protocol mappers that write attributes.
+//! The protocol mappers that write attributes.
 
 use std::collections::BTreeMap;
 
 use keyraft_core::realm::user_values::{self, Property};
-use keyraft_model::{HasSettings as _, ProtocolMapper, Role, setting::mapper_config};
+use keyraft_model::{HasSettings as _, ProtocolMapper, Role, setting::mapper_config as config};
 use keyraft_wire::saml::{assertion::Attribute, uri};
 
-use super::mappers::{Mappers, ORGANIZATION_GROUPS, Subject};
+use super::mappers::{Draft, Rule, Subject};
 
-/// Returns the attributes of an assertion. Roles come last.
-pub(super) fn of(mappers: &Mappers<'_>, subject: &Subject<'_>) -> Vec<Attribute> {
-    let mut attributes: Vec<_> = mappers.iter().flat_map(|mapper| written_by(mapper, subject)).collect();
-    // As in Keycloak, only one role list applies.
-    if let Some(list) = mappers.of_type("saml-role-list-mapper").last() {
-        let hardcoded = mappers
-            .of_type("saml-hardcode-role-mapper")
-            .filter_map(|mapper| mapper.config(mapper_config::ROLE.key));
-        let held = subject.roles.iter().map(|role| role_name(mappers, subject, role));
-        attributes.extend(listed(list, hardcoded.map(str::to_owned).chain(held).collect()));
+pub(super) fn user_attribute(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let name = mapper.config(config::USER_ATTRIBUTE.key).unwrap_or_default();
+    let aggregate = mapper.setting(config::AGGREGATE_ATTRS);
+    let values = user_values::attribute(draft.login.realm, draft.login.user, name, aggregate);
+    let values: Vec<_> = values.map(str::to_owned).collect();
+    draft.attributes.extend((!values.is_empty()).then(|| configured(mapper, values)));
+}
+
+pub(super) fn user_property(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let property = mapper.config(config::USER_ATTRIBUTE.key).and_then(Property::parse);
+    let value = property.and_then(|property| property.read(&draft.login.user.user));
+    draft.attributes.extend(value.map(|value| configured(mapper, vec![value.into_text().into_owned()])));
+}
+
+pub(super) fn session_note(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let value = mapper.config(config::NOTE.key).and_then(|name| draft.login.session.notes.get(name));
+    draft.attributes.extend(value.map(|value| configured(mapper, vec![value.clone()])));
+}
+
+pub(super) fn hardcoded(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let value = mapper.config(config::ATTRIBUTE_VALUE.key).map(str::to_owned);
+    draft.attributes.push(configured(mapper, value.into_iter().collect()));
+}
+
+pub(super) fn groups(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let names =
+        user_values::group_names(draft.login.realm, draft.login.user, mapper.setting(config::FULL_PATH));
+    draft.attributes.extend(listed(mapper, names.map(std::borrow::Cow::into_owned).collect()));
+}
+
+pub(super) fn organizations(_: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let aliases = draft.subject.organizations.iter().map(|(one, _)| one.alias.clone()).collect();
+    draft.attributes.extend(basic("organization".to_owned(), "organization", aliases));
+}
+
+/// As in Keycloak, only the last role list applies.
+pub(super) fn role_list<'a>(mapper: &'a ProtocolMapper, draft: &mut Draft<'a>) {
+    draft.roles.list = Some(mapper);
+}
+
+pub(super) fn hardcoded_role(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    draft.roles.hardcoded.extend(mapper.config(config::ROLE.key).map(str::to_owned));
+}
+
+pub(super) fn role_name<'a>(mapper: &'a ProtocolMapper, draft: &mut Draft<'a>) {
+    draft.roles.renamed.extend(mapper.config(config::ROLE.key).zip(mapper.config(config::NEW_ROLE_NAME.key)));
+}
+
+/// The settings of the role mappers, which apply together.
+#[derive(Default)]
+pub(super) struct Roles<'a> {
+    list: Option<&'a ProtocolMapper>,
+    hardcoded: Vec<String>,
+    /// Old and new names.
+    renamed: Vec<(&'a str, &'a str)>,
+}
+
+impl Roles<'_> {
+    pub(super) fn attributes(&self, subject: &Subject<'_>) -> Vec<Attribute> {
+        let Some(list) = self.list else { return Vec::new() };
+        let held = subject.roles.iter().map(|role| self.name(subject, role));
+        listed(list, self.hardcoded.iter().cloned().chain(held).collect())
     }
-    attributes
+
+    /// Returns a role's name without its client, or the name that the first matching mapper gives it.
+    fn name(&self, subject: &Subject<'_>, role: &Role) -> String {
+        let is_named = |named: &str| match subject.owner(role) {
+            // An entity id is usually a URL, so the text cannot be split at a dot.
+            Some(owner) => {
+                named.strip_prefix(owner.client_id.as_str()).and_then(|rest| rest.strip_prefix('.'))
+                    == Some(role.name.as_str())
+            }
+            None => named == role.name,
+        };
+        self.renamed
+            .iter()
+            .find(|(old, _)| is_named(old))
+            .map_or(role.name.as_str(), |(_, new)| new)
+            .to_owned()
+    }
 }
 
-fn written_by(mapper: &ProtocolMapper, subject: &Subject<'_>) -> Vec<Attribute> {
-    let Subject { realm, user, .. } = *subject;
-    let setting = |key| mapper.config(key).unwrap_or_default();
-    let values: Vec<String> = match mapper.protocol_mapper.as_str() {
-        "saml-user-attribute-mapper" => {
-            let aggregate = mapper.setting(mapper_config::AGGREGATE_ATTRS);
-            user_values::attribute(realm, user, setting("user.attribute"), aggregate)
-                .map(str::to_owned)
-                .collect()
-        }
-        "saml-user-property-mapper" => {
-            let value =
-                Property::parse(setting("user.attribute")).and_then(|property| property.read(&user.user));
-            value.map(|value| value.into_text().into_owned()).into_iter().collect()
-        }
-        "saml-user-session-note-mapper" => {
-            subject.session_notes.get(setting("note")).cloned().into_iter().collect()
-        }
-        "saml-hardcode-attribute-mapper" => {
-            return vec![configured(
-                mapper,
-                mapper.config(mapper_config::ATTRIBUTE_VALUE.key).map(str::to_owned).into_iter().collect(),
-            )];
-        }
-        "saml-group-membership-mapper" => {
-            let names = user_values::group_names(realm, user, mapper.setting(mapper_config::FULL_PATH));
-            return listed(mapper, names.map(std::borrow::Cow::into_owned).collect());
-        }
-        "saml-organization-membership-mapper" => {
-            let aliases = subject.organizations.iter().map(|(one, _)| one.alias.clone()).collect();
-            return basic("organization".to_owned(), "organization", aliases).into_iter().collect();
-        }
-        ORGANIZATION_GROUPS => {
-            return organization_groups(subject, mapper.setting(mapper_config::ADD_GROUP_ROLE_MAPPINGS));
-        }
-        _ => Vec::new(),
-    };
-    if values.is_empty() { Vec::new() } else { vec![configured(mapper, values)] }
-}
+pub(super) struct OrganizationGroups;
 
-/// Returns a role's name without its client, or the name that the first matching mapper gives it.
-fn role_name(mappers: &Mappers<'_>, subject: &Subject<'_>, role: &Role) -> String {
-    let is_named = |named: &str| match subject.owner(role) {
-        // An entity id is usually a URL, so the text cannot be split at a dot.
-        Some(owner) => {
-            named.strip_prefix(owner.client_id.as_str()).and_then(|rest| rest.strip_prefix('.'))
-                == Some(role.name.as_str())
-        }
-        None => named == role.name,
-    };
-    let renaming = mappers
-        .of_type("saml-role-name-mapper")
-        .find(|mapper| mapper.config(mapper_config::ROLE.key).is_some_and(is_named));
-    renaming
-        .and_then(|mapper| mapper.config(mapper_config::NEW_ROLE_NAME.key))
-        .unwrap_or(&role.name)
-        .to_owned()
-}
-
-fn organization_groups(subject: &Subject<'_>, with_roles: bool) -> Vec<Attribute> {
-    let mut attributes = Vec::new();
-    for (organization, roles) in &subject.organizations {
-        let prefix = format!("organization.{}", organization.alias);
-        let paths = user_values::organization_group_paths(subject.realm, subject.user, organization);
-        attributes.extend(basic(format!("{prefix}.groups"), "Organization Groups", paths));
-        if !with_roles {
-            continue;
-        }
-        let of_realm =
-            roles.iter().filter(|role| role.client.is_none()).map(|role| role.name.clone()).collect();
-        attributes.extend(basic(
-            format!("{prefix}.realm_access.roles"),
-            "Organization Realm Roles",
-            of_realm,
-        ));
-        let mut of_clients: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for role in roles {
-            if let Some(owner) = subject.owner(role) {
-                of_clients.entry(&owner.client_id).or_default().push(role.name.clone());
+impl Rule for OrganizationGroups {
+    fn write<'a>(&self, mapper: &'a ProtocolMapper, draft: &mut Draft<'a>) {
+        let Draft { login, subject, attributes, .. } = draft;
+        for (organization, roles) in &subject.organizations {
+            let prefix = format!("organization.{}", organization.alias);
+            let paths = user_values::organization_group_paths(login.realm, login.user, organization);
+            attributes.extend(basic(format!("{prefix}.groups"), "Organization Groups", paths));
+            if !self.reads_organization_roles(mapper) {
+                continue;
+            }
+            let of_realm =
+                roles.iter().filter(|role| role.client.is_none()).map(|role| role.name.clone()).collect();
+            attributes.extend(basic(
+                format!("{prefix}.realm_access.roles"),
+                "Organization Realm Roles",
+                of_realm,
+            ));
+            let mut of_clients: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+            for role in roles {
+                if let Some(owner) = subject.owner(role) {
+                    of_clients.entry(&owner.client_id).or_default().push(role.name.clone());
+                }
+            }
+            for (client, names) in of_clients {
+                let name = format!("{prefix}.resource_access.{client}.roles");
+                attributes.extend(basic(name, "Organization Client Roles", names));
             }
         }
-        for (client, names) in of_clients {
-            let name = format!("{prefix}.resource_access.{client}.roles");
-            attributes.extend(basic(name, "Organization Client Roles", names));
-        }
     }
-    attributes
+
+    fn priority(&self) -> u8 {
+        10
+    }
+
+    fn reads_organization_roles(&self, mapper: &ProtocolMapper) -> bool {
+        mapper.setting(config::ADD_GROUP_ROLE_MAPPINGS)
+    }
 }
 
 /// Returns one attribute for each value or, if the mapper is set to `single`, one for all.
 fn listed(mapper: &ProtocolMapper, values: Vec<String>) -> Vec<Attribute> {
-    if mapper.setting(mapper_config::SINGLE) && !values.is_empty() {
+    if mapper.setting(config::SINGLE) && !values.is_empty() {
         return vec![configured(mapper, values)];
     }
     values.into_iter().map(|value| configured(mapper, vec![value])).collect()
@@ -121,15 +141,15 @@ fn listed(mapper: &ProtocolMapper, values: Vec<String>) -> Vec<Attribute> {
 
 /// Returns an attribute with the names and the name format of a mapper's configuration.
 fn configured(mapper: &ProtocolMapper, values: Vec<String>) -> Attribute {
-    let name_format = match mapper.config(mapper_config::ATTRIBUTE_NAMEFORMAT.key) {
+    let name_format = match mapper.config(config::ATTRIBUTE_NAMEFORMAT.key) {
         Some("URI Reference") => uri::ATTRIBUTE_URI,
         Some("Unspecified") => uri::ATTRIBUTE_UNSPECIFIED,
         _ => uri::ATTRIBUTE_BASIC,
     };
     Attribute {
-        name: mapper.config(mapper_config::ATTRIBUTE_NAME.key).unwrap_or_default().to_owned(),
+        name: mapper.config(config::ATTRIBUTE_NAME.key).unwrap_or_default().to_owned(),
         friendly_name: mapper
-            .config(mapper_config::FRIENDLY_NAME.key)
+            .config(config::FRIENDLY_NAME.key)
             .filter(|name| !name.trim().is_empty())
             .map(str::to_owned),
         name_format: Some(name_format.to_owned()),

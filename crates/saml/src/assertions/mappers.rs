@@ -1,24 +1,82 @@
-//! Selects the protocol mappers of an assertion, and runs those that decide its audiences and authentication context.
+//! Registers, selects and runs the protocol mappers of an assertion.
 //!
 //! A mapper of an unknown type, such as a script, is skipped, as Keycloak skips one whose provider is not deployed.
 
-use keyraft_cluster::session::Notes;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     admin::mappers::saml::{blocks_assertions, defect},
-    realm::{authz, user_values},
+    realm::{
+        authz,
+        settings::mappers::{Protocol, SamlMapper},
+        user_values,
+    },
     storage::role_owners::RoleOwners,
 };
 use keyraft_model::{
     Client, ClientScope, HasSettings as _, Organization, ProtocolMapper, Role, ScopeId,
     setting::mapper_config,
 };
-use keyraft_wire::oidc::claim_order;
+use keyraft_wire::{oidc::claim_order, saml::assertion::Attribute};
 
-use super::{Authentication, refusal};
+use super::{Authentication, attributes, names, refusal};
 use crate::levels::Levels;
 
-pub(super) const ORGANIZATION_GROUPS: &str = "saml-organization-group-membership-mapper";
+/// The implementation of a mapper type. One that only writes to the assertion is a function.
+pub(super) trait Rule: Sync {
+    fn write<'a>(&self, _: &'a ProtocolMapper, _: &mut Draft<'a>) {}
+
+    /// The user's name in this format, if the mapper decides it.
+    fn name(&self, _: &ProtocolMapper, _: &UserRecord, _format: &str) -> Option<names::Source> {
+        None
+    }
+
+    /// Lower values run first.
+    fn priority(&self) -> u8 {
+        0
+    }
+
+    fn reads_organization_roles(&self, _: &ProtocolMapper) -> bool {
+        false
+    }
+}
+
+impl<F: for<'a> Fn(&'a ProtocolMapper, &mut Draft<'a>) + Sync> Rule for F {
+    fn write<'a>(&self, mapper: &'a ProtocolMapper, draft: &mut Draft<'a>) {
+        self(mapper, draft);
+    }
+}
+
+/// Returns the implementation of a mapper; `None` if its type is unknown.
+fn rule(mapper: &ProtocolMapper) -> Option<&'static dyn Rule> {
+    let Protocol::Saml { kind, .. } = Protocol::of(mapper)? else { return None };
+    Some(match kind {
+        SamlMapper::Audience => &audience,
+        SamlMapper::AudienceResolve => &resolve_audience,
+        SamlMapper::ClassRef => &class_ref,
+        SamlMapper::Groups => &attributes::groups,
+        SamlMapper::HardcodedAttribute => &attributes::hardcoded,
+        SamlMapper::HardcodedRole => &attributes::hardcoded_role,
+        SamlMapper::NameId => &names::FromAttribute,
+        SamlMapper::OrganizationGroups => &attributes::OrganizationGroups,
+        SamlMapper::Organizations => &attributes::organizations,
+        SamlMapper::RoleList => &attributes::role_list,
+        SamlMapper::RoleName => &attributes::role_name,
+        SamlMapper::SessionNote => &attributes::session_note,
+        SamlMapper::UserAttribute => &attributes::user_attribute,
+        SamlMapper::UserProperty => &attributes::user_property,
+    })
+}
+
+/// The parts of an assertion that mappers write.
+pub(super) struct Draft<'a> {
+    pub(super) login: Authentication<'a>,
+    pub(super) subject: &'a Subject<'a>,
+    pub(super) attributes: Vec<Attribute>,
+    pub(super) roles: attributes::Roles<'a>,
+    /// The client's entity id and the added audiences, each once.
+    pub(super) audiences: Vec<String>,
+    pub(super) class_ref: Option<String>,
+}
 
 /// Returns the ids of a client's default SAML scopes, and of the optional ones that `requested` names.
 pub fn requested_scopes(realm: &RealmView, client: &Client, requested: Option<&str>) -> Vec<ScopeId> {
@@ -37,7 +95,7 @@ fn is_saml(scope: &ClientScope) -> bool {
 pub(super) struct Mappers<'a> {
     scopes: Vec<&'a ClientScope>,
     /// The mappers that can run, in the order in which they do.
-    running: Vec<&'a ProtocolMapper>,
+    running: Vec<(&'static dyn Rule, &'a ProtocolMapper)>,
     /// A mapper without which no assertion may be issued.
     blocking: Option<&'a ProtocolMapper>,
 }
@@ -56,61 +114,62 @@ impl<'a> Mappers<'a> {
             .copied()
             .flat_map(|scope| &scope.protocol_mappers)
             .chain(&client.client.protocol_mappers);
-        let mut running: Vec<_> = all.filter(|mapper| mapper.protocol == "saml").collect();
-        let blocking = running.iter().copied().find(|mapper| blocks_assertions(mapper));
+        let mut all: Vec<_> = all.filter(|mapper| mapper.protocol == "saml").collect();
+        let blocking = all.iter().copied().find(|mapper| blocks_assertions(mapper));
         // Keycloak's order within a priority follows from the ids, which an import keeps. It decides which of two role
         // lists or name mappers applies.
-        claim_order::sort(&mut running, |mapper| mapper.id.as_str());
-        running.sort_by_key(|mapper| mapper.protocol_mapper == ORGANIZATION_GROUPS);
-        running.retain(|mapper| defect(mapper).is_none());
+        claim_order::sort(&mut all, |mapper| mapper.id.as_str());
+        all.retain(|mapper| defect(mapper).is_none());
+        let mut running: Vec<_> =
+            all.into_iter().filter_map(|mapper| Some((rule(mapper)?, mapper))).collect();
+        running.sort_by_key(|(rule, _)| rule.priority());
         Self { scopes, running, blocking }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &'a ProtocolMapper> {
-        self.running.iter().copied()
+    /// Returns the user's name from the first mapper for this format.
+    pub(super) fn name(&self, user: &UserRecord, format: &str) -> Option<names::Source> {
+        self.running.iter().find_map(|(rule, mapper)| rule.name(mapper, user, format))
     }
 
-    pub(super) fn of_type(&self, kind: &'static str) -> impl Iterator<Item = &'a ProtocolMapper> {
-        self.iter().filter(move |mapper| mapper.protocol_mapper == kind)
-    }
-
-    /// Returns the client's entity id and the audiences that mappers add, each once.
-    pub(super) fn audiences(&self, subject: &Subject<'_>) -> Vec<String> {
-        let mut added: Vec<&str> = Vec::new();
-        for mapper in self.iter() {
-            match mapper.protocol_mapper.as_str() {
-                "saml-audience-mapper" => {
-                    let named = mapper.config(mapper_config::INCLUDED_CLIENT_AUDIENCE.key);
-                    added
-                        .extend(named.or_else(|| mapper.config(mapper_config::INCLUDED_CUSTOM_AUDIENCE.key)));
-                }
-                "saml-audience-resolve-mapper" => {
-                    let owners = subject.roles.iter().filter_map(|role| subject.owner(role));
-                    added
-                        .extend(owners.filter(|owner| owner.is_saml()).map(|owner| owner.client_id.as_str()));
-                }
-                _ => {}
-            }
+    /// Runs the mappers. Roles come last among the attributes.
+    pub(super) fn run(&self, login: Authentication<'a>, subject: &'a Subject<'a>) -> Draft<'a> {
+        let (roles, audiences) = (attributes::Roles::default(), vec![login.client.client.client_id.clone()]);
+        let mut draft = Draft { login, subject, attributes: Vec::new(), roles, audiences, class_ref: None };
+        for (rule, mapper) in &self.running {
+            rule.write(mapper, &mut draft);
         }
-        let mut audiences = vec![subject.client.client_id.clone()];
-        for audience in added {
-            if is_uri(audience) && !audiences.iter().any(|known| known == audience) {
-                audiences.push(audience.to_owned());
-            }
-        }
-        audiences
+        draft.attributes.extend(draft.roles.attributes(subject));
+        draft
     }
+}
 
-    /// Returns the `AuthnContextClassRef` of the level that the login has reached, if a mapper states it.
-    pub(super) fn class_ref(&self, authentication: &Authentication<'_>) -> Option<String> {
-        self.of_type("saml-authn-context-class-ref-mapper").next()?;
-        let level = authentication.level.filter(|level| *level >= 0)?;
-        let class_ref = authentication
-            .class_ref
-            .map(str::to_owned)
-            .or_else(|| Levels::of(authentication.realm, &authentication.client.client).class_of(level));
-        class_ref.filter(|class_ref| is_uri(class_ref))
+fn audience(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let client = mapper.config(mapper_config::INCLUDED_CLIENT_AUDIENCE.key);
+    if let Some(named) = client.or_else(|| mapper.config(mapper_config::INCLUDED_CUSTOM_AUDIENCE.key)) {
+        add_audience(&mut draft.audiences, named);
     }
+}
+
+fn resolve_audience(_: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let owners = draft.subject.roles.iter().filter_map(|role| draft.subject.owner(role));
+    for owner in owners.filter(|owner| owner.is_saml()) {
+        add_audience(&mut draft.audiences, &owner.client_id);
+    }
+}
+
+fn add_audience(audiences: &mut Vec<String>, audience: &str) {
+    if is_uri(audience) && !audiences.iter().any(|known| known == audience) {
+        audiences.push(audience.to_owned());
+    }
+}
+
+/// States the `AuthnContextClassRef` of the level that the login has reached.
+fn class_ref(_: &ProtocolMapper, draft: &mut Draft<'_>) {
+    let Authentication { realm, client, class_ref, level: Some(level @ 0..), .. } = draft.login else {
+        return;
+    };
+    let class = class_ref.map(str::to_owned).or_else(|| Levels::of(realm, &client.client).class_of(level));
+    draft.class_ref = class.filter(|class| is_uri(class));
 }
 
 /// Whether a text has only characters that a URI reference may have.
@@ -120,12 +179,8 @@ fn is_uri(text: &str) -> bool {
     })
 }
 
-/// The data that mappers read.
+/// The roles and organizations that mappers read.
 pub(super) struct Subject<'a> {
-    pub(super) realm: &'a RealmView,
-    pub(super) client: &'a Client,
-    pub(super) user: &'a UserRecord,
-    pub(super) session_notes: &'a Notes,
     /// The user's roles that are in the client's scope.
     pub(super) roles: Vec<&'a Role>,
     /// The user's enabled organizations, each with the roles of their groups there if a mapper includes them.
@@ -142,12 +197,10 @@ impl<'a> Subject<'a> {
         if let Some(mapper) = mappers.blocking {
             return Err(refusal(format!("the mapper {:?} cannot run", mapper.name)));
         }
-        let Authentication { realm, client, user, session, .. } = *authentication;
+        let Authentication { realm, client, user, .. } = *authentication;
         let mut roles = authz::granted_roles(realm, client, user, &mappers.scopes);
         claim_order::sort(&mut roles, |role| role.id.as_str());
-        let wants_roles = mappers
-            .of_type(ORGANIZATION_GROUPS)
-            .any(|mapper| mapper.setting(mapper_config::ADD_GROUP_ROLE_MAPPINGS));
+        let wants_roles = mappers.running.iter().any(|(rule, mapper)| rule.reads_organization_roles(mapper));
         let mut organizations = Vec::new();
         for one in realm.organizations.of_user(&user.user) {
             if one.enabled && realm.organizations_enabled() {
@@ -161,15 +214,7 @@ impl<'a> Subject<'a> {
         let owners = core.role_owners(realm, &all).await?;
         // A deleted client's roles remain until they are cleaned up, and must not pass as realm roles.
         roles.retain(|role| role.client.as_ref().is_none_or(|id| owners.find(id).is_some()));
-        Ok(Self {
-            realm,
-            client: &client.client,
-            user,
-            session_notes: &session.notes,
-            roles,
-            organizations,
-            owners,
-        })
+        Ok(Self { roles, organizations, owners })
     }
 
     /// The client that owns a role; `None` for a realm role.

@@ -4,10 +4,12 @@ use keyraft_cluster::session::{ClientSession, Notes};
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord, auth::persistent_names, realm::user_values,
 };
-use keyraft_model::{Client, HasSettings as _, saml_attribute as attribute, setting::mapper_config};
+use keyraft_model::{
+    Client, HasSettings as _, ProtocolMapper, saml_attribute as attribute, setting::mapper_config,
+};
 use keyraft_wire::saml::{assertion::NameId, uri, xml};
 
-use super::mappers::Mappers;
+use super::mappers::{Mappers, Rule};
 
 /// Keycloak's notes of a client session.
 const NAME_NOTE: &str = "SAML_NAME_ID";
@@ -17,7 +19,7 @@ const FORMAT_NOTE: &str = "SAML_NAME_ID_FORMAT";
 const MAX_NAME: usize = 2048;
 
 /// The origin of a name.
-enum Source {
+pub(super) enum Source {
     /// The name is known, or the user has none.
     Known(Option<String>),
     /// The user has no persistent name for the client yet.
@@ -74,17 +76,23 @@ fn format(client: &Client, requested: Option<&str>) -> Option<&'static str> {
     })
 }
 
+/// The mapper that takes the name of one format from a user attribute.
+pub(super) struct FromAttribute;
+
+impl Rule for FromAttribute {
+    fn name(&self, mapper: &ProtocolMapper, record: &UserRecord, format: &str) -> Option<Source> {
+        let name = mapper.config(mapper_config::USER_ATTRIBUTE.key);
+        let value = name.and_then(|name| user_values::own_attribute(&record.user, name).next());
+        // A user without the mapped attribute gets no other name: it could be another user's value of that attribute.
+        (mapper.config(mapper_config::MAPPER_NAMEID_FORMAT.key) == Some(format))
+            .then(|| Source::Known(value.map(str::to_owned)))
+    }
+}
+
 fn source(mappers: &Mappers<'_>, client: &Client, record: &UserRecord, format: &str) -> Source {
     let user = &record.user;
-    let mut of_names = mappers.of_type("saml-user-attribute-nameid-mapper");
-    // A user without the mapped attribute gets no other name: it could be another user's value of that attribute.
-    if let Some(mapper) =
-        of_names.find(|mapper| mapper.config(mapper_config::MAPPER_NAMEID_FORMAT.key) == Some(format))
-    {
-        let value = mapper
-            .config(mapper_config::USER_ATTRIBUTE.key)
-            .and_then(|name| user_values::own_attribute(user, name).next());
-        return Source::Known(value.map(str::to_owned));
+    if let Some(mapped) = mappers.name(record, format) {
+        return mapped;
     }
     match format {
         uri::NAME_ID_EMAIL => Source::Known(user.email.clone()),

@@ -1,0 +1,54 @@
+//! The mappers that name the recipients of a token: its audience and its web origins.
+
+use keyraft_model::ProtocolMapper;
+use keyraft_wire::oidc::claims::Claims;
+
+use super::{Draft, Phase, Rule, Targets};
+
+pub(super) struct Audience(pub(super) String);
+
+impl Rule for Audience {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        add(token.claims, &self.0);
+    }
+}
+
+/// Adds the clients whose roles the token has, except its own.
+pub(super) struct Resolve;
+
+impl Rule for Resolve {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        let own = &token.context.client.client.client_id;
+        for client in token.context.access.clients().filter(|client| client != own) {
+            add(token.claims, client);
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::ResolveAudience
+    }
+
+    fn targets(&self, stored: &ProtocolMapper) -> Targets {
+        Targets::read_or_access(stored)
+    }
+}
+
+pub(super) struct AllowedOrigins;
+
+impl Rule for AllowedOrigins {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        // The claim is an empty list if the configured origins resolve to none, and absent if none are configured.
+        let has_some = token.context.client.client.web_origins.iter().any(|origin| !origin.trim().is_empty());
+        token.claims.allowed_origins = has_some.then(|| token.context.web_origins());
+    }
+
+    fn targets(&self, stored: &ProtocolMapper) -> Targets {
+        Targets::read_or_access(stored)
+    }
+}
+
+fn add<'a>(claims: &mut Claims<'a>, audience: &'a str) {
+    if !claims.aud.iter().any(|known| known == audience) {
+        claims.aud.push(audience.into());
+    }
+}
