@@ -13,7 +13,7 @@ use keyraft_core::{
         action_tokens::{ActionToken, ActionTokenError, Purpose},
         eligibility,
     },
-    realm::{federation, flows::providers::Authenticator, required_actions::Action},
+    realm::{federation, required_actions::Action},
 };
 use keyraft_model::{EventType, UserId, action_id};
 use keyraft_web::page::redirect;
@@ -164,7 +164,7 @@ async fn begin(
 async fn reset(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
     cx.enter(FlowBinding::ResetCredentials);
     if let Ok(Step::Ask(prompt)) = cx.step().await?
-        && prompt.authenticator == Authenticator::ChooseUser
+        && crate::authenticators::begins(prompt.authenticator, FlowBinding::ResetCredentials)
     {
         cx.record_success(&prompt.execution, Some(&verified_link.user), "").await?;
     }

@@ -63,6 +63,11 @@ pub(crate) trait Authenticate: Sync {
         true
     }
 
+    /// Whether its configuration keeps every user from answering it. The review of a flow reports that.
+    fn is_broken(&self, _: &Prompt, _: &Facts<'_>) -> bool {
+        false
+    }
+
     fn properties(&self) -> &'static [Property] {
         &[]
     }
@@ -104,12 +109,18 @@ pub(crate) enum Property {
     Allows,
     /// It has no page, and is answered by opening an emailed link.
     AwaitsLink,
+    /// The flow of its binding must begin with it, or the sign-in page does not link to that flow.
+    BeginsFlow,
     /// Its form can cancel the login.
     Cancellable,
     /// `conditional-credential` takes it for a use of the password, as in Keycloak.
     CountsAsPassword,
     /// It always fails, and so is never picked for the user.
     Denies,
+    /// It looks for an existing account in a first broker login.
+    FindsAccount,
+    /// Its configuration can let some users skip it.
+    HasSkipRules,
     /// Its page does not offer another way.
     HidesAlternatives,
     /// It is not a way to sign in, and so is never offered as one.
@@ -118,8 +129,14 @@ pub(crate) enum Property {
     PassedByResetLink,
     /// It is a whole registration form, with events of its own.
     Registers,
+    /// It lets the user change the profile of a first broker login.
+    ReviewsProfile,
     /// Its form also accepts a passkey.
     TakesPasskey,
+    /// It asks whether this browser may skip the second factor.
+    TrustsDevice,
+    /// It links an existing account on the word of the identity provider.
+    TrustsProvider,
 }
 
 /// A step of the direct grant, which the token endpoint answers from the request's parameters.
@@ -141,7 +158,7 @@ fn registered(authenticator: Authenticator) -> Registered {
         A::ConditionalOtpForm => Interactive(&conditional_otp_form::ConditionalOtpForm),
         A::Cookie => Silent(&cookie::Cookie),
         A::DenyAccess => Silent(&deny_access::DenyAccess),
-        A::DirectOtp | A::DirectPassword | A::DirectUsername | A::DirectX509 => Silent(&DirectGrant),
+        A::Direct(_) => Silent(&DirectGrant),
         A::EmailCode => Interactive(&email_code::EmailCode),
         A::EmailLink => Interactive(&email_link::EmailLink),
         A::IdentityProviderRedirector => Silent(&redirector::Redirector),
@@ -200,6 +217,11 @@ pub(crate) fn is_answerable(authenticator: Authenticator, binding: FlowBinding) 
     form_of(authenticator).is_some_and(|form| form.binding().is_none_or(|only| only == binding))
 }
 
+/// Whether this is the form that a flow with this binding must begin with.
+pub(crate) fn begins(authenticator: Authenticator, binding: FlowBinding) -> bool {
+    Property::BeginsFlow.of(authenticator) && is_answerable(authenticator, binding)
+}
+
 /// Checks the form of a step. `None` means that the flow goes on.
 pub(crate) async fn verify(
     cx: &mut AuthContext,
@@ -211,4 +233,31 @@ pub(crate) async fn verify(
         return Box::pin(webauthn::passkey::verify(cx, prompt, form)).await;
     }
     step.verify(cx, prompt, form).await
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_core::realm::flows::providers::{self, Kind};
+
+    use super::*;
+
+    fn ids(keep: impl Fn(Authenticator) -> bool) -> Vec<&'static str> {
+        let kept = providers::all().filter(|row| matches!(row.kind, Kind::Authenticator(step) if keep(step)));
+        kept.map(|row| row.id).collect()
+    }
+
+    #[test]
+    fn authenticator_properties_that_guard_accounts_belong_to_these_steps_only() {
+        assert_eq!(
+            ids(|step| begins(step, FlowBinding::ResetCredentials)),
+            ["reset-credentials-choose-user"]
+        );
+        assert_eq!(ids(|step| begins(step, FlowBinding::Registration)), ["registration-page-form"]);
+        assert_eq!(ids(|step| Property::TrustsProvider.of(step)), ["idp-auto-link"]);
+        assert_eq!(ids(|step| Property::TrustsDevice.of(step)), ["keyraft-trust-device"]);
+        assert_eq!(
+            ids(|step| Property::FindsAccount.of(step)),
+            ["idp-detect-existing-broker-user", "idp-create-user-if-unique"]
+        );
+    }
 }

@@ -17,7 +17,7 @@ use keyraft_core::{
         second_factor::are_two,
     },
     realm::{
-        flows::providers::{Authenticator, CERTIFICATE},
+        flows::providers::{CERTIFICATE, DirectStep, REDIRECTOR},
         required_actions::Action,
     },
 };
@@ -113,9 +113,7 @@ pub(crate) async fn authenticate(
         }
         match step? {
             Step::Done(completion) => break completion,
-            Step::Redirect(_) => {
-                return Err(GrantError::StepNotBuilt("identity-provider-redirector".to_owned()));
-            }
+            Step::Redirect(_) => return Err(GrantError::StepNotBuilt(REDIRECTOR.to_owned())),
             Step::Ask(prompt) => {
                 let kind = run.answer_step(&prompt).await?;
                 run.progress.passed.insert(prompt.execution, kind.to_owned());
@@ -223,16 +221,17 @@ impl FlowRun<'_> {
 
     /// Answers one step from the request's parameters and returns the credential type.
     async fn answer_step(&mut self, prompt: &Prompt) -> Result<&'static str, GrantError> {
-        let authenticator = prompt.authenticator;
-        if authenticator != Authenticator::DirectOtp {
+        let step = prompt.authenticator.direct();
+        if !step.is_some_and(DirectStep::continues_attempt) {
             self.attempt.settle(&self.cx.oidc.core.sessions).await?;
         }
-        match authenticator {
-            Authenticator::DirectUsername => self.username().await.map(|()| ""),
-            Authenticator::DirectPassword => self.password().await.map(|()| credential_type::PASSWORD),
-            Authenticator::DirectOtp => self.verify_otp().await.map(|()| credential_type::OTP),
-            Authenticator::DirectX509 => Box::pin(self.certificate(prompt)).await.map(|()| CERTIFICATE),
-            other => {
+        match step {
+            Some(DirectStep::Username) => self.username().await.map(|()| ""),
+            Some(DirectStep::Password) => self.password().await.map(|()| credential_type::PASSWORD),
+            Some(DirectStep::Otp) => self.verify_otp().await.map(|()| credential_type::OTP),
+            Some(DirectStep::X509) => Box::pin(self.certificate(prompt)).await.map(|()| CERTIFICATE),
+            None => {
+                let other = prompt.authenticator;
                 tracing::warn!(?other, "the direct grant flow has a step that a token request cannot answer");
                 Err(GrantError::Credentials)
             }

@@ -1,10 +1,9 @@
 //! Switches a login between the realm's flow bindings, and checks which of them are available.
 
-use keyraft_core::realm::flows::providers::Authenticator;
-
 use super::AuthContext;
 use crate::{
     auth_session::{self, AuthSession, FlowBinding},
+    authenticators::begins,
     flow::{self, Facts, Progress, Step},
 };
 
@@ -47,18 +46,14 @@ impl AuthContext {
     /// Whether to link to another flow: the realm allows it, and it can be started here.
     pub(crate) fn offers(&self, binding: FlowBinding) -> bool {
         let realm = &self.browser.realm;
-        let (is_open, alias, first) = match binding {
-            FlowBinding::ResetCredentials => {
-                (realm.reset_password_allowed, &realm.reset_credentials_flow, Authenticator::ChooseUser)
+        let (is_open, alias) = match binding {
+            FlowBinding::ResetCredentials => (realm.reset_password_allowed, &realm.reset_credentials_flow),
+            FlowBinding::Registration => {
+                (realm.registration_allowed || self.invited.is_some(), &realm.registration_flow)
             }
-            FlowBinding::Registration => (
-                realm.registration_allowed || self.invited.is_some(),
-                &realm.registration_flow,
-                Authenticator::RegistrationForm,
-            ),
             _ => return false,
         };
         let step = || flow::next(alias, &Progress::default(), &Facts::anonymous(realm));
-        is_open && matches!(step(), Ok(Step::Ask(prompt)) if prompt.authenticator == first)
+        is_open && matches!(step(), Ok(Step::Ask(prompt)) if begins(prompt.authenticator, binding))
     }
 }

@@ -111,7 +111,8 @@ impl AuthContext {
     /// offered the same steps as an unknown username.
     fn in_place_of_email_step(&self, step: &Result<Step, FlowFailure>) -> Option<Step> {
         let Ok(Step::Ask(own)) = step else { return None };
-        let is_first_choice = authenticators::email_step::is_email_step(own) && own.origin == own.execution;
+        let is_first_choice =
+            own.origin == own.execution && own.authenticator.verifies() == Some(providers::EMAIL_FACTOR);
         if !is_first_choice || !self.is_unauthenticated() {
             return None;
         }
@@ -231,8 +232,7 @@ impl AuthContext {
     /// Counts the enrolment of a credential as the answer to the steps for its type, which the flow would now ask.
     pub(crate) async fn pass_steps_of(&mut self, kind: &str) -> Result<(), Error> {
         while let Ok(Step::Ask(prompt)) = self.step().await?
-            && providers::find(providers::id_of(prompt.authenticator))
-                .is_some_and(|provider| provider.verifies == Some(kind))
+            && prompt.authenticator.verifies() == Some(kind)
         {
             // Bound to the user: an answer without one would count for any session that it is combined with.
             let user = self.user.clone();

@@ -27,7 +27,7 @@ pub(super) struct ChooseUser;
 
 impl Authenticate for ChooseUser {
     fn properties(&self) -> &'static [Property] {
-        &[Property::PassedByResetLink]
+        &[Property::BeginsFlow, Property::PassedByResetLink]
     }
 }
 

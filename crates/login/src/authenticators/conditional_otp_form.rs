@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_web::Fields;
 
-use super::{Authenticate, Form, otp_form};
+use super::{Authenticate, Form, Property, otp_form};
 use crate::{
     auth_context::AuthContext,
     flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
@@ -27,6 +27,10 @@ impl Authenticate for ConditionalOtpForm {
 
     fn enrols(&self, node: NodeId, context: &Context<'_>) -> Result<bool, FlowFailure> {
         Ok(decide(node, context)?.enrols)
+    }
+
+    fn properties(&self) -> &'static [Property] {
+        &[Property::HasSkipRules]
     }
 }
 

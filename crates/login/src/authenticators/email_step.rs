@@ -70,11 +70,6 @@ impl<'a> EmailStep<'a> {
     }
 }
 
-/// Whether a step is passed with an emailed code or link.
-pub(crate) fn is_email_step(prompt: &Prompt) -> bool {
-    matches!(prompt.authenticator, Authenticator::EmailCode | Authenticator::EmailLink)
-}
-
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
     match EmailOptions::of(context.config(node)) {
         Ok(_) => Ok(Outcome::Challenge),

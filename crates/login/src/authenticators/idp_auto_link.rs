@@ -2,7 +2,7 @@
 //!
 //! Keycloak accepts any match. [`keyraft_core::broker::existing`] has the conditions under which a match is proof.
 
-use super::Authenticate;
+use super::{Authenticate, Property};
 use crate::flow::{Context, FlowFailure, Outcome, first_login::NoAccount, tree::NodeId};
 
 pub(super) struct IdpAutoLink;
@@ -17,5 +17,9 @@ impl Authenticate for IdpAutoLink {
             context.accept(node);
             Ok(Outcome::Success)
         })
+    }
+
+    fn properties(&self) -> &'static [Property] {
+        &[Property::TrustsProvider]
     }
 }

@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_core::{Error, broker::existing::ExistingAccount, realm::flows::providers::Authenticator};
+use keyraft_core::{Error, broker::existing::ExistingAccount};
 use keyraft_web::{Fields, Page};
 
-use super::{Authenticate, Form};
+use super::{Authenticate, Form, Property};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -70,7 +70,7 @@ fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         title: "confirmLinkIdpTitle",
         detail: &form.t.with("federatedIdentityConfirmLinkMessage", &[field, value]),
         confirm: link,
-        other: cx.first_login_has(&[Authenticator::IdpReviewProfile]).then_some(review),
+        other: cx.first_login_has(Property::ReviewsProfile).then_some(review),
         restart: form.restart,
         has_other_way: form.has_other_way,
     };

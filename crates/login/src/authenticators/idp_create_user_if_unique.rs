@@ -5,7 +5,7 @@
 use keyraft_core::realm::required_actions::Action;
 use keyraft_model::{HasSettings as _, setting::flow_config};
 
-use super::Authenticate;
+use super::{Authenticate, Property};
 use crate::flow::{
     Context, FlowFailure, Outcome,
     first_login::{NoAccount, Profile},
@@ -39,5 +39,9 @@ impl Authenticate for IdpCreateUserIfUnique {
             context.accept(node);
             Ok(Outcome::Success)
         })
+    }
+
+    fn properties(&self) -> &'static [Property] {
+        &[Property::FindsAccount]
     }
 }

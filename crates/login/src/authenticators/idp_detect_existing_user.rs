@@ -1,6 +1,6 @@
 //! `idp-detect-existing-broker-user`: refuses a user without an account. A later step must prove that they own it.
 
-use super::Authenticate;
+use super::{Authenticate, Property};
 use crate::flow::{Context, FlowFailure, Outcome, first_login::NoAccount, tree::NodeId};
 
 pub(super) struct IdpDetectExistingUser;
@@ -12,5 +12,9 @@ impl Authenticate for IdpDetectExistingUser {
             let was_found = std::mem::replace(&mut context.has_found_account, true);
             Ok(if was_found { Outcome::Attempted } else { Outcome::Success })
         })
+    }
+
+    fn properties(&self) -> &'static [Property] {
+        &[Property::FindsAccount]
     }
 }

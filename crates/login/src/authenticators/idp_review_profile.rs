@@ -13,7 +13,7 @@ use keyraft_model::{
 };
 use keyraft_web::{Fields, Page};
 
-use super::{Authenticate, Form};
+use super::{Authenticate, Form, Property};
 use crate::{
     actions::pages::profile_fields,
     auth_context::AuthContext,
@@ -39,6 +39,10 @@ impl Authenticate for IdpReviewProfile {
             };
             Ok(if asks { Outcome::Challenge } else { Outcome::Success })
         })
+    }
+
+    fn properties(&self) -> &'static [Property] {
+        &[Property::ReviewsProfile]
     }
 }
 

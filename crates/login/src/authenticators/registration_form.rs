@@ -20,7 +20,7 @@ use super::{Authenticate, Form, Property};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    flow::{Context, Facts, FlowFailure, Outcome, Prompt, tree::NodeId},
     view::Notice,
 };
 pub(super) struct RegistrationForm;
@@ -31,7 +31,11 @@ impl Authenticate for RegistrationForm {
     }
 
     fn properties(&self) -> &'static [Property] {
-        &[Property::Registers]
+        &[Property::BeginsFlow, Property::Registers]
+    }
+
+    fn is_broken(&self, prompt: &Prompt, facts: &Facts<'_>) -> bool {
+        !Parts::of(facts.realm, &prompt.execution).creates_user
     }
 }
 

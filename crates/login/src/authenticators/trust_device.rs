@@ -91,7 +91,7 @@ impl Authenticate for TrustDevice {
     }
 
     fn properties(&self) -> &'static [Property] {
-        &[Property::NoAlternative]
+        &[Property::TrustsDevice, Property::NoAlternative]
     }
 }
 

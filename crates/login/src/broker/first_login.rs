@@ -18,7 +18,7 @@ mod profile;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, broker::links::display_name, realm::flows::providers::Authenticator};
+use keyraft_core::{Error, broker::links::display_name};
 use keyraft_model::{EntityKind, EventType, FederatedIdentity, MultiAttributes, UserId};
 use keyraft_web::{Messages, page::redirect};
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,7 @@ pub(crate) use self::candidates::Candidates;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
+    authenticators::Property,
     authenticators::idp_email_verification::SentLink,
     flow::{Flows, tree::Tree},
 };
@@ -72,10 +73,10 @@ impl AuthContext {
         self.auth_session.binding == FlowBinding::FirstBrokerLogin
     }
 
-    /// Whether the flow has an enabled step with one of these authenticators.
-    pub(crate) fn first_login_has(&self, authenticators: &[Authenticator]) -> bool {
+    /// Whether the flow has an enabled step with this property.
+    pub(crate) fn first_login_has(&self, property: Property) -> bool {
         Tree::build(Flows::of(&self.browser.realm), &self.first_login_flow())
-            .is_ok_and(|tree| authenticators.iter().any(|one| tree.steps_of(*one).next().is_some()))
+            .is_ok_and(|tree| tree.steps_with(property).next().is_some())
     }
 
     /// Changes and stores the state of the flow.

@@ -6,7 +6,7 @@ use keyraft_core::{
     RealmView, UserRecord,
     realm::flows::{
         providers,
-        providers::{Authenticator, Condition, EMAIL, EMAIL_FACTOR, Kind},
+        providers::{Condition, EMAIL, EMAIL_FACTOR, Kind, REDIRECTOR},
     },
     services::mail::Smtp,
 };
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     auth_session::FlowBinding,
-    authenticators::{is_answerable, registration_form::parts::Parts},
+    authenticators::{self, Property, begins, is_answerable},
 };
 
 /// The credentials of the sample users. The first one's failure explains a flow that admits nobody.
@@ -199,7 +199,7 @@ fn trust_conditions(tree: &Tree<'_>) -> Option<Warning> {
         .map(|(id, _)| &tree.nodes[*id])
         .peekable();
     if conditions.peek().is_none() {
-        return tree.steps_of(Authenticator::TrustDevice).next().map(|_| Warning::TrustNeverChecked);
+        return tree.steps_with(Property::TrustsDevice).next().map(|_| Warning::TrustNeverChecked);
     }
     let checks_second_factor = |flow| {
         let inside = tree.nodes.iter().enumerate().filter(|(id, _)| tree.contains(flow, *id));
@@ -243,8 +243,8 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
             traits.push(found);
         }
     }
-    // The rules of a conditional OTP form can let a user pass whom no sample user stands for.
-    is_complete &= tree.steps_of(Authenticator::ConditionalOtpForm).all(|step| step.config.0.is_none());
+    // A step's own rules can let a user pass whom no sample user stands for.
+    is_complete &= tree.steps_with(Property::HasSkipRules).all(|step| step.config.0.is_none());
     is_complete &= traits.len() <= MAX_TRAITS;
     traits.truncate(MAX_TRAITS);
     (traits, is_complete)
@@ -283,17 +283,17 @@ struct Trial<'a> {
 impl<'a> Trial<'a> {
     fn run(realm: &RealmView, tree: &'a Tree<'a>, purpose: Purpose) -> Self {
         let (traits, is_complete) = traits(tree);
-        let first = match purpose {
-            Purpose::Registration => Some(Authenticator::RegistrationForm),
-            Purpose::ResetCredentials => Some(Authenticator::ChooseUser),
+        let linked = match purpose {
+            Purpose::Registration => Some(FlowBinding::Registration),
+            Purpose::ResetCredentials => Some(FlowBinding::ResetCredentials),
             Purpose::Browser | Purpose::DirectGrant | Purpose::FirstBrokerLogin | Purpose::Clients => None,
         };
-        let is_offered = first.is_none_or(|first| {
+        let is_offered = linked.is_none_or(|binding| {
             let step = interpreter::run(tree, &Progress::default(), &Facts::anonymous(realm));
-            matches!(step, Ok(Step::Ask(prompt)) if prompt.authenticator == first)
+            matches!(step, Ok(Step::Ask(prompt)) if begins(prompt.authenticator, binding))
         });
         let runs_left = MAX_WORK / tree.nodes.len();
-        let lacks_trust_prompt = tree.steps_of(Authenticator::TrustDevice).next().is_some();
+        let lacks_trust_prompt = tree.steps_with(Property::TrustsDevice).next().is_some();
         let mut trial = Self {
             tree,
             purpose,
@@ -357,9 +357,9 @@ impl<'a> Trial<'a> {
                 Ok(Step::Redirect(_)) if facts.is_interactive => {
                     self.passes.push(vec![crate::broker::ANSWER]);
                 }
-                Ok(Step::Redirect(_)) => self.fail(not_built(Authenticator::IdentityProviderRedirector)),
+                Ok(Step::Redirect(_)) => self.fail(FlowFailure::NotBuilt(REDIRECTOR.to_owned())),
                 Ok(Step::Ask(prompt)) => {
-                    self.lacks_trust_prompt &= prompt.authenticator != Authenticator::TrustDevice;
+                    self.lacks_trust_prompt &= !Property::TrustsDevice.of(prompt.authenticator);
                     let may_choose = facts.is_interactive && !progress.chosen.contains_key(&prompt.origin);
                     let others = prompt.alternatives.iter().filter(|(id, _)| *id != prompt.execution);
                     for (other, _) in others.filter(|_| may_choose) {
@@ -391,22 +391,19 @@ impl<'a> Trial<'a> {
 
     /// The reason why the user cannot answer a step.
     fn obstacle(&self, prompt: &Prompt, facts: &Facts<'_>) -> Option<FlowFailure> {
-        use Authenticator as A;
         let step = prompt.authenticator;
         let has_answer = match self.purpose {
             Purpose::Browser => is_answerable(step, FlowBinding::SignIn),
             Purpose::Registration => is_answerable(step, FlowBinding::Registration),
             Purpose::ResetCredentials => is_answerable(step, FlowBinding::ResetCredentials),
-            Purpose::DirectGrant => {
-                matches!(step, A::DirectUsername | A::DirectPassword | A::DirectOtp | A::DirectX509)
-            }
+            Purpose::DirectGrant => step.direct().is_some(),
             Purpose::FirstBrokerLogin => is_answerable(step, FlowBinding::FirstBrokerLogin),
             Purpose::Clients => false,
         };
         let name = || providers::id_of(step).to_owned();
         if !has_answer {
-            Some(not_built(step))
-        } else if step == A::RegistrationForm && !Parts::of(facts.realm, &prompt.execution).creates_user {
+            Some(FlowFailure::NotBuilt(name()))
+        } else if authenticators::of(step).is_broken(prompt, facts) {
             Some(FlowFailure::Broken(name()))
         } else if self.verified_by(&prompt.execution) == Some(PASSWORD) && facts.credentials.is_empty() {
             Some(FlowFailure::NotConfigured(name()))
@@ -440,8 +437,4 @@ impl<'a> Trial<'a> {
         }));
         warnings
     }
-}
-
-fn not_built(authenticator: Authenticator) -> FlowFailure {
-    FlowFailure::NotBuilt(providers::id_of(authenticator).to_owned())
 }

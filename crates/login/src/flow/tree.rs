@@ -10,6 +10,7 @@ use keyraft_core::{
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement};
 
 use super::FlowFailure;
+use crate::authenticators::Property;
 
 /// The deepest nesting of sub-flows. A flow that contains itself exceeds it.
 const MAX_DEPTH: usize = 16;
@@ -206,6 +207,10 @@ impl<'a> Tree<'a> {
     /// The steps that run this authenticator.
     pub(crate) fn steps_of(&self, authenticator: Authenticator) -> impl Iterator<Item = &Node<'a>> {
         self.nodes.iter().filter(move |node| node.authenticator() == Some(authenticator))
+    }
+
+    pub(crate) fn steps_with(&self, property: Property) -> impl Iterator<Item = &Node<'a>> {
+        self.nodes.iter().filter(move |node| property.of(node.authenticator()))
     }
 }
 

@@ -1,7 +1,6 @@
 //! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::realm::flows::providers::Authenticator;
 use keyraft_model::FlowId;
 use keyraft_web::{Frame, Html, Messages, Page, layout};
 
@@ -77,7 +76,10 @@ pub(crate) fn select_authenticator(cx: &AuthContext, prompt: &Prompt) -> Respons
 }
 
 fn offered(prompt: &Prompt) -> impl Iterator<Item = (&FlowId, &'static str)> {
-    prompt.alternatives.iter().filter_map(|(id, authenticator)| Some((id, label(*authenticator)?)))
+    prompt
+        .alternatives
+        .iter()
+        .filter_map(|(id, authenticator)| Some((id, authenticator.descriptor()?.label?)))
 }
 
 fn to_page_notice<'a>(
@@ -144,25 +146,4 @@ pub(crate) fn remember(cx: &AuthContext) -> Option<Remember> {
         checked: cx.auth_session.remember_me || cx.browser.cookies.get(REMEMBER_ME).is_some(),
         span: realm.session_idle(true),
     })
-}
-
-/// The prefix of the message keys that describe an authenticator under "try another way". `None` for those that are
-/// of no use to pick.
-fn label(authenticator: Authenticator) -> Option<&'static str> {
-    use Authenticator as A;
-    match authenticator {
-        A::AllowAccess => Some("allow-access"),
-        A::OtpForm | A::ConditionalOtpForm => Some("otp"),
-        A::PasswordForm => Some("password"),
-        A::ResetEmail => Some("reset-credential-email"),
-        A::UsernameForm => Some("auth-username-form"),
-        A::UsernamePasswordForm | A::IdpUsernamePasswordForm => Some("auth-username-password-form"),
-        A::EmailCode => Some("email-code"),
-        A::EmailLink | A::IdpEmailVerification => Some("email-link"),
-        A::RecoveryCodeForm => Some("recovery-authn-codes"),
-        A::WebAuthn => Some("webauthn"),
-        A::WebAuthnPasswordless => Some("webauthn-passwordless"),
-        A::X509Form => Some("auth-x509-client-username-form"),
-        _ => None,
-    }
 }

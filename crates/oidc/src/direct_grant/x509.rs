@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::{
     ClientView,
     auth::{x509, x509::Refusal},
-    realm::flows::providers::Authenticator,
+    realm::flows::providers::{Authenticator, DirectStep},
 };
 use keyraft_login::flow::{self, Flows, Prompt};
 use keyraft_wire::oauth::ErrorCode;
@@ -72,7 +72,7 @@ pub(crate) fn event_details(req: &RealmRequest, client: &ClientView) -> Vec<(Str
     if !flow::has_step(
         Flows::of(&req.realm),
         flow_alias(&req.realm, &client.client),
-        Authenticator::DirectX509,
+        Authenticator::Direct(DirectStep::X509),
     ) {
         return Vec::new();
     }

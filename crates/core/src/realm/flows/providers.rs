@@ -18,10 +18,7 @@ pub enum Authenticator {
     ConditionalOtpForm,
     Cookie,
     DenyAccess,
-    DirectOtp,
-    DirectPassword,
-    DirectUsername,
-    DirectX509,
+    Direct(DirectStep),
     EmailCode,
     EmailLink,
     IdentityProviderRedirector,
@@ -50,6 +47,40 @@ pub enum Authenticator {
     WebAuthn,
     WebAuthnPasswordless,
     X509Form,
+}
+
+impl Authenticator {
+    /// Its row of the registry.
+    pub fn descriptor(self) -> Option<&'static Provider> {
+        all().find(|provider| provider.kind == Kind::Authenticator(self))
+    }
+
+    /// See [`Behavior::verifies`].
+    pub fn verifies(self) -> Option<&'static str> {
+        self.descriptor()?.verifies
+    }
+
+    /// The step of the direct grant that it is, if a token request can answer it.
+    pub fn direct(self) -> Option<DirectStep> {
+        if let Self::Direct(step) = self { Some(step) } else { None }
+    }
+}
+
+/// An authenticator that the token endpoint answers from the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(missing_docs, reason = "the registry gives each variant's provider id")]
+pub enum DirectStep {
+    Otp,
+    Password,
+    Username,
+    X509,
+}
+
+impl DirectStep {
+    /// Whether its check takes over the unsettled brute-force attempt of the step before it.
+    pub fn continues_attempt(self) -> bool {
+        self == Self::Otp
+    }
 }
 
 /// A condition of a conditional sub-flow.
@@ -129,7 +160,12 @@ pub struct Behavior {
     pub enrolment: Option<&'static str>,
     /// The thing that the step verifies: a credential type, [`EMAIL`] or [`NEW_ACCOUNT`].
     pub verifies: Option<&'static str>,
+    /// The prefix of its message keys under "try another way". Without one, it is not listed there.
+    pub label: Option<&'static str>,
 }
+
+/// The provider id of the step that redirects to an identity provider.
+pub const REDIRECTOR: &str = "identity-provider-redirector";
 
 /// Verified by opening an emailed link, or by an identity provider that vouches for the account.
 pub const EMAIL: &str = "email";
@@ -155,11 +191,16 @@ impl Behavior {
             credential: None,
             enrolment: None,
             verifies: None,
+            label: None,
         }
     }
 
     const fn choices(self, choices: &'static [&'static str]) -> Self {
         Self { choices, ..self }
+    }
+
+    const fn label(self, label: &'static str) -> Self {
+        Self { label: Some(label), ..self }
     }
 
     const fn of_user(self) -> Self {
@@ -227,8 +268,7 @@ pub fn find(id: &str) -> Option<&'static Provider> {
 
 /// The provider id of an authenticator.
 pub fn id_of(authenticator: Authenticator) -> &'static str {
-    let row = all().find(|provider| provider.kind == Kind::Authenticator(authenticator));
-    row.map_or("", |provider| provider.id)
+    authenticator.descriptor().map_or("", |provider| provider.id)
 }
 
 /// The configuration of one execution, which may have none.

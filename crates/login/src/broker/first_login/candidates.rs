@@ -10,7 +10,7 @@ use keyraft_core::{
         mappers::propose_user,
         organizations,
     },
-    realm::{flows::providers::Authenticator, user_profile},
+    realm::user_profile,
     services::mail::Smtp,
 };
 use keyraft_model::User;
@@ -18,6 +18,7 @@ use keyraft_model::User;
 use super::FirstLogin;
 use crate::{
     auth_context::AuthContext,
+    authenticators::Property,
     authenticators::idp_email_verification,
     flow::{
         FlowFailure,
@@ -60,8 +61,7 @@ impl AuthContext {
         if let Some(reviewed) = &login.first.reviewed {
             user_profile::set_values(&mut user, reviewed.clone());
         }
-        let looks =
-            self.first_login_has(&[Authenticator::IdpCreateUser, Authenticator::IdpDetectExistingUser]);
+        let looks = self.first_login_has(Property::FindsAccount);
         let existing = if looks { self.core().existing_account(&realm, &user).await? } else { None };
         let names_other_user = self.choose_user(existing.as_ref());
         let facts = FirstLoginFacts {
@@ -136,7 +136,7 @@ impl AuthContext {
         Ok(Existing {
             ineligible: eligibility::check_user(realm, account).err(),
             is_confirmed: first.confirmed.as_ref() == Some(&account.user.id),
-            is_vouched_for: self.first_login_has(&[Authenticator::IdpAutoLink])
+            is_vouched_for: self.first_login_has(Property::TrustsProvider)
                 && self.core().is_vouched_for(realm, answer, &account.user).await?,
             email,
         })

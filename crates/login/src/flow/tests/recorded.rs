@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
+use keyraft_core::realm::flows::providers::DirectStep;
 use keyraft_core::realm::required_actions::Action;
 use serde::Deserialize;
 
@@ -134,9 +135,9 @@ fn can_answer(login: &Login<'_>, authenticator: Authenticator) -> bool {
     let exists = login.user != "unknown" && (login.user != "new" || !login.progress.passed.is_empty());
     match authenticator {
         Authenticator::RegistrationForm => true,
-        Authenticator::UsernamePasswordForm | Authenticator::PasswordForm | Authenticator::DirectPassword => {
-            exists && login.credentials().contains(&"password")
-        }
+        Authenticator::UsernamePasswordForm
+        | Authenticator::PasswordForm
+        | Authenticator::Direct(DirectStep::Password) => exists && login.credentials().contains(&"password"),
         _ => exists,
     }
 }
@@ -150,9 +151,9 @@ fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, FlowFailure> {
             Step::Redirect(_) => return Err(FlowFailure::NoAlternativeSucceeded),
         };
         let is_right = match prompt.authenticator {
-            Authenticator::DirectUsername => true,
-            Authenticator::DirectPassword => run.password == "right",
-            Authenticator::DirectOtp => run.otp == "right",
+            Authenticator::Direct(DirectStep::Username) => true,
+            Authenticator::Direct(DirectStep::Password) => run.password == "right",
+            Authenticator::Direct(DirectStep::Otp) => run.otp == "right",
             _ => false,
         };
         if !is_right || !can_answer(login, prompt.authenticator) {

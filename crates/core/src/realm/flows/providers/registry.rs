@@ -7,8 +7,8 @@ use keyraft_model::{
 };
 
 use super::{
-    Authenticator as A, CERTIFICATE, Condition as C, Configured, EMAIL, EMAIL_FACTOR, FormAction, KERBEROS,
-    NEW_ACCOUNT, ON_OR_OFF, Provider, client, condition, form_action, not_built, step,
+    Authenticator as A, CERTIFICATE, Condition as C, Configured, DirectStep, EMAIL, EMAIL_FACTOR, FormAction,
+    KERBEROS, NEW_ACCOUNT, ON_OR_OFF, Provider, REDIRECTOR, client, condition, form_action, not_built, step,
 };
 
 /// The authenticators and conditions, in the order of Keycloak's admin API.
@@ -28,13 +28,16 @@ pub const AUTHENTICATORS: &[Provider] = &[
         .help("Choose a user to reset credentials for"),
     ProviderDescriptor::with(
         "webauthn-authenticator",
-        step(A::WebAuthn).checking(credential_type::WEBAUTHN).enrolled_by(action_id::WEBAUTHN_REGISTER),
+        step(A::WebAuthn)
+            .label("webauthn")
+            .checking(credential_type::WEBAUTHN)
+            .enrolled_by(action_id::WEBAUTHN_REGISTER),
     )
     .name("WebAuthn Authenticator")
     .help("Authenticator for WebAuthn. Usually used for WebAuthn two-factor authentication"),
     ProviderDescriptor::with(
         "direct-grant-validate-password",
-        step(A::DirectPassword).of_user().verifying(credential_type::PASSWORD),
+        step(A::Direct(DirectStep::Password)).of_user().verifying(credential_type::PASSWORD),
     )
     .name("Password")
     .help(
@@ -56,7 +59,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ),
     ProviderDescriptor::with(
         "direct-grant-auth-x509-username",
-        step(A::DirectX509).verifying(CERTIFICATE).choices(&["REQUIRED"]),
+        step(A::Direct(DirectStep::X509)).verifying(CERTIFICATE).choices(&["REQUIRED"]),
     )
     .name("X509/Validate Username")
     .help(
@@ -70,9 +73,12 @@ pub const AUTHENTICATORS: &[Provider] = &[
     )
     .name("Organization Member Onboard")
     .help("Adds a federated user as a member of an organization"),
-    ProviderDescriptor::with("auth-password-form", step(A::PasswordForm).checking(credential_type::PASSWORD))
-        .name("Password Form")
-        .help("Validates a password from login form."),
+    ProviderDescriptor::with(
+        "auth-password-form",
+        step(A::PasswordForm).label("password").checking(credential_type::PASSWORD),
+    )
+    .name("Password Form")
+    .help("Validates a password from login form."),
     ProviderDescriptor::with("docker-http-basic-authenticator", not_built().choices(&["REQUIRED"]))
         .not_built()
         .name("Docker Authenticator")
@@ -82,7 +88,10 @@ pub const AUTHENTICATORS: &[Provider] = &[
         ),
     ProviderDescriptor::with(
         "idp-username-password-form",
-        step(A::IdpUsernamePasswordForm).verifying(credential_type::PASSWORD).choices(&["REQUIRED"]),
+        step(A::IdpUsernamePasswordForm)
+            .label("auth-username-password-form")
+            .verifying(credential_type::PASSWORD)
+            .choices(&["REQUIRED"]),
     )
     .name("Username Password Form for identity provider reauthentication")
     .help(
@@ -91,7 +100,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ),
     ProviderDescriptor::with(
         "allow-access-authenticator",
-        step(A::AllowAccess).configured(Configured::Never).choices(ON_OR_OFF),
+        step(A::AllowAccess).label("allow-access").configured(Configured::Never).choices(ON_OR_OFF),
     )
     .name("Allow access")
     .help(
@@ -100,7 +109,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ),
     ProviderDescriptor::with(
         "idp-email-verification",
-        step(A::IdpEmailVerification).configured(Configured::Never).verifying(EMAIL),
+        step(A::IdpEmailVerification).label("email-link").configured(Configured::Never).verifying(EMAIL),
     )
     .name("Verify existing account by Email")
     .help(
@@ -113,13 +122,16 @@ pub const AUTHENTICATORS: &[Provider] = &[
     )
     .name("Automatically set existing user")
     .help("Automatically set existing user to authentication context without any verification"),
-    ProviderDescriptor::with("auth-x509-client-username-form", step(A::X509Form).verifying(CERTIFICATE))
-        .name("X509/Validate Username Form")
-        .help(
-            "Validates username and password from X509 client certificate received as a part of \
+    ProviderDescriptor::with(
+        "auth-x509-client-username-form",
+        step(A::X509Form).label("auth-x509-client-username-form").verifying(CERTIFICATE),
+    )
+    .name("X509/Validate Username Form")
+    .help(
+        "Validates username and password from X509 client certificate received as a part of \
          mutual SSL handshake.",
-        )
-        .settings(x509_config::ALL),
+    )
+    .settings(x509_config::ALL),
     ProviderDescriptor::with("conditional-sub-flow-executed", condition(C::SubFlowExecuted))
         .name("Condition - sub-flow executed")
         .help(
@@ -148,7 +160,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
          after satisfying the previous conditions",
     )
     .settings(settings![flow_config::DENY_ERROR_MESSAGE]),
-    ProviderDescriptor::with("identity-provider-redirector", step(A::IdentityProviderRedirector))
+    ProviderDescriptor::with(REDIRECTOR, step(A::IdentityProviderRedirector))
         .name("Identity Provider Redirector")
         .help(
             "Redirects to default Identity Provider or Identity Provider specified with \
@@ -164,7 +176,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
         .settings(settings![flow_config::ACTION_ON_OTP_RESET_FLAG]),
     ProviderDescriptor::with(
         "direct-grant-validate-username",
-        step(A::DirectUsername).choices(&["REQUIRED"]),
+        step(A::Direct(DirectStep::Username)).choices(&["REQUIRED"]),
     )
     .name("Username Validation")
     .help(
@@ -177,6 +189,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ProviderDescriptor::with(
         "webauthn-authenticator-passwordless",
         step(A::WebAuthnPasswordless)
+            .label("webauthn-passwordless")
             .on(credential_type::WEBAUTHN_PASSWORDLESS)
             .verifying(credential_type::WEBAUTHN_PASSWORDLESS),
     )
@@ -191,7 +204,10 @@ pub const AUTHENTICATORS: &[Provider] = &[
         .settings(settings![flow_config::UPDATE_PROFILE_ON_FIRST_LOGIN]),
     ProviderDescriptor::with(
         "auth-conditional-otp-form",
-        step(A::ConditionalOtpForm).checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
+        step(A::ConditionalOtpForm)
+            .label("otp")
+            .checking(credential_type::OTP)
+            .enrolled_by(action_id::CONFIGURE_TOTP),
     )
     .name("Conditional OTP Form")
     .help(
@@ -215,7 +231,10 @@ pub const AUTHENTICATORS: &[Provider] = &[
         ),
     ProviderDescriptor::with(
         "auth-username-password-form",
-        step(A::UsernamePasswordForm).verifying(credential_type::PASSWORD).choices(&["REQUIRED"]),
+        step(A::UsernamePasswordForm)
+            .label("auth-username-password-form")
+            .verifying(credential_type::PASSWORD)
+            .choices(&["REQUIRED"]),
     )
     .name("Username Password Form")
     .help("Validates a username and password from login form."),
@@ -233,7 +252,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
         ]),
     ProviderDescriptor::with(
         "reset-credential-email",
-        step(A::ResetEmail).verifying(EMAIL).choices(&["REQUIRED"]),
+        step(A::ResetEmail).label("reset-credential-email").verifying(EMAIL).choices(&["REQUIRED"]),
     )
     .name("Send Reset Email")
     .help("Send email to user and wait for response.")
@@ -248,9 +267,12 @@ pub const AUTHENTICATORS: &[Provider] = &[
             flow_config::NOT,
             flow_config::REGEX
         ]),
-    ProviderDescriptor::with("auth-username-form", step(A::UsernameForm).choices(&["REQUIRED"]))
-        .name("Username Form")
-        .help("Selects a user from his username."),
+    ProviderDescriptor::with(
+        "auth-username-form",
+        step(A::UsernameForm).label("auth-username-form").choices(&["REQUIRED"]),
+    )
+    .name("Username Form")
+    .help("Selects a user from his username."),
     ProviderDescriptor::with(
         "idp-detect-existing-broker-user",
         step(A::IdpDetectExistingUser).choices(ON_OR_OFF),
@@ -284,7 +306,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
         .settings(settings![flow_config::LOA_CONDITION_LEVEL, flow_config::LOA_MAX_AGE]),
     ProviderDescriptor::with(
         "auth-otp-form",
-        step(A::OtpForm).checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
+        step(A::OtpForm).label("otp").checking(credential_type::OTP).enrolled_by(action_id::CONFIGURE_TOTP),
     )
     .name("OTP Form")
     .help("Validates a OTP on a separate OTP form."),
@@ -295,15 +317,19 @@ pub const AUTHENTICATORS: &[Provider] = &[
          the user during the authentication process",
         )
         .settings(settings![flow_config::CREDENTIALS, flow_config::INCLUDED]),
-    ProviderDescriptor::with("direct-grant-validate-otp", step(A::DirectOtp).checking(credential_type::OTP))
-        .name("OTP")
-        .help(
-            "Validates the one time password supplied as a 'totp' form parameter in direct grant \
+    ProviderDescriptor::with(
+        "direct-grant-validate-otp",
+        step(A::Direct(DirectStep::Otp)).checking(credential_type::OTP),
+    )
+    .name("OTP")
+    .help(
+        "Validates the one time password supplied as a 'totp' form parameter in direct grant \
          request",
-        ),
+    ),
     ProviderDescriptor::with(
         "auth-recovery-authn-code-form",
         step(A::RecoveryCodeForm)
+            .label("recovery-authn-codes")
             .checking(credential_type::RECOVERY_CODES)
             .enrolled_by(action_id::CONFIGURE_RECOVERY_CODES),
     )
@@ -317,24 +343,30 @@ pub const AUTHENTICATORS: &[Provider] = &[
         )
         .settings(settings![flow_config::REQUIRE_PASSWORD_UPDATE_AFTER_REGISTRATION]),
     // Set up for every user. Otherwise changing the address, which makes it unverified, would skip a second factor.
-    ProviderDescriptor::with("keyraft-email-code", step(A::EmailCode).of_user().verifying(EMAIL_FACTOR))
-        .name("Email Code")
-        .help(
-            "Sends a one-time code to the user's verified email address and checks it. An earlier \
+    ProviderDescriptor::with(
+        "keyraft-email-code",
+        step(A::EmailCode).label("email-code").of_user().verifying(EMAIL_FACTOR),
+    )
+    .name("Email Code")
+    .help(
+        "Sends a one-time code to the user's verified email address and checks it. An earlier \
          step must identify the user.",
-        )
-        .settings(settings![
-            flow_config::EMAIL_LIFESPAN,
-            flow_config::EMAIL_CODE_LENGTH,
-            flow_config::EMAIL_RESEND_COOLDOWN
-        ]),
-    ProviderDescriptor::with("keyraft-email-link", step(A::EmailLink).of_user().verifying(EMAIL_FACTOR))
-        .name("Email Link")
-        .help(
-            "Sends a link to the user's verified email address that signs in the browser that \
+    )
+    .settings(settings![
+        flow_config::EMAIL_LIFESPAN,
+        flow_config::EMAIL_CODE_LENGTH,
+        flow_config::EMAIL_RESEND_COOLDOWN
+    ]),
+    ProviderDescriptor::with(
+        "keyraft-email-link",
+        step(A::EmailLink).label("email-link").of_user().verifying(EMAIL_FACTOR),
+    )
+    .name("Email Link")
+    .help(
+        "Sends a link to the user's verified email address that signs in the browser that \
          asked for it. An earlier step must identify the user.",
-        )
-        .settings(settings![flow_config::EMAIL_LIFESPAN, flow_config::EMAIL_RESEND_COOLDOWN]),
+    )
+    .settings(settings![flow_config::EMAIL_LIFESPAN, flow_config::EMAIL_RESEND_COOLDOWN]),
     ProviderDescriptor::with("keyraft-trust-device", step(A::TrustDevice).of_user().choices(ON_OR_OFF))
         .name("Trust this device")
         .help(
