@@ -6,7 +6,7 @@
 mod configure_recovery_codes;
 mod configure_totp;
 mod delete_account;
-pub(crate) mod delete_credential;
+mod delete_credential;
 pub(crate) mod idp_link;
 pub(crate) mod pages;
 pub(crate) mod terms;
@@ -38,9 +38,10 @@ use crate::{
     second_factor,
     view::{self, Notice},
 };
+
 /// The implementation of a required action.
 #[async_trait]
-trait RequiredAction: Sync {
+pub(crate) trait RequiredAction: Sync {
     /// Performs the work that precedes the page.
     async fn prepare(&self, _: &mut AuthContext, _: Action, _: &UserRecord) -> Result<Prepared, Error> {
         Ok(Prepared::Show)
@@ -56,9 +57,45 @@ trait RequiredAction: Sync {
         user: &UserRecord,
         form: &Fields,
     ) -> Result<ActionOutcome, Error>;
+
+    /// The means of signing in that it changes, which decides whether a second factor must precede it.
+    fn changes(&self, action: Action) -> Option<Change> {
+        action.enrols().map(|_| Change::Credential)
+    }
+
+    /// The type of credential whose level of authentication it needs if a client requests it.
+    fn guarded_credential<'a>(&self, _: &'a AuthContext, action: Action, _held: &[&str]) -> Option<&'a str> {
+        action.enrols()
+    }
+
+    /// The seconds that replace its `max_auth_age` setting.
+    fn max_auth_age(&self, _: &AuthContext) -> Option<i64> {
+        None
+    }
+
+    /// Whether its page waits for an emailed link, which has a lifespan of its own.
+    fn awaits_link(&self) -> bool {
+        false
+    }
+
+    /// Whether it waits for a login that is strong enough, even if the account requires it.
+    fn awaits_step_up(&self) -> bool {
+        false
+    }
 }
 
-fn of(action: Action) -> &'static dyn RequiredAction {
+/// A means of signing in that an action changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Change {
+    Password,
+    /// Any other credential.
+    Credential,
+    Email,
+    FederatedIdentity,
+}
+
+/// The implementation of an action.
+pub(crate) fn of(action: Action) -> &'static dyn RequiredAction {
     match action {
         Action::ConfigureRecoveryCodes => &configure_recovery_codes::ConfigureRecoveryCodes,
         Action::ConfigureTotp => &configure_totp::ConfigureTotp,
@@ -140,13 +177,13 @@ async fn refuse_enrolment(
 /// Whether this login is too weak for the enrolment in `action`.
 ///
 /// An enrolment that a link, the flow or the account requires is exempt, because the user may have no other way in.
-/// Recovery codes that the account requires are not: that action outlives the login that used the last code.
+/// See [`RequiredAction::awaits_step_up`] for the exception.
 async fn needs_step_up(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<bool, Error> {
     let Some(kind) = action.enrols() else { return Ok(false) };
     cx.load_credentials().await?;
     let is_pending = cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias());
     let is_guarded = is_cancellable(cx, action, user)
-        || (action == Action::ConfigureRecoveryCodes && !cx.completion.enrolments.contains(&action));
+        || (of(action).awaits_step_up() && !cx.completion.enrolments.contains(&action));
     Ok(is_guarded && !is_pending && Box::pin(second_factor::needs_step_up_to_enrol(cx, kind)).await?)
 }
 
@@ -160,13 +197,14 @@ pub(crate) async fn due(
 ) -> Result<Result<Option<Action>, String>, Error> {
     cx.load_credentials().await?;
     let mut names = names_due(cx, user);
-    // Recovery codes that no client asked for wait for a login that is strong enough.
-    let codes = Action::ConfigureRecoveryCodes;
-    if names.contains(codes.alias())
-        && cx.request.action_name() != Some(codes.alias())
-        && needs_step_up(cx, codes, user).await?
-    {
-        names.remove(codes.alias());
+    for action in Action::ALL {
+        if of(action).awaits_step_up()
+            && names.contains(action.alias())
+            && cx.request.action_name() != Some(action.alias())
+            && needs_step_up(cx, action, user).await?
+        {
+            names.remove(action.alias());
+        }
     }
     let mut enabled: Vec<_> =
         cx.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();

@@ -137,6 +137,11 @@ impl RequiredAction for ConfigureRecoveryCodes {
         cx.auth_session.notes.remove(NONCE);
         Ok(ActionOutcome::Completed)
     }
+
+    /// This action outlives the login that used the last code.
+    fn awaits_step_up(&self) -> bool {
+        true
+    }
 }
 
 /// Requires recovery codes from a user who has just set up an OTP device, if the realm says so.

@@ -83,6 +83,11 @@ impl RequiredAction for DeleteAccount {
         let page = view::info(cx, "userDeletedSuccessfully", "accountDeletedMessage", None);
         Ok(ActionOutcome::Respond(Box::new(cx.with_cookies(page))))
     }
+
+    /// No session is recent enough, not even one of this second.
+    fn max_auth_age(&self, _: &AuthContext) -> Option<i64> {
+        Some(-1)
+    }
 }
 
 fn forbidden(cx: &AuthContext) -> Response {

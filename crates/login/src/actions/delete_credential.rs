@@ -10,13 +10,13 @@ use keyraft_core::{Error, UserRecord, admin::credentials::is_removable_by_owner,
 use keyraft_model::{CredentialSummary, EventType, action_id, credential_type};
 use keyraft_web::{Fields, Messages, Page};
 
-use super::{Action, ActionOutcome, Prepared, RequiredAction};
+use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
 use crate::{auth_context::AuthContext, pages::ConfirmDeletionPage, second_factor, view, view::Notice};
 
 const ACTION_DETAIL: (&str, &str) = ("custom_required_action", action_id::DELETE_CREDENTIAL);
 
 /// Returns the credential that the request names, if it is the user's. The credentials must be loaded.
-pub(crate) fn named(cx: &AuthContext) -> Option<&CredentialSummary> {
+fn named(cx: &AuthContext) -> Option<&CredentialSummary> {
     let id = cx.request.action_parameter()?;
     cx.credentials.iter().flatten().find(|held| held.id.as_str() == id)
 }
@@ -80,6 +80,14 @@ impl RequiredAction for DeleteCredential {
             Err(error) => return Err(error),
         }
         Ok(ActionOutcome::Completed)
+    }
+
+    fn changes(&self, _: Action) -> Option<Change> {
+        Some(Change::Credential)
+    }
+
+    fn guarded_credential<'a>(&self, cx: &'a AuthContext, _: Action, _: &[&str]) -> Option<&'a str> {
+        Some(&named(cx)?.kind)
     }
 }
 

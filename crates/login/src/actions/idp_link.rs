@@ -12,7 +12,7 @@ use keyraft_core::{Error, UserRecord, broker::links, realm::admin_roles::Princip
 use keyraft_model::{EventType, IdentityProvider, action_id};
 use keyraft_web::{Fields, Page};
 
-use super::{Action, ActionOutcome, Prepared, RequiredAction};
+use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     broker::{Purpose, providers},
@@ -71,6 +71,14 @@ impl RequiredAction for IdpLink {
         // The time for an action starts again for the provider's pages.
         cx.auth_session.action_shown_at = Some(cx.now);
         Ok(ActionOutcome::Respond(Box::new(cx.redirect_to_provider(&provider.alias, Purpose::Link))))
+    }
+
+    fn changes(&self, _: Action) -> Option<Change> {
+        Some(Change::FederatedIdentity)
+    }
+
+    fn guarded_credential<'a>(&self, _: &'a AuthContext, _: Action, held: &[&str]) -> Option<&'a str> {
+        second_factor::GUARDED.into_iter().find(|kind| held.contains(kind))
     }
 }
 

@@ -22,7 +22,7 @@ use keyraft_model::{
 use keyraft_web::{Fields, Page, Tone, layout, page::redirect};
 
 pub(crate) use self::link::follow;
-use super::{Action, ActionOutcome, Prepared, RequiredAction, update_profile::taken};
+use super::{Action, ActionOutcome, Change, Prepared, RequiredAction, update_profile::taken};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -116,6 +116,10 @@ impl RequiredAction for UpdateEmail {
             Err(error) => Ok(ActionOutcome::Retry(Notice::Profile(as_values(typed), faults_of(error)?))),
             outcome => outcome,
         }
+    }
+
+    fn changes(&self, _: Action) -> Option<Change> {
+        Some(Change::Email)
     }
 }
 

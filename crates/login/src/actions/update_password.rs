@@ -7,7 +7,7 @@ use keyraft_core::{
     Error, UserRecord,
     realm::{
         federation::{self, EditMode},
-        policies::password::Violation,
+        policies::password::{PasswordPolicy, Violation},
         required_actions::Action,
     },
 };
@@ -15,7 +15,7 @@ use keyraft_crypto::{Secret, digest};
 use keyraft_model::{DurationMs, EventType, action_id, credential_type};
 use keyraft_web::Fields;
 
-use super::{ActionOutcome, RequiredAction, end_others, pages};
+use super::{ActionOutcome, Change, RequiredAction, end_others, pages};
 use crate::{auth_context::AuthContext, view::Notice};
 
 /// The time for which a form is remembered, so that replaying it changes nothing.
@@ -95,6 +95,15 @@ impl RequiredAction for UpdatePassword {
             end_others(cx, user).await?;
         }
         Ok(ActionOutcome::Completed)
+    }
+
+    fn changes(&self, _: Action) -> Option<Change> {
+        Some(Change::Password)
+    }
+
+    /// The password policy takes precedence, as in Keycloak.
+    fn max_auth_age(&self, cx: &AuthContext) -> Option<i64> {
+        PasswordPolicy::of(cx.browser.realm.password_policy.as_deref()).max_auth_age_secs()
     }
 }
 

@@ -71,6 +71,10 @@ impl RequiredAction for VerifyEmail {
             Err(response) => Ok(ActionOutcome::Respond(response)),
         }
     }
+
+    fn awaits_link(&self) -> bool {
+        true
+    }
 }
 
 /// Sends the email unless it was already sent. The inner error is the response to send instead of the page.

@@ -1,13 +1,11 @@
 //! Gathers the facts about the user, the session and the request for the flow interpreter.
 
-use keyraft_core::realm::{
-    flows::providers::EMAIL_FACTOR, policies::password::PasswordPolicy, required_actions::Action,
-};
+use keyraft_core::realm::{flows::providers::EMAIL_FACTOR, required_actions::Action};
 use keyraft_model::{HasSettings as _, UnixMs, setting::action_config};
 
 use super::AuthContext;
 use crate::{
-    actions::delete_credential,
+    actions,
     auth_session::FlowBinding,
     flow::{self, Facts, FlowFailure, Flows, Session, Step, levels},
     identity::Identity,
@@ -54,13 +52,8 @@ impl AuthContext {
 
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
-        let kind = match Action::parse(self.request.action_name()?)? {
-            Action::DeleteCredential => delete_credential::named(self)?.kind.as_str(),
-            Action::IdpLink => {
-                crate::second_factor::GUARDED.into_iter().find(|kind| credentials.contains(kind))?
-            }
-            action => action.enrols()?,
-        };
+        let action = Action::parse(self.request.action_name()?)?;
+        let kind = actions::of(action).guarded_credential(self, action, credentials)?;
         // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.
         let counts = self.auth_session.action_status.is_none()
             || self.auth_session.passed.values().any(|verified| verified == kind);
@@ -100,8 +93,6 @@ impl AuthContext {
 
     /// Returns the maximum authentication age in seconds for the requested action, which prevents account takeover from
     /// an unattended browser.
-    ///
-    /// For a password change, the password policy takes precedence, as in Keycloak.
     fn max_age_of_action(&self) -> Option<i64> {
         let (realm, alias) = (&self.browser.realm, self.request.action_name()?);
         if self
@@ -112,13 +103,8 @@ impl AuthContext {
             return None;
         }
         let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
-        if alias == Action::DeleteAccount.alias() {
-            // No session is recent enough, not even one of this second.
-            return Some(-1);
-        }
-        let policy = realm.password_policy.as_deref().filter(|_| alias == Action::UpdatePassword.alias());
-        let configured = action.config.setting(action_config::MAX_AUTH_AGE);
-        Some(PasswordPolicy::of(policy).max_auth_age_secs().or(configured).unwrap_or(MAX_AUTH_AGE_SECS))
+        let own = Action::parse(alias).and_then(|action| actions::of(action).max_auth_age(self));
+        Some(own.or(action.config.setting(action_config::MAX_AUTH_AGE)).unwrap_or(MAX_AUTH_AGE_SECS))
     }
 }
 

@@ -52,8 +52,7 @@ impl AuthContext {
 
     /// Shows the page of a due required action.
     pub(crate) fn action_page(&mut self, action: Action, notice: &Notice) -> Response {
-        // A verification email has its own lifespan.
-        self.auth_session.action_shown_at = (action != Action::VerifyEmail).then_some(self.now);
+        self.auth_session.action_shown_at = (!actions::of(action).awaits_link()).then_some(self.now);
         if self.request.action.is_some() && !self.needs_reauthentication() {
             self.auth_session.recent = self.continued().map(|identity| identity.session.sid.clone());
         }

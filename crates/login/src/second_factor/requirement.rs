@@ -17,7 +17,7 @@ use keyraft_model::{
 
 use super::{GUARDED, guard, holds, needs_step_up_to_enrol, proofs_of};
 use crate::{
-    actions,
+    actions::{self, Change},
     auth_context::AuthContext,
     auth_session::FlowBinding,
     flow::{FlowFailure, Prompt, Step},
@@ -129,16 +129,13 @@ impl AuthContext {
             }
         }
         let due = user.user.required_actions.iter().chain(&self.auth_session.pending_actions);
-        let mut actions = due.map(String::as_str).filter_map(Action::parse).chain(self.requested_action());
+        let due = due.map(String::as_str).filter_map(Action::parse).chain(self.requested_action());
+        let mut changes = due.filter_map(|action| actions::of(action).changes(action));
         // A stolen possession and a new password would be two factors.
         let rests_on_possession = self.rests_on_possession();
         let is_change = self.is_first_login()
             || !self.completion.enrolments.is_empty()
-            || actions.any(|action| {
-                action.enrols().is_some()
-                    || matches!(action, Action::DeleteCredential | Action::IdpLink | Action::UpdateEmail)
-                    || (action == Action::UpdatePassword && rests_on_possession)
-            });
+            || changes.any(|change| change != Change::Password || rests_on_possession);
         Ok(is_change && self.core().requires_second_factor_anywhere(&self.browser.realm, user).await?)
     }
 
@@ -158,11 +155,9 @@ impl AuthContext {
 
     /// Returns the types of credentials that guard the client's action, or the entry of a missing address.
     fn requested_changes(&self, user: &UserRecord) -> Vec<&'static str> {
-        match self.requested_action() {
-            Some(Action::UpdateEmail) => vec![EMAIL_FACTOR],
-            Some(action) if action.enrols().is_some() || action == Action::DeleteCredential => {
-                CREDENTIALS.into_iter().filter(|kind| holds(self, kind)).collect()
-            }
+        match self.requested_action().and_then(|action| actions::of(action).changes(action)) {
+            Some(Change::Email) => vec![EMAIL_FACTOR],
+            Some(Change::Credential) => CREDENTIALS.into_iter().filter(|kind| holds(self, kind)).collect(),
             _ if user.user.email.is_none() && !actions::profile_faults(self, user).is_empty() => {
                 vec![EMAIL_FACTOR]
             }
