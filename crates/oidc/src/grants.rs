@@ -30,7 +30,7 @@ pub use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oauth::{ErrorCode, Params};
 use token_exchange::ExchangeError;
 
-pub(crate) use self::registry::{Grant, PolicyEvents, of};
+pub(crate) use self::registry::{Grant, PolicyEvents, is_exchange, of};
 use crate::{
     Oidc,
     error_response::ErrorResponse,

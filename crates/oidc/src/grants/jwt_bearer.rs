@@ -80,6 +80,10 @@ pub(super) struct JwtBearerGrant;
 
 #[async_trait]
 impl Grant for JwtBearerGrant {
+    fn is_exchange(&self) -> bool {
+        true
+    }
+
     fn event_type(&self) -> EventType {
         EventType::JwtAuthorizationGrant
     }

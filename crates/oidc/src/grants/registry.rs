@@ -64,6 +64,11 @@ pub(crate) trait Grant: Sync {
         check: &mut PolicyCheck<'_>,
     ) -> Result<Authorization, TokenError>;
 
+    /// Whether it issues tokens in exchange for another token.
+    fn is_exchange(&self) -> bool {
+        false
+    }
+
     /// Whether the response has a refresh token, given the type of token that an exchange asks for.
     fn has_refresh_token(&self, client: &ClientView, _: Option<Issued>) -> bool {
         uses_refresh_tokens(client)
@@ -114,4 +119,9 @@ pub(crate) fn of(grant: GrantType) -> &'static dyn Grant {
         GrantType::TokenExchange => &super::token_exchange::TokenExchangeGrant,
         GrantType::UmaTicket => &super::uma_ticket::UmaTicketGrant,
     }
+}
+
+/// Whether the grant with this [short code](GrantType::short_code) issues tokens in exchange for another token.
+pub(crate) fn is_exchange(short_code: &str) -> bool {
+    GrantType::ALL.into_iter().any(|grant| grant.short_code() == short_code && of(grant).is_exchange())
 }

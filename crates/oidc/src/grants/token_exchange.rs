@@ -132,6 +132,10 @@ pub(super) struct TokenExchangeGrant;
 
 #[async_trait]
 impl Grant for TokenExchangeGrant {
+    fn is_exchange(&self) -> bool {
+        true
+    }
+
     fn event_type(&self) -> EventType {
         EventType::TokenExchange
     }

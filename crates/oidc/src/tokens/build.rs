@@ -100,11 +100,7 @@ impl<'a> TokenBuilder<'a> {
         mappers::apply(self.context.mappers, &self.context, target, &mut claims);
         // These claims determine the token's permissions, so mappers must not set them.
         claims.azp = Some(self.context.client.client.client_id.as_str().into());
-        if claims.sid.is_none()
-            && [GrantType::TokenExchange, GrantType::JwtBearer]
-                .map(GrantType::short_code)
-                .contains(&kind.grant)
-        {
+        if claims.sid.is_none() && crate::grants::is_exchange(kind.grant) {
             claims.sub = Some(self.context.user.user.id.as_str().into());
         }
         claims

@@ -219,7 +219,9 @@ impl Token {
 
     /// Whether it was issued in exchange for another token: by a token exchange or a JWT authorization grant.
     pub fn is_exchanged(&self) -> bool {
-        matches!(self.text("jti").and_then(|jti| jti.get(4..7)), Some("te:" | "ag:"))
+        self.text("jti")
+            .and_then(|jti| jti.get(4..7)?.strip_suffix(':'))
+            .is_some_and(crate::grants::is_exchange)
     }
 
     /// Whether a token exchange issued it, or the token that it is an RPT of.
