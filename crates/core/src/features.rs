@@ -11,7 +11,7 @@ pub enum AdminPermissions {
     V2,
 }
 
-/// The state of the features that change what operations do.
+/// The state of the features that can be switched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each feature is switched separately")]
 pub struct Features {
@@ -39,6 +39,16 @@ pub struct Features {
     pub kubernetes_service_accounts: bool,
     /// `spiffe`: identity providers of the type `spiffe`.
     pub spiffe: bool,
+    /// `account`: the account pages.
+    pub account: bool,
+    /// `account-api`: the account REST API.
+    pub account_api: bool,
+    /// `admin`: the admin console.
+    pub admin: bool,
+    /// `device-flow`: the device authorization grant.
+    pub device_flow: bool,
+    /// `impersonation`: signing in as another user.
+    pub impersonation: bool,
 }
 
 impl Default for Features {
@@ -56,6 +66,11 @@ impl Default for Features {
             federated_client_authentication: true,
             kubernetes_service_accounts: true,
             spiffe: false,
+            account: true,
+            account_api: true,
+            admin: true,
+            device_flow: true,
+            impersonation: true,
         }
     }
 }

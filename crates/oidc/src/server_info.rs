@@ -42,29 +42,42 @@ pub struct Feature {
     pub dependencies: Vec<&'static str>,
 }
 
+const FEATURES: &str = include_str!("server_info/features.txt");
+
 /// Lists Keycloak's features.
 pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
-    let lines = include_str!("server_info/features.txt").lines();
-    lines.filter(|line| !line.starts_with('#')).filter_map(move |line| {
+    let providers: Vec<_> = providers().into_iter().flat_map(|spi| spi.providers).collect();
+    FEATURES.lines().filter(|line| !line.starts_with('#')).filter_map(move |line| {
         let mut words = line.split(' ');
-        let (is_built, name, kind) = (words.next()? == "+", words.next()?, words.next()?);
-        let is_enabled = match name {
-            "AUTHORIZATION" => switches.authorization,
-            "ADMIN_FINE_GRAINED_AUTHZ" => switches.admin_permissions == Some(AdminPermissions::V1),
-            "ADMIN_FINE_GRAINED_AUTHZ_V2" => switches.admin_permissions == Some(AdminPermissions::V2),
-            "RESOURCE_INDICATORS" => switches.resource_indicators,
-            "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
-            "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
-            "JWT_AUTHORIZATION_GRANT" => switches.jwt_authorization_grant,
-            "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
-            "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
-            "CIBA" => switches.ciba,
-            "CIMD" => switches.client_id_metadata_documents,
-            "PARAMETERIZED_SCOPES" => switches.parameterized_scopes,
-            "SPIFFE" => switches.spiffe,
-            _ => is_built,
-        };
+        let (name, source, kind) = (words.next()?, words.next()?, words.next()?);
+        let is_enabled =
+            switch(switches, name).unwrap_or_else(|| source == "+" || providers.contains(&(source, true)));
         Some(Feature { is_enabled, name, kind, dependencies: words.collect() })
+    })
+}
+
+/// The state of a feature that the operator can switch.
+fn switch(switches: Features, feature: &str) -> Option<bool> {
+    Some(match feature {
+        "AUTHORIZATION" => switches.authorization,
+        "ADMIN_FINE_GRAINED_AUTHZ" => switches.admin_permissions == Some(AdminPermissions::V1),
+        "ADMIN_FINE_GRAINED_AUTHZ_V2" => switches.admin_permissions == Some(AdminPermissions::V2),
+        "RESOURCE_INDICATORS" => switches.resource_indicators,
+        "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
+        "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
+        "JWT_AUTHORIZATION_GRANT" => switches.jwt_authorization_grant,
+        "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
+        "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
+        "CIBA" => switches.ciba,
+        "CIMD" => switches.client_id_metadata_documents,
+        "PARAMETERIZED_SCOPES" => switches.parameterized_scopes,
+        "SPIFFE" => switches.spiffe,
+        "ACCOUNT_V3" => switches.account,
+        "ACCOUNT_API" => switches.account_api,
+        "ADMIN_V2" => switches.admin,
+        "DEVICE_FLOW" => switches.device_flow,
+        "IMPERSONATION" => switches.impersonation,
+        _ => return None,
     })
 }
 
@@ -162,9 +175,43 @@ pub fn running_steps(all: &'static [Provider]) -> impl Iterator<Item = &'static 
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn feature_state_follows_its_switch_or_its_provider() {
+        let switches = Features::default();
+        let sources =
+            FEATURES.lines().filter(|line| !line.starts_with('#')).map(|line| line.split(' ').nth(1));
+        let mut unbuilt = Vec::new();
+        for (feature, source) in features(switches).zip(sources) {
+            assert_eq!(
+                switch(switches, feature.name).is_some(),
+                source == Some("switch"),
+                "{}",
+                feature.name
+            );
+            if !feature.is_enabled && !matches!(source, Some("switch" | "-")) {
+                unbuilt.push(feature.name);
+            }
+        }
+
+        assert_eq!(
+            unbuilt,
+            [
+                "CLIENT_SECRET_ROTATION",
+                "DOCKER",
+                "PASSKEYS_CONDITIONAL_UI_AUTHENTICATOR",
+                "SCRIPTS",
+                "TWITTER_BROKER"
+            ]
+        );
+        let mut switched = features(Features { device_flow: false, ..switches });
+        assert!(switched.any(|feature| feature.name == "DEVICE_FLOW" && !feature.is_enabled));
+    }
+
     #[test]
     fn only_unbuilt_providers_are_listed_as_not_run() {
-        let idle = super::providers().into_iter().flat_map(|spi| spi.providers).filter(|(_, runs)| !runs);
+        let idle = providers().into_iter().flat_map(|spi| spi.providers).filter(|(_, runs)| !runs);
 
         assert_eq!(idle.map(|(id, _)| id).collect::<Vec<_>>(), ["docker-v2-allow-all-mapper", "twitter"]);
     }

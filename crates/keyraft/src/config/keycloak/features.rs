@@ -58,7 +58,7 @@ pub(crate) fn disabled(options: &[Ignored]) -> Vec<Feature> {
     Feature::ALL.into_iter().filter(is_off).collect()
 }
 
-/// Returns the state of the features that change what operations do.
+/// Returns the state of the features.
 pub(crate) fn of_core(options: &[Ignored]) -> Features {
     let state = |feature| switch(options, feature).map(|(_, is_on)| is_on);
     let authorization = state(AUTHORIZATION).unwrap_or(true);
@@ -73,6 +73,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         Some((option, is_on)) => is_on && selects_legacy_exchange(option),
         None => is_preview,
     };
+    let serves = |feature: Feature| state(feature.name()).unwrap_or(true);
     Features {
         authorization,
         admin_permissions: admin_permissions.filter(|_| authorization),
@@ -86,10 +87,15 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         federated_client_authentication: state(FEDERATED_CLIENTS).unwrap_or(true),
         kubernetes_service_accounts: state(KUBERNETES).unwrap_or(true),
         spiffe: state(SPIFFE).unwrap_or(is_preview),
+        account: serves(Feature::Account) && serves(Feature::AccountApi),
+        account_api: serves(Feature::AccountApi),
+        admin: serves(Feature::Admin),
+        device_flow: serves(Feature::DeviceFlow),
+        impersonation: serves(Feature::Impersonation),
     }
 }
 
-/// Returns the options that [`of_core`] turns into `features`.
+/// Returns the options that [`of_core`] turns into `features`, except those of [`disabled`].
 pub(crate) fn options_of(features: Features) -> Vec<String> {
     let version = features.admin_permissions;
     let values = [
