@@ -54,7 +54,7 @@ pub struct ClientRef<'a> {
 }
 
 /// The browser tab that an authentication session is bound to.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct TabRef<'a> {
     /// The browser's random cookie.
     pub browser: &'a str,
@@ -65,6 +65,7 @@ pub struct TabRef<'a> {
     /// The action that the request asks for; empty for none.
     pub action: &'a str,
 }
+keyraft_model::redacted_debug!(TabRef<'_>: tab_id);
 
 impl<'a> TabRef<'a> {
     /// Creates the reference for a tab that serves this request.
@@ -126,7 +127,7 @@ pub struct SentEmail {
 }
 
 /// The progress of a login in one browser tab.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthSession {
     /// The time at which the first step was passed.
     pub started_at: UnixMs,
@@ -164,6 +165,7 @@ pub struct AuthSession {
     #[serde(skip)]
     pub notes: BTreeMap<String, String>,
 }
+keyraft_model::redacted_debug!(AuthSession: binding, user);
 
 /// The part of a [`AuthSession`] that cookies of format 1 lack.
 ///

@@ -38,7 +38,7 @@ const COOKIE_UNSAFE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b',').add(b';
 /// The `typ` of the identity token. No other endpoint accepts it, and no other `typ` is accepted here.
 const TYP: &str = "Serialized-ID";
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct Claims {
     exp: i64,
     iat: i64,
@@ -49,15 +49,17 @@ struct Claims {
     sid: String,
     state_checker: String,
 }
+keyraft_model::redacted_debug!(Claims);
 
 /// The live session that the identity cookie names, and the cookie's CSRF secret.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Identity {
     /// The session.
     pub session: Arc<UserSession>,
     /// Keycloak's `state_checker`, which protects the forms of a signed-in user.
     pub state_checker: String,
 }
+keyraft_model::redacted_debug!(Identity);
 
 /// Returns the browser's session, if it is still active.
 ///
@@ -88,8 +90,8 @@ fn verify(realm: &RealmView, issuer: &str, token: &str) -> Option<Claims> {
 }
 
 /// The signed value of an identity cookie.
-#[derive(Debug)]
 pub struct Signed(String);
+keyraft_model::redacted_debug!(Signed);
 
 /// Signs the identity cookie for a session.
 ///

@@ -12,7 +12,7 @@ use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure}
 use crate::{authenticators::spnego, protocol::Browser};
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct RealmRequest {
     /// The realm.
     pub realm: Arc<RealmView>,
@@ -25,6 +25,7 @@ pub struct RealmRequest {
     /// The request's id, for pages and the log.
     pub id: Option<RequestId>,
 }
+keyraft_model::redacted_debug!(RealmRequest: issuer, id);
 
 impl RealmRequest {
     /// Returns the caller's IP address as a string.

@@ -37,13 +37,14 @@ const SEND_FAILED: Notice = Notice::Problem("emailSendErrorMessage");
 const RATE_LIMITED: Notice = Notice::Problem("rateLimitedMessage");
 
 /// The link that was sent for a login.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SentLink {
     user: UserId,
     address: String,
     nonce: String,
     ticket: Ticket,
 }
+keyraft_model::redacted_debug!(SentLink);
 
 pub(super) struct IdpEmailVerification;
 

@@ -32,7 +32,7 @@ const OTHER_TABS_BYTES: usize = 3_000;
 const ANSWERED_LIFETIME: DurationMs = DurationMs::from_secs(300);
 
 /// A request to a provider.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Pending {
     pub(super) client_id: String,
     pub(super) issued_at: UnixMs,
@@ -44,6 +44,7 @@ pub(super) struct Pending {
     /// The source of the nonce, the PKCE code verifier and the `ID` of a SAML request.
     seed: [u8; 32],
 }
+keyraft_model::redacted_debug!(Pending: client_id, issued_at);
 
 /// The values that a sealed request is bound to.
 #[derive(Clone, Copy)]

@@ -13,7 +13,7 @@ pub struct ConsentScope {
 }
 
 /// Asks the user to consent to the requested scopes.
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "login/consent.html")]
 pub struct ConsentPage<'a> {
     /// The localized messages.
@@ -37,3 +37,4 @@ pub struct ConsentPage<'a> {
     /// The URL of the client's terms of service; http or https.
     pub terms: Option<&'a str>,
 }
+keyraft_model::redacted_debug!(ConsentPage<'_>);

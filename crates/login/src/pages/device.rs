@@ -4,7 +4,7 @@ use askama::Template;
 use keyraft_web::{Frame, Messages, Notice};
 
 /// Prompts for the user code that a device shows.
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "login/device.html")]
 pub struct DevicePage<'a> {
     /// The localized messages.
@@ -18,6 +18,7 @@ pub struct DevicePage<'a> {
     /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
 }
+keyraft_model::redacted_debug!(DevicePage<'_>);
 
 impl DevicePage<'_> {
     fn failed(&self) -> bool {

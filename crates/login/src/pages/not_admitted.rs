@@ -4,7 +4,7 @@ use askama::Template;
 use keyraft_web::{Frame, Messages};
 
 /// Shown after authentication; offers to sign in as another user.
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "login/not_admitted.html")]
 pub struct NotAdmittedPage<'a> {
     /// The localized messages.
@@ -22,3 +22,4 @@ pub struct NotAdmittedPage<'a> {
     /// The client's home URL.
     pub back: Option<&'a str>,
 }
+keyraft_model::redacted_debug!(NotAdmittedPage<'_>);

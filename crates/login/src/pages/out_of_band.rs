@@ -4,7 +4,7 @@ use askama::Template;
 use keyraft_web::{Frame, Messages};
 
 /// Shows a code to copy.
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "login/out_of_band.html")]
 pub struct OutOfBandPage<'a> {
     /// The localized messages.
@@ -14,3 +14,4 @@ pub struct OutOfBandPage<'a> {
     /// The authorization code.
     pub code: &'a str,
 }
+keyraft_model::redacted_debug!(OutOfBandPage<'_>);

@@ -32,7 +32,7 @@ impl RecoveryCodePage<'_> {
 }
 
 /// Shows a new set of recovery codes (`CONFIGURE_RECOVERY_AUTHN_CODES`).
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "login/configure_recovery_codes.html")]
 pub struct ConfigureRecoveryCodesPage<'a> {
     /// The localized messages.
@@ -50,6 +50,7 @@ pub struct ConfigureRecoveryCodesPage<'a> {
     /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
 }
+keyraft_model::redacted_debug!(ConfigureRecoveryCodesPage<'_>);
 
 impl ConfigureRecoveryCodesPage<'_> {
     fn failed(&self) -> bool {

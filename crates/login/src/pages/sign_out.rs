@@ -6,7 +6,7 @@ use keyraft_web::pages::InfoPage;
 use keyraft_web::{Frame, Messages};
 
 /// Asks for confirmation, because a link alone must not sign a user out.
-#[derive(Debug, Template)]
+#[derive(Template)]
 #[template(path = "login/sign_out.html")]
 pub struct SignOutPage<'a> {
     /// The localized messages.
@@ -22,6 +22,7 @@ pub struct SignOutPage<'a> {
     /// The URL for cancelling the logout.
     pub stay: Option<&'a str>,
 }
+keyraft_model::redacted_debug!(SignOutPage<'_>);
 
 /// A client that is notified in a hidden frame.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use super::{
 use crate::{mappers::subject::at_client, notes, resource::Resource};
 
 /// A request for front-channel tokens.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct FrontChannelRequest<'a> {
     /// The realm.
     pub realm: &'a Arc<RealmView>,
@@ -47,6 +47,7 @@ pub struct FrontChannelRequest<'a> {
     /// The current time by the cluster's clock.
     pub now: UnixMs,
 }
+keyraft_model::redacted_debug!(FrontChannelRequest<'_>);
 
 /// The issued front-channel tokens.
 pub struct FrontChannelTokens {

@@ -35,6 +35,7 @@ pub struct AuthorizationRequest {
     /// Whether any parameter was repeated, in which case the fields hold the first values.
     pub duplicated: bool,
 }
+keyraft_model::redacted_debug!(AuthorizationRequest: client_id);
 
 keyraft_model::redacted_debug!(AuthorizationRequest: client_id);
 
