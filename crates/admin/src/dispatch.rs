@@ -64,8 +64,8 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
 }
 
 async fn authenticate(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
-    let call = (&parts.method, parts.uri.path());
-    bearer::bearer_or_holder(oidc, origin, &parts.headers, call).await.map_err(|error| match error {
+    let (method, path) = (&parts.method, parts.uri.path());
+    bearer::bearer_or_holder(oidc, origin, &parts.headers, method, path).await.map_err(|error| match error {
         BearerError::Unauthorized => Error::unauthorized(),
         BearerError::ForeignOrigin => Error::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()),
         BearerError::Failure(error) => error.into(),

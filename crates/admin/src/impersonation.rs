@@ -11,8 +11,8 @@ use crate::{context::Context, error::Error, reply::Reply};
 pub(crate) async fn start(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let mut cookies = CookieJar::read(&cx.headers, &cx.origin, &cx.realm.settings);
-    let by = (&cx.principal, &cx.actor);
-    impersonation::sign_in(&cx.oidc, (&cx.realm, &record), by, &cx.origin, &mut cookies, None).await?;
+    let by = impersonation::Impersonator { principal: &cx.principal, actor: &cx.actor, current_sid: None };
+    impersonation::sign_in(&cx.oidc, &cx.realm, &record, by, &cx.origin, &mut cookies).await?;
     let mut headers = HeaderMap::new();
     cookies.apply(&mut headers);
     let realm = &cx.realm.settings;

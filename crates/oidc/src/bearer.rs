@@ -144,7 +144,8 @@ pub async fn bearer_or_holder(
     oidc: &Oidc,
     origin: &RequestOrigin,
     headers: &HeaderMap,
-    (method, path): (&Method, &str),
+    method: &Method,
+    path: &str,
 ) -> Result<Bearer, BearerError> {
     let Some(presented) = token_in(headers, "dpop") else { return bearer(oidc, origin, headers).await };
     let holder = authenticate(oidc, origin, headers, Kind::BoundAccess, presented).await?;

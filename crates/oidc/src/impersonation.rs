@@ -6,19 +6,28 @@ use keyraft_web::{CookieJar, RequestOrigin};
 
 use crate::Oidc;
 
+/// The administrator who signs in as another user.
+#[derive(Clone, Copy)]
+pub struct Impersonator<'a> {
+    /// Their identity.
+    pub principal: &'a Principal,
+    /// Their permissions.
+    pub actor: &'a Actor,
+    /// The browser's session in the user's realm, if it is known: the identity cookie may not reach the caller's path.
+    pub current_sid: Option<&'a str>,
+}
+
 /// Starts a session of `user` for this browser and sets its cookies. The browser's current session in the realm ends.
-///
-/// `current_sid` names that session if the caller knows it: the identity cookie may not reach the caller's path.
 ///
 /// # Errors
 /// As [`keyraft_core::admin::Administration::impersonate`].
 pub async fn sign_in(
     oidc: &Oidc,
-    (realm, user): (&RealmView, &UserRecord),
-    (principal, actor): (&Principal, &Actor),
+    realm: &RealmView,
+    user: &UserRecord,
+    Impersonator { principal, actor, current_sid }: Impersonator<'_>,
     origin: &RequestOrigin,
     cookies: &mut CookieJar,
-    current_sid: Option<&str>,
 ) -> Result<(), Error> {
     let issuer = origin.issuer(&realm.settings);
     let current = identity::find(&oidc.core, realm, &issuer, cookies).await?;

@@ -170,7 +170,7 @@ async fn check_state(
 ) -> Result<(), Error> {
     let token = &found.token;
     if let Some(sid) = token.text("sid") {
-        let session = match live::find(oidc, realm, view, (client, token, sid)).await {
+        let session = match live::find(oidc, realm, view, client, token, sid).await {
             Err(Inactive::Failure(error)) => return Err(error),
             session => session.ok(),
         };

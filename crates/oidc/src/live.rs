@@ -141,7 +141,7 @@ pub(crate) async fn check(
     }
     let (user, session) = match token.text("sid") {
         Some(sid) => {
-            let session = find(oidc, realm, view, (&client, token, sid)).await?;
+            let session = find(oidc, realm, view, &client, token, sid).await?;
             (session.user.clone(), Some(session))
         }
         // An exchange or a JWT authorization grant issued it without a session; this server wrote its `sub`.
@@ -197,7 +197,9 @@ pub(crate) async fn find(
     oidc: &Oidc,
     realm: &RealmView,
     view: &View,
-    (client, token, sid): (&ClientView, &Token, &str),
+    client: &ClientView,
+    token: &Token,
+    sid: &str,
 ) -> Result<Arc<UserSession>, Inactive> {
     // An ID token does not say which of the two sessions of its `sid` it came with.
     let kinds: &[Kind] = match token.text("typ") {

@@ -122,7 +122,8 @@ async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, Ap
         oidc,
         &request.origin,
         &request.headers,
-        (&request.method, request.uri.path()),
+        &request.method,
+        request.uri.path(),
     )
     .await
     {

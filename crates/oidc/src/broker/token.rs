@@ -42,14 +42,14 @@ pub(crate) async fn get(
     req: RealmRequest,
     Path(ProviderPath { alias }): Path<ProviderPath>,
     Query(query): Query,
-    (method, uri): (Method, Uri),
+    method: Method,
+    uri: Uri,
 ) -> Response {
     if !req.is_secure_enough() {
         return ErrorResponse::https_required().into_response();
     }
     let cors = Cors::public(&req);
-    let bearer = match bearer::bearer_or_holder(&oidc, &req.origin, &req.headers, (&method, uri.path())).await
-    {
+    let bearer = match bearer::bearer_or_holder(&oidc, &req.origin, &req.headers, &method, uri.path()).await {
         Ok(bearer) if bearer.realm.id == req.realm.id && bearer.restrictions.allows(BROKER) => bearer,
         Ok(_) | Err(BearerError::Unauthorized) => {
             let refusal = message(StatusCode::BAD_REQUEST, "Invalid token.");

@@ -180,7 +180,8 @@ async fn acknowledge(
     let ticket = Ticket::new(&req.realm.id, client.id.clone(), user.user.id.clone(), scopes.all(), expires)?;
     let message = channel::message(client, &user.user.username, &shown(requested, &scopes), &options);
     let token = ChannelToken::sign(&oidc.core, req, client, &ticket, now).await?;
-    let auth_req_id = start(oidc, req, &ticket, (&policy, &options), (&token, &message)).await?;
+    let auth_req_id =
+        start(oidc, req, &ticket, &policy, &options, &ChannelRequest { token, message }).await?;
     let mut body = json!({"auth_req_id": auth_req_id, "expires_in": options.expires_in});
     if policy.interval > 0 {
         body["interval"] = policy.interval.into();
@@ -235,13 +236,20 @@ fn shown(requested: &str, scopes: &GrantedScopes<'_>) -> String {
     shown
 }
 
+/// The bearer token and the body that the authentication channel receives.
+struct ChannelRequest {
+    token: String,
+    message: Value,
+}
+
 /// Stores the request and passes it to the channel. Returns the `auth_req_id`.
 async fn start(
     oidc: &Oidc,
     req: &RealmRequest,
     ticket: &Ticket,
-    (policy, options): (&CibaPolicy<'_>, &Options<'_>),
-    (token, message): (&str, &Value),
+    policy: &CibaPolicy<'_>,
+    options: &Options<'_>,
+    ChannelRequest { token, message }: &ChannelRequest,
 ) -> Result<String, Refusal> {
     let (core, realm) = (&oidc.core, &req.realm.id);
     let Some(url) = core.outbound.ciba_channel() else {

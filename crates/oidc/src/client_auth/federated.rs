@@ -57,7 +57,7 @@ pub(super) async fn authenticate(
         if !client.client.is_openid_connect() {
             return Err(ClientAuthError::WrongProtocol);
         }
-        if !validity.consume(oidc, req, (provider, usage), claims, now).await? {
+        if !validity.consume(oidc, req, provider, usage, claims).await? {
             return Err(AssertionError::Reused.into());
         }
         return Ok(client);

@@ -23,6 +23,7 @@ pub(crate) struct Validity {
     until: i64,
     /// The `exp` claim.
     pub(crate) exp: i64,
+    checked_at: i64,
 }
 
 /// Returns a claim that is a string and not empty.
@@ -80,7 +81,7 @@ pub(crate) fn check_claims(
     if !rules.is_reusable && text(claims, "jti").is_none() {
         return Err(AssertionError::NoJti);
     }
-    Ok(Validity { from: from.max(not_before), until, exp })
+    Ok(Validity { from: from.max(not_before), until, exp, checked_at: now })
 }
 
 impl Validity {
@@ -89,9 +90,9 @@ impl Validity {
         self,
         oidc: &Oidc,
         req: &RealmRequest,
-        (provider, usage): (&IdentityProvider, AssertionUse),
+        provider: &IdentityProvider,
+        usage: AssertionUse,
         claims: &Map<String, Value>,
-        now: i64,
     ) -> Result<bool, keyraft_core::Error> {
         if usage.rules(provider).is_reusable {
             return Ok(true);
@@ -106,7 +107,7 @@ impl Validity {
             owner: format!("{prefix}:{}", provider.alias),
             id: digest::sha256(text(claims, "jti").unwrap_or_default().as_bytes()),
         };
-        let lifespan = DurationMs::from_secs(self.until - now + MARGIN_SECS);
+        let lifespan = DurationMs::from_secs(self.until - self.checked_at + MARGIN_SECS);
         oidc.core.sessions.take_issued(key, UnixMs::from_secs(self.from), lifespan).await
     }
 }

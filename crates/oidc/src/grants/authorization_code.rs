@@ -101,8 +101,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     };
     let nonce = notes.get(notes::NONCE).cloned();
     let resource = resource::continued(&cx, notes.get(notes::RESOURCE).map(String::as_str))?;
-    let mut authorization =
-        permit.authorize(&cx, GrantType::AuthorizationCode, (session, now), nonce).await?;
+    let mut authorization = permit.authorize(&cx, GrantType::AuthorizationCode, session, now, nonce).await?;
     authorization.restrictions.resource = resource;
     Ok(authorization)
 }

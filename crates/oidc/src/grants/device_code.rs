@@ -83,7 +83,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     check_verifier(code.challenge, cx.params.standard("code_verifier"))?;
     let seen = evaluate(&cx, view.device_answer(code.slot, &code.hash, &client.id)).await;
     let offline = seen.as_ref().ok().and_then(|approval| approval.permit.offline.clone());
-    let Approval { permit, session, nonce } = match (seen, offline) {
+    let Approval { permit, session, now, nonce } = match (seen, offline) {
         // A forged code must not cost a log entry, and an outage must not cost the device its approval.
         (
             Err(
@@ -95,20 +95,21 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         ) => return Err(error),
         (Ok(approval), Some(grant)) => {
             match sessions.poll_offline(code.slot, code.hash, &client.id, grant).await? {
-                Some(Started::Started { session, now }) => Approval { session: (*session, now), ..approval },
+                Some(Started::Started { session, now }) => Approval { session: *session, now, ..approval },
                 Some(_) => return Err(GrantError::NoSession),
                 None => return Err(GrantError::DeviceCodeNotValid),
             }
         }
         _ => evaluate(&cx, sessions.poll_device(code.slot, code.hash, &client.id).await?).await?,
     };
-    permit.authorize(&cx, GrantType::DeviceCode, session, nonce).await
+    permit.authorize(&cx, GrantType::DeviceCode, session, now, nonce).await
 }
 
 /// The result of a user's approval.
 struct Approval {
     permit: Permit,
-    session: (UserSession, UnixMs),
+    session: UserSession,
+    now: UnixMs,
     nonce: Option<String>,
 }
 
@@ -128,7 +129,7 @@ async fn evaluate(cx: &GrantContext<'_>, polled: Polled) -> Result<Approval, Gra
     let approved = session.clients.get(&cx.client.client.id).ok_or(GrantError::NoSession)?.last_use;
     let user = cx.admit(Path::DeviceGrant, &user, Evidence::of_session(&session.notes, approved)).await?;
     let permit = Permit::of(cx, user, scope).await?;
-    Ok(Approval { permit, session: ((*session).clone(), now), nonce })
+    Ok(Approval { permit, session: (*session).clone(), now, nonce })
 }
 
 fn check_verifier(challenge: Option<[u8; 32]>, verifier: Option<&str>) -> Result<(), GrantError> {

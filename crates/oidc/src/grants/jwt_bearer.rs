@@ -180,7 +180,7 @@ async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
     if !core.admits_assertion(realm, &provider, claims) {
         return Err(JwtGrantError::Restricted.into());
     }
-    if !validity.consume(cx.oidc, cx.req, (&provider, usage), claims, now.secs()).await? {
+    if !validity.consume(cx.oidc, cx.req, &provider, usage, claims).await? {
         return Err(JwtGrantError::Invalid(AssertionError::Reused).into());
     }
     let expires_by = rules.limits_access_token.then_some(UnixMs::from_secs(validity.exp.max(now.secs() + 1)));

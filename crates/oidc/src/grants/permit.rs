@@ -49,7 +49,8 @@ impl Permit {
         self,
         cx: &GrantContext<'_>,
         grant: GrantType,
-        (mut session, mut now): (UserSession, UnixMs),
+        mut session: UserSession,
+        mut now: UnixMs,
         nonce: Option<String>,
     ) -> Result<Authorization, GrantError> {
         if let Some(offline) = self.offline.filter(|_| session.kind == Kind::Online) {

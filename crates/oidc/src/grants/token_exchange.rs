@@ -254,7 +254,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     }
     let is_held = held.is_some();
     let is_guest = live.session.is_some() && !is_held && issued != Issued::RefreshToken;
-    let subject = (&live.client.client, &*token);
+    let subject = SubjectToken { client: &live.client.client, token: &token };
     let (session, now) = match live.session {
         None => (None, now),
         Some(session) if is_held && !(issued == Issued::RefreshToken && wanted.is_some()) => {
@@ -423,13 +423,20 @@ pub(super) async fn check_consent(
     Ok(())
 }
 
+/// The subject token, and the client that it was issued to.
+#[derive(Clone, Copy)]
+struct SubjectToken<'a> {
+    client: &'a Client,
+    token: &'a Token,
+}
+
 /// Adds a client to the session, as a refresh token requires, and links it like [`link_to_subject_client`].
 async fn join(
     cx: &GrantContext<'_>,
     user: &Admitted,
     client: &Client,
     session: &UserSession,
-    (subject_client, token): (&Client, &Token),
+    SubjectToken { client: subject_client, token }: SubjectToken<'_>,
     scope: String,
 ) -> Result<(UserSession, UnixMs), GrantError> {
     let command = AttachClient {
@@ -459,7 +466,7 @@ async fn join(
 async fn link_to_subject_client(
     cx: &GrantContext<'_>,
     session: &UserSession,
-    (subject_client, token): (&Client, &Token),
+    SubjectToken { client: subject_client, token }: SubjectToken<'_>,
     issued: Issued,
 ) -> Result<(), GrantError> {
     let (core, heir) = (&cx.oidc.core, &cx.client.client.id);

@@ -56,18 +56,19 @@ impl<'a> ScopeValue<'a> {
     pub(super) async fn resolve(
         &mut self,
         core: &Core,
-        subject: (&Arc<RealmView>, &Arc<ClientView>, &UserRecord),
+        realm: &Arc<RealmView>,
+        client: &Arc<ClientView>,
+        user: &UserRecord,
     ) -> Result<bool, Error> {
         let is_read = self.scope.protocol_mappers.iter().any(|mapper| mapper.protocol_mapper == USER_MAPPER);
         if !is_read && !self.rules.is_username() {
             return Ok(true);
         }
-        let (realm, _, user) = subject;
         let named = core.find_stored_user(realm, self.text()).await?;
         let Some(named) = named.filter(|named| named.user.enabled && named.user.id != user.user.id) else {
             return Ok(!self.rules.is_username());
         };
-        if is_read && core.may_disclose_named_user(subject, self.rules, &named).await? {
+        if is_read && core.may_disclose_named_user(realm, client, user, self.rules, &named).await? {
             self.user = Some(named);
         }
         Ok(true)

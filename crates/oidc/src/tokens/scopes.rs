@@ -108,11 +108,13 @@ impl<'a> GrantedScopes<'a> {
     pub(super) async fn resolve_values(
         &mut self,
         core: &Core,
-        subject: (&Arc<RealmView>, &Arc<ClientView>, &UserRecord),
+        realm: &Arc<RealmView>,
+        client: &Arc<ClientView>,
+        user: &UserRecord,
     ) -> Result<(), Error> {
         let mut invalid = Vec::new();
         for value in &mut self.values {
-            if !value.resolve(core, subject).await? {
+            if !value.resolve(core, realm, client, user).await? {
                 invalid.push(value.word.clone());
             }
         }

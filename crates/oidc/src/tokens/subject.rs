@@ -77,7 +77,7 @@ impl<'a> Subject<'a> {
         limit: Option<&HashSet<RoleId>>,
     ) -> Result<Self, Error> {
         if !scopes.values().is_empty() {
-            Box::pin(scopes.resolve_values(sources.core, (realm, client, user))).await?;
+            Box::pin(scopes.resolve_values(sources.core, realm, client, user)).await?;
         }
         let plan = sources.plans.get(realm, client, &scopes);
         let mut granted = authz::granted_roles(realm, client, user, scopes.as_slice());

@@ -105,8 +105,8 @@ impl Protection {
         if !req.is_secure_enough() {
             return Err(ErrorResponse::https_required().into());
         }
-        let target = (&parts.method, parts.uri.path());
-        let bearer = match bearer::bearer_or_holder(oidc, &req.origin, &req.headers, target).await {
+        let (method, path) = (&parts.method, parts.uri.path());
+        let bearer = match bearer::bearer_or_holder(oidc, &req.origin, &req.headers, method, path).await {
             Ok(bearer)
                 if bearer.realm.id == req.realm.id
                     && bearer.restrictions.allows_client(&bearer.client.client) =>

@@ -21,7 +21,9 @@ use super::subject::{Origin, Presented, Subject};
 use crate::{
     grants::{
         GrantContext, GrantError,
-        token_exchange::{ExchangeError, client_session, join, link_to_subject_client, with_guest},
+        token_exchange::{
+            ExchangeError, SubjectToken, client_session, join, link_to_subject_client, with_guest,
+        },
     },
     tokens::issue::Issued,
 };
@@ -104,7 +106,7 @@ async fn resume(
 ) -> Result<(Option<UserSession>, UnixMs), GrantError> {
     let mut now = cx.oidc.core.sessions.view().await?.now();
     let Some(mut session) = presented.live.session.as_deref().cloned() else { return Ok((None, now)) };
-    let subject = (&presented.live.client.client, &*presented.token);
+    let subject = SubjectToken { client: &presented.live.client.client, token: &presented.token };
     if presented.token.is_guest() {
         // No client session would end a refresh token when the subject token's client is revoked.
         session.clients.retain(|_, _| false);
