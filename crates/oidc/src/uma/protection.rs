@@ -138,6 +138,19 @@ impl FromRequestParts<Oidc> for Protection {
     }
 }
 
+/// A caller that has passed [`Protection::require_role`].
+struct WithRole(Protection);
+
+impl FromRequestParts<Oidc> for WithRole {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, oidc: &Oidc) -> Result<Self, Response> {
+        let api = Protection::from_request_parts(parts, oidc).await?;
+        api.require_role().map_err(IntoResponse::into_response)?;
+        Ok(Self(api))
+    }
+}
+
 /// Reads the bytes of a JSON body.
 async fn json_bytes(request: Request) -> Result<Bytes, UmaError> {
     let kind = request.headers().get(header::CONTENT_TYPE).map(|kind| kind.to_str().unwrap_or_default());

@@ -13,7 +13,7 @@ use keyraft_web::Query;
 use serde_json::json;
 
 use super::{
-    Protection, UmaError,
+    Protection, UmaError, WithRole,
     common::{self, flag, no_cache, respond},
 };
 use crate::Oidc;
@@ -23,10 +23,9 @@ const CLASS: &str = "UmaResourceRepresentation";
 /// `GET resource_set`.
 pub(super) async fn list(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     Query(query): Query,
 ) -> Result<Response, UmaError> {
-    api.require_role()?;
     let text = |name| query.get(name).map(str::to_owned);
     let is_on = |name| flag(&query, name) == Some(true);
     let (first, max) = common::page(&query)?;
@@ -49,10 +48,9 @@ pub(super) async fn list(
 /// `POST resource_set`.
 pub(super) async fn create(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     request: Request,
 ) -> Result<Response, UmaError> {
-    api.require_role()?;
     let input: ResourceInput = common::read(request, CLASS).await?;
     let created = Box::pin(oidc.core.register_resource(&api.caller(), input)).await?;
     Ok(respond(StatusCode::CREATED, &json!(created)))
@@ -60,10 +58,9 @@ pub(super) async fn create(
 
 /// `GET resource_set/{id}`.
 pub(super) async fn read(
-    api: Protection,
+    WithRole(api): WithRole,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<Response, UmaError> {
-    api.require_role()?;
     let found = api.caller().registered_resource(&api.set, &id).map_err(|error| refusal(&api, error))?;
     Ok(respond(StatusCode::OK, &json!(found)))
 }
@@ -71,11 +68,10 @@ pub(super) async fn read(
 /// `PUT resource_set/{id}`.
 pub(super) async fn update(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     Path((_, id)): Path<(String, String)>,
     request: Request,
 ) -> Result<StatusCode, UmaError> {
-    api.require_role()?;
     let input: ResourceInput = common::read(request, CLASS).await?;
     let updated = Box::pin(oidc.core.update_registered_resource(&api.caller(), &id, &input)).await;
     updated.map(|()| StatusCode::NO_CONTENT).map_err(|error| refusal(&api, error))
@@ -84,10 +80,9 @@ pub(super) async fn update(
 /// `DELETE resource_set/{id}`.
 pub(super) async fn delete(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<StatusCode, UmaError> {
-    api.require_role()?;
     let deleted = Box::pin(oidc.core.delete_registered_resource(&api.caller(), &id)).await;
     deleted.map(|()| StatusCode::NO_CONTENT).map_err(|error| refusal(&api, error))
 }

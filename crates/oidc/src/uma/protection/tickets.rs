@@ -12,7 +12,7 @@ use keyraft_core::{
 use keyraft_web::{Fields, Query};
 
 use super::{
-    Protection, UmaError,
+    UmaError, WithRole,
     common::{self, flag, respond},
 };
 use crate::Oidc;
@@ -20,10 +20,9 @@ use crate::Oidc;
 /// `GET permission/ticket`.
 pub(super) async fn list(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     Query(query): Query,
 ) -> Result<Response, UmaError> {
-    api.require_role()?;
     let (caller, with_names) = (api.caller(), flag(&query, "returnNames") == Some(true));
     let (first, max) = common::page(&query)?;
     let found = oidc.core.find_tickets(&caller, &api.set, filter(&query)).await?;
@@ -37,10 +36,9 @@ pub(super) async fn list(
 /// `GET permission/ticket/count`.
 pub(super) async fn count(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     Query(query): Query,
 ) -> Result<Response, UmaError> {
-    api.require_role()?;
     let found = oidc.core.find_tickets(&api.caller(), &api.set, filter(&query)).await?;
     Ok(respond(StatusCode::OK, &found.len().into()))
 }
@@ -48,10 +46,9 @@ pub(super) async fn count(
 /// `POST permission/ticket`.
 pub(super) async fn create(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     request: Request,
 ) -> Result<Response, UmaError> {
-    api.require_role()?;
     let input: TicketInput = common::read(request, TicketInput::CLASS).await?;
     let created = Box::pin(oidc.core.create_ticket(&api.caller(), &input)).await?;
     Ok(respond(StatusCode::OK, &created))
@@ -60,10 +57,9 @@ pub(super) async fn create(
 /// `PUT permission/ticket`.
 pub(super) async fn update(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     request: Request,
 ) -> Result<StatusCode, UmaError> {
-    api.require_role()?;
     let input: TicketInput = common::read(request, TicketInput::CLASS).await?;
     Box::pin(oidc.core.decide_ticket(&api.caller(), &input)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -72,10 +68,9 @@ pub(super) async fn update(
 /// `DELETE permission/ticket/{id}`.
 pub(super) async fn delete(
     State(oidc): State<Oidc>,
-    api: Protection,
+    WithRole(api): WithRole,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<StatusCode, UmaError> {
-    api.require_role()?;
     Box::pin(oidc.core.delete_ticket(&api.caller(), &id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
