@@ -12,6 +12,7 @@ pub use keyraft_model::secrets::MASKED;
 use keyraft_model::{Client, Conflict, EntityKind, GroupId, Operation, Realm, ResourceType, UnixMs};
 use keyraft_store::{Tx, clients, realms};
 use settings::changed;
+pub use settings::is_smtp_credential;
 
 use super::{Administration, roles::taken};
 use crate::{

@@ -32,7 +32,7 @@ use serde_json::{Map, Value};
 pub struct UserProfile {
     /// The managed attributes, in form order.
     #[serde(skip_serializing_if = "Option::is_none")]
-    attributes: Option<Vec<Attribute>>,
+    pub attributes: Option<Vec<Attribute>>,
     /// The attribute groups.
     pub groups: Vec<Group>,
     /// The policy for attributes that the profile does not define. Without one, they are dropped.

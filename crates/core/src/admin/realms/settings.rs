@@ -123,12 +123,8 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     }
     if let Some(server) = &input.smtp_server {
         realm.smtp_server = unmasked(server.to_attributes(), &current.smtp_server)?;
-        // Drop the credentials of a server that needs no authentication.
         if !realm.smtp_server.setting(smtp_config::AUTH) {
-            let is_of_sign_in = |name: &str| {
-                matches!(name, "user" | "password" | "authType") || name.starts_with("authToken")
-            };
-            realm.smtp_server.retain(|name, _| !is_of_sign_in(name));
+            realm.smtp_server.retain(|name, _| !is_smtp_credential(name));
         }
     }
     if let Some(line) = &input.password_policy {
@@ -138,6 +134,11 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     realm.ssl_required.make_ascii_lowercase();
     resolve_email_settings(&mut realm, input);
     Ok(realm)
+}
+
+/// Whether an update drops this key of `smtpServer` if the server needs no authentication.
+pub fn is_smtp_credential(name: &str) -> bool {
+    matches!(name, "user" | "password" | "authType") || name.starts_with("authToken")
 }
 
 /// Replaces the masked secrets in SMTP settings with the stored ones.
