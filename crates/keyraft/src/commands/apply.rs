@@ -42,6 +42,7 @@ use keyraft_crypto::{Secret, password::Hasher};
 
 use self::{
     desired::Desired,
+    objects::{Object as _, Realm},
     pass::{Job, Mode, Pass},
     plan::Plan,
     server::{Login, Server},
@@ -80,7 +81,7 @@ fn read_realms(options: &Apply) -> anyhow::Result<Vec<Representation>> {
 }
 
 fn name_of(realm: &Representation) -> &str {
-    realm.get("realm").and_then(|name| name.as_str()).unwrap_or_default()
+    realm.get(Realm::KEY).and_then(|name| name.as_str()).unwrap_or_default()
 }
 
 fn login(options: &Apply) -> anyhow::Result<Login> {

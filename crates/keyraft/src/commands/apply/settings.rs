@@ -1,7 +1,7 @@
 //! Realm settings and flow bindings, which change together in one request.
 
 use anyhow::Context as _;
-use keyraft_core::realm::policies::password::PasswordPolicy;
+use keyraft_core::{admin::realms::is_smtp_credential, realm::policies::password::PasswordPolicy};
 use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
 use serde_json::{Value, json};
 
@@ -189,9 +189,7 @@ fn wanted(realm: &Desired, has: &Value) -> Value {
     }
     let smtp = diff::merged(&has[SMTP], &wanted[SMTP]);
     if !smtp_config::AUTH.parse(smtp[smtp_config::AUTH.key].as_str()) {
-        retain(wanted.get_mut(SMTP), |name| {
-            !matches!(name, "user" | "password" | "authType") && !name.starts_with("authToken")
-        });
+        retain(wanted.get_mut(SMTP), |name| !is_smtp_credential(name));
     }
     let policy = |realm: &Value| PasswordPolicy::canonical(text(realm, "passwordPolicy"));
     let is_same_policy = policy(&wanted) == policy(has);
