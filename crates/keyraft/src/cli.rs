@@ -381,12 +381,14 @@ pub(crate) enum Users {
 }
 
 /// The settings that were given as flags, and the file to read.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Settings {
     flags: Vec<(String, String)>,
     keycloak_arguments: Vec<String>,
     file: Option<PathBuf>,
 }
+
+keyraft_model::redacted_debug!(Settings: file);
 
 impl Settings {
     /// Returns all configuration sources: these flags, the process's environment and the file.

@@ -29,7 +29,7 @@ pub(super) const fn cookie(name: &'static str) -> Cookie {
 }
 
 /// The contents of the session cookie.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Ticket {
     pub(super) sid: String,
     /// The time at which the authorization code was redeemed.
@@ -39,6 +39,8 @@ pub(super) struct Ticket {
     /// The secret from which the CSRF token of forms is derived.
     pub(super) csrf: String,
 }
+
+keyraft_model::redacted_debug!(Ticket: sid, issued, authenticated);
 
 /// A valid console session.
 #[derive(Clone, Debug)]

@@ -1,13 +1,15 @@
 //! Parses Java's properties format, in which `keycloak.conf` is written.
 
 /// One `key=value` of a file.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub(super) struct Property {
     pub(super) key: String,
     pub(super) value: String,
     /// The line on which it starts, counted from 1.
     pub(super) line: usize,
 }
+
+keyraft_model::redacted_debug!(Property: key, line);
 
 /// Parses the properties in the order of the file. Every input is a valid properties file.
 pub(super) fn parse(text: &str) -> Vec<Property> {
